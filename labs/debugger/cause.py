@@ -48,11 +48,15 @@ from labs.traces.events import Event
 SECONDS: Final = 8.0
 """No new run begins after this many seconds."""
 FOR_SHRINKING: Final = 0.6
-"""The part of this time after which the search for a run that passes begins."""
+"""The fraction of the remaining time that shrinking may take. The rest is for finding a run that passes."""
 FOLDER: Final = "simplest"
 """The folder of the simplest run, inside the folder of the failed run."""
 SCHEDULE: Final = "run.json"
 """The file with the choices of the simplest run, for `lab replay` and `lab debug`."""
+MOST_RUNS: Final = 2000
+"""Shrinking tries at most this many runs."""
+ROUNDING: Final = 1e-6
+"""A trace has times in whole microseconds."""
 
 Play = Callable[[Sequence[Choice] | None], Outcome]
 """Runs the test with these choices. If they are None, the seed makes them."""
@@ -70,10 +74,10 @@ class _OutOfTime(Exception):
     """The search has taken `SECONDS`."""
 
 
-def simplify(options: TestOptions, test: str, failure: Failure, told: Callable[[str], object]) -> Failure | None:
+def simplify(options: TestOptions, test: str, failure: Failure, progress: Callable[[str], object]) -> Failure | None:
     """Return the failure of the simplest run that was found, with its files in a new folder.
 
-    `test` is the id of the test. Return None if the failure cannot be repeated. `told` gets the progress, in words.
+    `test` is the id of the test. Return None if the failure cannot be repeated. `progress` gets a text for each step.
     """
     course, patience = options.course, options.patience
     try:
@@ -85,7 +89,7 @@ def simplify(options: TestOptions, test: str, failure: Failure, told: Callable[[
         return None  # each run would take seconds, and the watchdog would end it at another moment
     with SimWorker() as worker:
         play = partial(run, worker, job)
-        found = search(play, told, finds_turning=not item.episode)
+        found = search(play, progress, finds_turning=not item.episode)
         if found is None:
             return None
         folder = Path(failure.folder) / FOLDER
@@ -103,24 +107,29 @@ def simplify(options: TestOptions, test: str, failure: Failure, told: Callable[[
 
 
 def search(
-    play: Play, told: Callable[[str], object], seconds: float = SECONDS, finds_turning: bool = True
+    play: Play, progress: Callable[[str], object], seconds: float = SECONDS, finds_turning: bool = True
 ) -> Simplest | None:
     """Find the simplest run in which the test fails. Return None if the failure cannot be repeated.
 
-    In a sweep, the episode is the cause, and a random delay only shifts the times. So it needs no `finds_turning`.
+    If `finds_turning` is true, also look for a choice without which the test passes. A sweep does not need that: its
+    episode is the cause, and a random delay only shifts the times.
     """
     began = time.monotonic()
-    told("trying the test without random delays and faults")
+    progress("trying the test without random delays and faults")
     plain = play([])
     if plain.status != "passed":
         return Simplest(plain) if plain.status == "failed" else None
-    told("repeating the failed run")
+    progress("repeating the failed run")
     first = play(None)
     if first.status != "failed":
         return None
-    left = seconds - (time.monotonic() - began)
+    seconds_left = seconds - (time.monotonic() - began)
     shrinker = Shrinker(
-        play, first, 2000, left * FOR_SHRINKING, lambda text: told(f"looking for a simpler run: {text}")
+        play,
+        first,
+        MOST_RUNS,
+        seconds_left * FOR_SHRINKING,
+        lambda text: progress(f"looking for a simpler run: {text}"),
     )
     best = shrinker.shrink()
     if not finds_turning:
@@ -131,7 +140,7 @@ def search(
     def passes(choices: Sequence[Choice]) -> bool:
         if time.monotonic() - began > seconds:
             raise _OutOfTime
-        told(f"looking for a run that passes, with {len(choices)} of {count(delays_and_faults)}")
+        progress(f"looking for a run that passes, with {len(choices)} of {count(delays_and_faults)}")
         return play([*steps, *choices]).status == "passed"
 
     try:
@@ -161,8 +170,10 @@ def _message_of(choice: Choice, recorded: Sequence[Event]) -> Event | None:
     """Return the request or the reply that a choice is about, if it is about one."""
     src, _, dst = subject_of(choice).partition(" > ")
     ways = ("request", src, dst), ("reply", dst, src)
-    at_that_time = (event for event in recorded if abs(event.t - choice.time) < 1e-6)
-    return next((event for event in at_that_time if (event.kind, event.src, event.dst) in ways), None)
+    for event in recorded:
+        if abs(event.t - choice.time) < ROUNDING and (event.kind, event.src, event.dst) in ways:
+            return event
+    return None
 
 
 def _parting(turning: TurningPoint, sent: Event | None) -> str:
@@ -174,9 +185,11 @@ def _parting(turning: TurningPoint, sent: Event | None) -> str:
     elif sent is not None:
         message = f"the reply of {sent.dst} to the {sent.method} from {sent.src}"
     also = "" if turning.alone else ", and if no random delay or fault comes after it"
-    here, there = outcome_of(choice), outcome_of(simple(choice))
+    when_failing = outcome_of(choice)
+    when_passing = outcome_of(simple(choice))
+    at_time = f"At {choice.time:.4f} s"
     if choice.of.startswith(LOCK):
-        return f"At {choice.time:.4f} s, {subject} {here}. If it comes on time{also}, the test passes."
-    if there == NOTHING:
-        return f"At {choice.time:.4f} s, there is this fault: {here}. If there is none{also}, the test passes."
-    return f"At {choice.time:.4f} s, {message} {here}. If it {there}{also}, the test passes."
+        return f"{at_time}, {subject} {when_failing}. If it comes on time{also}, the test passes."
+    if when_passing == NOTHING:
+        return f"{at_time}, there is this fault: {when_failing}. If there is none{also}, the test passes."
+    return f"{at_time}, {message} {when_failing}. If it {when_passing}{also}, the test passes."

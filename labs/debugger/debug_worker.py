@@ -53,14 +53,14 @@ class DebugLoop(SimLoop):
         return handle
 
 
-class DebugStage(RunContext):
+class DebugContext(RunContext):
     """Records the events of a run, and stops it at the moment that the user wants to inspect."""
 
     loop: DebugLoop
 
     def __init__(self, order: RunOrder, reached: Callable[[SimCluster], float]) -> None:
         recorder = Recorder(Header(world="sim", package=order.job.package))
-        recorder.subscribe(self._happened)
+        recorder.subscribe(self._on_event)
         super().__init__(DebugLoop(order.job.limit), None if order.outcome_only else recorder, order.instead)
         self.events: list[Event] = []
         self._stop = order.stop
@@ -69,10 +69,10 @@ class DebugStage(RunContext):
 
     def enter(self, cluster: SimCluster) -> None:
         self.loop.cluster = cluster
-        if self._stop is not None and self._stop < 0:
+        if self._stop is not None and self._stop < 0:  # the user is at the beginning, before the first event
             self._look()
 
-    def _happened(self, event: Event) -> None:
+    def _on_event(self, event: Event) -> None:
         self.events.append(event)
         if self._stop is not None and event.t >= self._stop:
             self._stop = None
@@ -114,17 +114,18 @@ class DebugWorker:
             say(self._answers, Failed(str(error)))
             return
         if order.stop is None:
-            stage = DebugStage(order, lambda cluster: 0.0)
-            outcome = self._run(order, stage)
-            say(self._answers, RecordedRun(outcome, stage.events))
+            context = DebugContext(order, lambda cluster: 0.0)
+            outcome = self._run(order, context)
+            say(self._answers, RecordedRun(outcome, context.events))
             return
         present = order  # the latest `RunOrder` for this run
 
         def reached(cluster: SimCluster) -> float:
+            """Answer orders for this moment until one asks for a later moment of this run. Return its time."""
             nonlocal present
             assert present.stop is not None
             while True:
-                say(self._answers, look_into(cluster, stage.loop.chosen))
+                say(self._answers, look_into(cluster, context.loop.chosen))
                 following = next(self._orders, None)
                 if following is None:
                     raise RunAbandoned
@@ -135,15 +136,15 @@ class DebugWorker:
                     present = following
                     return following.stop
 
-        stage = DebugStage(order, reached)
-        outcome = self._run(order, stage)
+        context = DebugContext(order, reached)
+        outcome = self._run(order, context)
         if self._waiting is None and outcome.finding.error != RunAbandoned.__name__:
             say(self._answers, Failed(f"{ANOTHER_RUN} {what_may_differ(order.job)}\n{outcome.message}".rstrip()))
 
-    def _run(self, order: RunOrder, stage: DebugStage) -> Outcome:
+    def _run(self, order: RunOrder, context: DebugContext) -> Outcome:
         test, rules = load(order.job)
         job = msgspec.structs.replace(order.job, note_choices=True, note_origins=True)
-        return run(test, job, job.seeds[0], rules, stage=stage)
+        return run(test, job, job.seeds[0], rules, stage=context)
 
 
 def _same_run(one: RunOrder, other: RunOrder) -> bool:

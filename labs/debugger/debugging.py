@@ -65,17 +65,18 @@ def debug(
     episode: str | None = None,
 ) -> int:
     """Let the user step through a run. Return the exit status: 1 if a command has failed. Raises `BadUsage`."""
-    subject = DebuggedRun.of(course, test, seed, schedule, patience)
-    job = job_of(course, subject.item, subject.seed, submission, subject.patience)
-    if subject.schedule is None:
-        subject = replace(subject, item=subject.item.playing(episode or _failing_episode(subject.item, job)))
-    elif episode not in (None, subject.item.episode):
+    debugged = DebuggedRun.of(course, test, seed, schedule, patience)
+    job = job_of(course, debugged.item, debugged.seed, submission, debugged.patience)
+    if debugged.schedule is None:
+        episode = episode or _failing_episode(debugged.item, job)
+        debugged = replace(debugged, item=debugged.item.playing(episode))
+    elif episode not in (None, debugged.item.episode):
         raise BadUsage(f"{schedule} is a run of another episode. Leave --episode out")
     console = Console(highlight=False, markup=False, soft_wrap=not sys.stdout.isatty())
-    choices = None if subject.schedule is None else subject.schedule.choices
-    with WorkerPlayer(replace_fields(job, episode=subject.item.episode, schedule=choices)) as player:
+    choices = None if debugged.schedule is None else debugged.schedule.choices
+    with WorkerPlayer(replace_fields(job, episode=debugged.item.episode, schedule=choices)) as player:
         try:
-            with console.status(f"seed {subject.seed} of {subject.item.name}"):
+            with console.status(f"seed {debugged.seed} of {debugged.item.name}"):
                 session = DebugSession(player)
         except CommandRefused as error:
             raise BadUsage(str(error)) from None
@@ -84,14 +85,14 @@ def debug(
             """Save the run as a schedule. Return the command that replays it. Raises `CommandRefused`."""
             outcome = session.timeline.outcome
             try:
-                Schedule.of(subject.item, subject.patience, outcome.message.strip(), outcome).write(file)
+                Schedule.of(debugged.item, debugged.patience, outcome.message.strip(), outcome).write(file)
             except BadUsage as error:
                 raise CommandRefused(str(error)) from None
-            whose = f" --submission {short(submission)}" if submission else ""
-            return f"{command()} replay {short(file)}{whose}"
+            submission_option = f" --submission {short(submission)}" if submission else ""
+            return f"{command()} replay {short(file)}{submission_option}"
 
         shell = Shell(session, console, save)
-        _introduce(console, subject, session)
+        _introduce(console, debugged, session)
         # With `asyncio.run`, Ctrl-C would end the whole session, and not only the current command.
         with contextlib.closing(asyncio.new_event_loop()) as loop:
             return loop.run_until_complete(converse(shell.do, shell.prompt, shell.complete, HISTORY))
@@ -105,26 +106,26 @@ def _failing_episode(item: GradedItem, job: SimJob) -> str:
         return run(worker, job, None).episode
 
 
-def _introduce(console: Console, subject: DebuggedRun, session: DebugSession) -> None:
+def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -> None:
     outcome = session.timeline.outcome
-    console.print(Text(f"{subject.item.suite.name}: {subject.item.grade.title}", "bold"))
-    came = Text("passes", "green") if outcome.status == "passed" else Text(f"has {outcome.status}", "red")
+    console.print(Text(f"{debugged.item.suite.name}: {debugged.item.grade.title}", "bold"))
+    verdict = Text("passes", "green") if outcome.status == "passed" else Text(f"has {outcome.status}", "red")
     console.print(
         Text.assemble(
-            f"seed {subject.seed} ",
-            came,
+            f"seed {debugged.seed} ",
+            verdict,
             f" after {outcome.virtual_seconds:.3f} s, {len(session.timeline)} moments, {outcome.messages} messages",
         )
     )
     for line in outcome.message.strip().splitlines():
         console.print(Text(visible(line), "red"))
-    if subject.item.episode and outcome.status == "passed" and not outcome.arose:
-        console.print(Text(subject.item.with_episode(NOT_ARISEN)))
-    elif subject.item.episode:
-        console.print(Text(subject.item.with_episode("", outcome.arose).strip()))
-    if subject.schedule and (other_go := subject.schedule.about_go(outcome)):
+    if debugged.item.episode and outcome.status == "passed" and not outcome.arose:
+        console.print(Text(debugged.item.with_episode(NOT_ARISEN)))
+    elif debugged.item.episode:
+        console.print(Text(debugged.item.with_episode("", outcome.arose).strip()))
+    if debugged.schedule and (other_go := debugged.schedule.about_go(outcome)):
         console.print(Text(other_go, "yellow"))
     if outcome.go:
         console.print(Text(NO_VARIABLES))
-    first = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""
-    console.print(Text(f"{first}`help` lists the commands", "dim"))
+    hint = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""
+    console.print(Text(f"{hint}`help` lists the commands", "dim"))

@@ -11,6 +11,7 @@ The two runs are then compared server by server. The times of the events are ign
 
 from collections import defaultdict
 from collections.abc import Callable, Sequence
+from itertools import zip_longest
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -49,12 +50,13 @@ class Nearest(NamedTuple):
 class Divergence(NamedTuple):
     """The first event that differs between the two runs, for one server, one clerk or the test."""
 
-    who: str
-    here: int
+    owner: str
+    place: int
     """The position right after this event in the failing run, or the end of that run if it has no such event."""
     event: Event | None
-    there: int
-    other: Event | None
+    other_place: int
+    """The same position in the other run."""
+    other_event: Event | None
 
 
 class TurningPoint(NamedTuple):
@@ -81,7 +83,9 @@ def turning_point(choices: Sequence[Choice], passes: Callable[[Sequence[Choice]]
     return TurningPoint(choices[low], others if alone else choices[:low], alone)
 
 
-def nearest(choices: Sequence[Choice], play: Play, told: Callable[[str], object] = lambda text: None) -> Nearest | None:
+def nearest(
+    choices: Sequence[Choice], play: Play, progress: Callable[[str], object] = lambda text: None
+) -> Nearest | None:
     """Find a run that passes and differs little from the failing run with these choices.
 
     Return None if even the simplest run fails.
@@ -91,13 +95,13 @@ def nearest(choices: Sequence[Choice], play: Play, told: Callable[[str], object]
     def passes(kept: Sequence[Choice]) -> bool:
         nonlocal runs
         runs += 1
-        told(f"run {runs}, with {len(kept)} of {len(choices)} choices")
+        progress(f"run {runs}, with {len(kept)} of {len(choices)} choices")
         return play(kept, True).outcome.status == "passed"
 
     if not passes([]):
         return None
-    found = turning_point(choices, passes)
-    return Nearest(Timeline(play(found.others, False)), found.choice, found.alone, runs)
+    turning = turning_point(choices, passes)
+    return Nearest(Timeline(play(turning.others, False)), turning.choice, turning.alone, runs)
 
 
 def simple(choice: Choice) -> Choice:
@@ -106,35 +110,32 @@ def simple(choice: Choice) -> Choice:
 
 
 def partings(
-    here: Timeline, there: Timeline, compared: Callable[[Event], bool] = lambda event: True
+    failing: Timeline, other: Timeline, compared: Callable[[Event], bool] = lambda event: True
 ) -> list[Divergence]:
     """Return the first difference of each server, each clerk and the test, sorted by their position in the failing run.
 
     Times are ignored, and so is the order between events of different servers.
     """
-    ours, theirs = _by_owner(here, compared), _by_owner(there, compared)
-    found = []
-    for who in dict.fromkeys([*ours, *theirs]):
-        mine, other = ours[who], theirs[who]
-        at = next(
-            (at for at, (one, two) in enumerate(zip(mine, other, strict=False)) if _said(one[1]) != _said(two[1])),
-            min(len(mine), len(other)),
-        )
-        if at < max(len(mine), len(other)):
-            place, event = mine[at] if at < len(mine) else (len(here), None)
-            its_place, its_event = other[at] if at < len(other) else (len(there), None)
-            found.append(Divergence(who, place, event, its_place, its_event))
-    return sorted(found, key=lambda parting: parting.here)
+    ours, theirs = _by_owner(failing, compared), _by_owner(other, compared)
+    divergences = []
+    for name in dict.fromkeys([*ours, *theirs]):
+        for our_entry, their_entry in zip_longest(ours[name], theirs[name]):
+            place, event = our_entry or (len(failing), None)
+            other_place, other_event = their_entry or (len(other), None)
+            if event is None or other_event is None or _without_time(event) != _without_time(other_event):
+                divergences.append(Divergence(name, place, event, other_place, other_event))
+                break
+    return sorted(divergences, key=lambda divergence: divergence.place)
 
 
 def _by_owner(timeline: Timeline, compared: Callable[[Event], bool]) -> defaultdict[str, list[tuple[int, Event]]]:
     """Group the events by their owner. Return each event together with the position after it."""
-    found: defaultdict[str, list[tuple[int, Event]]] = defaultdict(list)
+    owned: defaultdict[str, list[tuple[int, Event]]] = defaultdict(list)
     for place, moment in enumerate(timeline.moments, 1):
         for event in moment.events:
             if event.kind not in OF_NOBODY and compared(event):
-                found[owner(event)].append((place, event))
-    return found
+                owned[owner(event)].append((place, event))
+    return owned
 
 
 def owner(event: Event) -> str:
@@ -146,5 +147,5 @@ def owner(event: Event) -> str:
     return event.src
 
 
-def _said(event: Event) -> tuple[object, ...]:
+def _without_time(event: Event) -> tuple[object, ...]:
     return event.kind, event.src, event.dst, event.method, event.body, event.text

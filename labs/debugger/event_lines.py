@@ -42,7 +42,8 @@ def _in_words(event: Event, asked: Event | None, answered: Event | None) -> str:
         case "join":
             return f"{src} > {dst}: the link is restored"
         case "tap":
-            return f"{src} > {dst}: {f'a tap with {event.text}' if event.text else 'the tap is removed'}"
+            change = f"a tap with {event.text}" if event.text else "the tap is removed"
+            return f"{src} > {dst}: {change}"
         case "hold":
             return f"{src} > {dst}: requests are held back"
         case "release":
@@ -65,19 +66,24 @@ def _in_words(event: Event, asked: Event | None, answered: Event | None) -> str:
         case "call":
             return f"{src}: {_operation(event)} is called"
         case "answer":
-            given = "" if event.body is None else f": {_short(said(event.body))}"
-            return f"{src}: {_operation(event if asked is None else asked)} is answered{given}"
+            result = "" if event.body is None else f": {_short(said(event.body))}"
+            operation = _operation(event if asked is None else asked)
+            return f"{src}: {operation} is answered{result}"
         case "log":
             return f"{src} writes: {event.text}"
         case "verdict":
-            return f"the test {event.body['status'] if isinstance(event.body, dict) else 'is over'}"
+            status = event.body["status"] if isinstance(event.body, dict) else "is over"
+            return f"the test {status}"
         case "note":
             return event.text
 
 
 def _request(event: Event) -> str:
     """Format a request, for example `Ping(me="pb-1", viewnum=0)`."""
-    return _short(said(content(event), event.method if event.dst else "")) if event.kind == "request" else event.method
+    if event.kind != "request":
+        return event.method
+    method = event.method if event.dst else ""
+    return _short(said(content(event), method))
 
 
 def _operation(event: Event) -> str:

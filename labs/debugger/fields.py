@@ -31,6 +31,8 @@ ITEMS: Final = 12
 """Only this many items of a collection are shown: the last ones, because they are usually the newest."""
 DEPTH: Final = 6
 """How many levels of nested objects are shown."""
+INLINE_DEPTH: Final = 3
+"""A value fits on one line only if the collections and records inside it are nested at most this deep."""
 LINES: Final = 200
 """The maximum number of lines for one server."""
 
@@ -69,25 +71,29 @@ class _Walk:
 
         Objects that are part of another returned object are left out, because they are shown there.
         """
-        found: dict[int, tuple[str, Any]] = {}
+        candidates: dict[int, tuple[str, Any]] = {}
         for handler in handlers:
             if isinstance(handler, MethodType):
-                found.setdefault(id(handler.__self__), (type(handler.__self__).__name__, handler.__self__))
+                candidates.setdefault(id(handler.__self__), (type(handler.__self__).__name__, handler.__self__))
             elif isinstance(handler, FunctionType):
                 for name, value in _variables(handler):
                     if not isinstance(value, self._skipped):
-                        found.setdefault(id(value), (name, value))
-        places = list(found)
-        reached = {key: {id(part) for part in self._parts(root)} for key, (_, root) in found.items()}
+                        candidates.setdefault(id(value), (name, value))
+        order = list(candidates)
+        reached: dict[int, set[int]] = {}
+        for key, (_, root) in candidates.items():
+            reached[key] = {id(part) for part in self._parts(root)}
 
-        def is_part(key: int, of: int) -> bool:
-            """Whether the object `key` is a part of the object `of`.
+        def is_part(key: int, whole: int) -> bool:
+            """Whether the object `key` is a part of the object `whole`.
 
             If two objects refer to each other, the object that was found first counts as a part of the second.
             """
-            return key in reached[of] and (of not in reached[key] or places.index(of) > places.index(key))
+            if key == whole or key not in reached[whole]:
+                return False
+            return whole not in reached[key] or order.index(whole) > order.index(key)
 
-        return [found[key] for key in places if not any(is_part(key, of) for of in places if of != key)]
+        return [candidates[key] for key in order if not any(is_part(key, whole) for whole in order)]
 
     def _parts(self, root: Any) -> Iterator[Any]:
         """Yield the objects that can be reached from this one through attributes."""
@@ -125,12 +131,20 @@ class _Walk:
         if isinstance(value, AbstractSet):
             items = [(path, item) for item in _last(_ordered(value), len(value))]
             return self._all(path, items, len(value), depth)
-        dot = f"{path}." if path else ""
-        return [line for name, part in _attributes(value) for line in self.lines(f"{dot}{name}", part, depth + 1)]
+        prefix = f"{path}." if path else ""
+        lines = []
+        for name, part in _attributes(value):
+            lines += self.lines(f"{prefix}{name}", part, depth + 1)
+        return lines
 
     def _all(self, path: str, items: list[tuple[str, Any]], length: int, depth: int) -> list[Field]:
-        more = [Field(f"{path}[…]", f"{length - len(items)} before these")] if length > len(items) else []
-        return more + [line for inner, item in items for line in self.lines(inner, item, depth + 1)]
+        """Format the last `items` of a collection of this `length`, and say how many are left out."""
+        lines = []
+        if length > len(items):
+            lines.append(Field(f"{path}[…]", f"{length - len(items)} before these"))
+        for item_path, item in items:
+            lines += self.lines(item_path, item, depth + 1)
+        return lines
 
     def _key(self, key: Any) -> str:
         return self.inline(key) or type(key).__name__
@@ -140,7 +154,9 @@ class _Walk:
     def inline(self, value: Any) -> str | None:
         """Format a value as a short text. Return None if it is too long, or has parts that need their own lines."""
         text = self._text(value, 0)
-        return text if text is None or len(text) <= WIDTH or isinstance(value, str | bytes) else None
+        if text is not None and len(text) > WIDTH and not isinstance(value, str | bytes):
+            return None
+        return text
 
     def _text(self, value: Any, depth: int) -> str | None:
         match value:
@@ -149,12 +165,12 @@ class _Walk:
             case Enum():
                 return f"{type(value).__name__}.{value.name}"
             case str():
-                cut = value if len(value) <= TEXT else value[:TEXT] + "…"
-                return '"' + cut.replace("\n", "\\n") + '"' + f" ({len(value)} characters)" * (len(value) > TEXT)
+                return _string(value)
             case bytes() if (decoded := _decoded(value)) is not None:
                 return f"encoded {decoded}"
             case bytes() | bytearray():
-                return repr(bytes(value[:TEXT])) + f"… ({len(value)} bytes)" * (len(value) > TEXT)
+                beginning = repr(bytes(value[:TEXT]))
+                return f"{beginning}… ({len(value)} bytes)" if len(value) > TEXT else beginning
             case asyncio.Lock():
                 return "locked" if value.locked() else "not locked"
             case asyncio.Event():
@@ -164,10 +180,11 @@ class _Walk:
             case asyncio.Queue():
                 return f"a queue of {value.qsize()}"
             case asyncio.Task():
-                return f"the task {value.get_name()}" + ", done" * value.done()
+                task = f"the task {value.get_name()}"
+                return f"{task}, done" if value.done() else task
             case asyncio.Future():
                 return "done" if value.done() else "not done"
-        if depth > 3:
+        if depth > INLINE_DEPTH:
             return None
         if isinstance(value, Mapping):
             return self._joined(value.items(), len(value), "{}", depth, pairs=True)
@@ -190,7 +207,8 @@ class _Walk:
             return None
         texts = []
         for item in items:
-            parts = [self._text(part, depth + 1) for part in (item if pairs else (item,))]
+            values = item if pairs else [item]
+            parts = [self._text(value, depth + 1) for value in values]
             if None in parts:
                 return None
             texts.append(": ".join(part for part in parts if part is not None))
@@ -206,9 +224,20 @@ class _Walk:
         return f"{type(value).__name__}({', '.join(texts)})"
 
 
+def _string(value: str) -> str:
+    """Put a string in quotes. If it is long, cut it and add its length."""
+    if len(value) <= TEXT:
+        return '"' + value.replace("\n", "\\n") + '"'
+    beginning = value[:TEXT].replace("\n", "\\n")
+    return f'"{beginning}…" ({len(value)} characters)'
+
+
 def _decoded(data: bytes) -> str | None:
-    """Write the array or map of MessagePack in these bytes, such as an entry of a log. None for other bytes."""
-    value = decoded_bytes(data[:MOST].hex() + "…" * (len(data) > MOST))
+    """Format bytes that hold a MessagePack array or map, such as an entry of a log. Return None for other bytes."""
+    digits = data[:MOST].hex()
+    if len(data) > MOST:
+        digits += "…"
+    value = decoded_bytes(digits)
     return None if value is None else cut_text(said(value), 2 * TEXT)
 
 
@@ -225,15 +254,17 @@ def _attributes(value: Any) -> list[tuple[str, Any]]:
     """Return the attributes of an object, in the order in which they were set."""
     if isinstance(value, msgspec.Struct):
         return [(name, getattr(value, name)) for name in value.__struct_fields__]
-    found = dict(getattr(value, "__dict__", {})) if not isinstance(value, asyncio.Future) else {}
+    attributes = dict(getattr(value, "__dict__", {})) if not isinstance(value, asyncio.Future) else {}
     for kind in reversed(type(value).__mro__):
         slots = kind.__dict__.get("__slots__", ())
-        for name in (slots,) if isinstance(slots, str) else slots:
+        if isinstance(slots, str):
+            slots = (slots,)
+        for name in slots:
             try:
-                found.setdefault(name, object.__getattribute__(value, name))
+                attributes.setdefault(name, object.__getattribute__(value, name))
             except AttributeError:
                 continue
-    return list(found.items())
+    return list(attributes.items())
 
 
 def _last(items: Iterable[Any], length: int) -> list[Any]:
@@ -242,9 +273,10 @@ def _last(items: Iterable[Any], length: int) -> list[Any]:
 
 def _ordered(items: AbstractSet[Any]) -> list[Any]:
     """Sort the items of a set, so that their order is the same in every run."""
-    return sorted(items, key=_place)
+    return sorted(items, key=_sort_key)
 
 
-def _place(item: Any) -> tuple[str, float, str]:
+def _sort_key(item: Any) -> tuple[str, float, str]:
     number = item if isinstance(item, int | float) else 0.0
-    return type(item).__name__, number, repr(item) if isinstance(item, str | bytes | tuple) else ""
+    text = repr(item) if isinstance(item, str | bytes | tuple) else ""
+    return type(item).__name__, number, text

@@ -38,7 +38,7 @@ def look_into(cluster: SimCluster, chosen: Chosen) -> StoppedRun:
         sorted([*_flights(handles, chosen), *_held(cluster)], key=lambda flight: flight.arrives or inf),
         sorted(_timers(cluster, handles)),
         cuts(cluster),
-        [look for look in map(_task, _tasks(cluster, None)) if look.places],
+        _tasks(cluster, None),
         [describe(operation) for operation in cluster.history.in_flight()],
     )
 
@@ -50,11 +50,12 @@ def _server(cluster: SimCluster, name: str) -> ServerLook:
     process = cluster.network.processes.get(name)
     snapshot = cluster.look_into(name)
     lines = cluster.log(name).splitlines()[-LOG_LINES:]
-    look = ServerLook(name, cluster._started[name][0], snapshot.state, log=[visible(line) for line in lines])
+    role = cluster._started[name][0]
+    look = ServerLook(name, role, snapshot.state, log=[visible(line) for line in lines])
     if process is not None and process.alive:
         if process.handlers is not None:
             look.fields = fields_of(process.handlers, (SimHost, SimProcess, Network, MemoryDisk))
-        look.tasks = [each for each in map(_task, _tasks(cluster, process)) if each.places]
+        look.tasks = _tasks(cluster, process)
         if cluster.language == "go":
             look.tasks = [TaskLook(f"{each.name} {each.activity}", each.places, "goroutine") for each in snapshot.tasks]
         look.calls = [f"{call.to}: {call.request}, for {1000 * call.seconds:.1f} ms" for call in snapshot.calls]
@@ -64,8 +65,10 @@ def _server(cluster: SimCluster, name: str) -> ServerLook:
     return look
 
 
-def _tasks(cluster: SimCluster, owner: SimProcess | None) -> "list[asyncio.Task[Any]]":
-    return [task for task in all_tasks(cluster.network.loop) if getattr(task, "owner", None) is owner]
+def _tasks(cluster: SimCluster, owner: SimProcess | None) -> list[TaskLook]:
+    """Return the tasks of a process, or of the test if `owner` is None. Leave out those that run only library code."""
+    tasks = [_task(task) for task in all_tasks(cluster.network.loop) if getattr(task, "owner", None) is owner]
+    return [task for task in tasks if task.places]
 
 
 def _task(task: "asyncio.Task[Any]") -> TaskLook:
@@ -107,18 +110,17 @@ def _flights(handles: Iterable[tuple[float, SimHandle, bool]], chosen: Chosen) -
         if call is None:
             continue
         assert isinstance(handle.callback, MethodType)
-        kind = handle.callback.__func__
+        method = handle.callback.__func__
+        if method is Network._arrive:
+            kind = "request"
+        elif method is Network._return:
+            kind = "reply"
+        else:
+            kind = "notice"
         src, dst = call.src.name, call.dst_name
-        if kind is not Network._arrive:
+        if kind != "request":
             src, dst = dst, src
-        flight = MessageInFlight(
-            call.id,
-            "request" if kind is Network._arrive else "reply" if kind is Network._return else "notice",
-            src,
-            dst,
-            call.request.__name__,
-            arrives=when,
-        )
+        flight = MessageInFlight(call.id, kind, src, dst, call.request.__name__, arrives=when)
         if id(handle) in chosen:
             _, flight.sent, flight.choice = chosen[id(handle)]
             flight.why = f"{dst} is paused" if paused else ""
@@ -128,10 +130,11 @@ def _flights(handles: Iterable[tuple[float, SimHandle, bool]], chosen: Chosen) -
 
 
 def _held(cluster: SimCluster) -> Iterator[MessageInFlight]:
-    for each in cluster.all_held():
-        assert isinstance(each, SimMessage)
-        kind, src, dst = ("reply", each.dst, each.src) if each.is_reply else ("request", each.src, each.dst)
-        yield MessageInFlight(each.call.id, kind, src, dst, each.method, 0.0, inf, None, "held back by the test")
+    for held in cluster.all_held():
+        assert isinstance(held, SimMessage)
+        kind = "reply" if held.is_reply else "request"
+        src, dst = (held.dst, held.src) if held.is_reply else (held.src, held.dst)
+        yield MessageInFlight(held.call.id, kind, src, dst, held.method, arrives=inf, why="held back by the test")
 
 
 def _timers(cluster: SimCluster, handles: Iterable[tuple[float, SimHandle, bool]]) -> Iterator[Timer]:
@@ -140,18 +143,18 @@ def _timers(cluster: SimCluster, handles: Iterable[tuple[float, SimHandle, bool]
         if handle.callback is None or _message(handle) is not None:
             continue
         owner = handle.context.get(OWNER)
-        who = "the test" if owner is None else owner.name
+        name = "the test" if owner is None else owner.name
         call = _call_of(handle, SimCall.time_out)
         if call is not None:
-            yield Timer(when, who, f"gives up waiting for {call.dst_name} ({call.request.__name__} #{call.id})")
+            yield Timer(when, name, f"gives up waiting for {call.dst_name} ({call.request.__name__} #{call.id})")
             continue
         if isinstance(owner, GoProcess):
-            yield Timer(when, who, "its next timer, such as a Sleep or the time limit of a call")
+            yield Timer(when, name, "its next timer, such as a Sleep or the time limit of a call")
             continue
-        task = next((sleepers[id(part)] for part in handle.args if id(part) in sleepers), None)
-        look = _task(task) if task is not None else None
+        woken = [sleepers[id(argument)] for argument in handle.args if id(argument) in sleepers]
+        look = _task(woken[0]) if woken else None
         if look is not None and look.places:
             place = look.places[-1]
-            yield Timer(when, who, f"{look.name} wakes in {place.function}: {place.text}")
+            yield Timer(when, name, f"{look.name} wakes in {place.function}: {place.text}")
         else:
-            yield Timer(when, who, getattr(handle.callback, "__qualname__", "something"))
+            yield Timer(when, name, getattr(handle.callback, "__qualname__", "something"))

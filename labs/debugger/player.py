@@ -61,7 +61,7 @@ class WorkerPlayer:
     def _ask(self, order: RunOrder, kind: type[A]) -> A:
         self._child.tell(order)
         try:
-            answer = self._decoder.decode(self._line())
+            answer = self._decoder.decode(self._read_line())
         except BaseException:  # for example after Ctrl-C: the next order must not get a late answer to this one
             self._child.stop()
             raise
@@ -70,7 +70,7 @@ class WorkerPlayer:
         assert isinstance(answer, kind), f"expected a {kind.__name__}, got {answer}"
         return answer
 
-    def _line(self) -> bytes:
+    def _read_line(self) -> bytes:
         deadline = time.monotonic() + REAL_LIMIT
         with selectors.DefaultSelector() as selector:
             selector.register(self._child, selectors.EVENT_READ)

@@ -41,12 +41,10 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
     if out is not None:
         keep(outcome, out / str(schedule.seed), failure)
     if outcome.status == "passed":
-        before = (
-            f" When it was saved, it failed:\n{schedule.failure}"
-            if schedule.failure
-            else " It also passed when it was saved."
-        )
-        console.print(f"It passes.{before}")
+        if schedule.failure:
+            console.print(f"It passes. When it was saved, it failed:\n{schedule.failure}")
+        else:
+            console.print("It passes. It also passed when it was saved.")
         if schedule.failure and outcome.digest != schedule.digest:
             options = TestOptions(course=course, submission=submission, patience=schedule.patience)
             console.print("\nChanged code can take another course, and still be wrong. To look for another failure:")
@@ -54,7 +52,8 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
         return PASSED
     logs = [f"\n{name} wrote\n{tail}" for name, tail in failure.logs.items()]
     stuck = f"\n{failure.stuck}" if failure.stuck else ""
-    console.print("\n".join(filter(None, [f"{outcome.status}: {failure.message}", failure.where, stuck, *logs])))
+    parts = [f"{outcome.status}: {failure.message}", failure.where, stuck, *logs]
+    console.print("\n".join(part for part in parts if part))
     if out is not None:
         console.print(f"\nfiles   {short(out / str(schedule.seed))}")
     return EXIT[outcome.status]

@@ -61,8 +61,19 @@ class Schedule(msgspec.Struct):
     @classmethod
     def of(cls, item: GradedItem, patience: float, failure: str, outcome: Outcome) -> "Schedule":
         """Return the schedule of a run whose choices were recorded."""
-        about = item.suite.name, item.name, outcome.seed, patience, failure, outcome.digest, outcome.choices
-        return cls(VERSION, *about, item.episode, str(item.file) if item.is_own() else "", outcome.go)
+        return cls(
+            version=VERSION,
+            suite=item.suite.name,
+            test=item.name,
+            seed=outcome.seed,
+            patience=patience,
+            failure=failure,
+            digest=outcome.digest,
+            choices=outcome.choices,
+            episode=item.episode,
+            file=str(item.file) if item.is_own() else "",
+            go=outcome.go,
+        )
 
     def write(self, file: Path) -> None:
         """Save the schedule. Raises `BadUsage`."""
@@ -86,7 +97,7 @@ class Schedule(msgspec.Struct):
             raise BadUsage(f"{file} is not a schedule from `lab shrink` or `lab debug`: {error}") from None
 
     def about_go(self, outcome: Outcome) -> str:
-        """Say so if this schedule was played with another version of Go than it was saved with. Otherwise return ""."""
+        """Return a warning if this schedule was saved with another version of Go than the outcome has, or else ""."""
         if not self.go or not outcome.go or self.go == outcome.go:
             return ""
         return f"This run was saved with {self.go}, but you have {outcome.go}. Only the same Go repeats it exactly."
@@ -155,25 +166,28 @@ NOTHING: Final = "nothing"
 def count(choices: Sequence[Choice]) -> str:
     """Return the number of choices of each kind, in words."""
     kinds = [kind_of(choice) for choice in choices]
-    return ", ".join(counted(kinds.count(kind), kind.removesuffix("s")) for kind in KINDS if kind in kinds) or "nothing"
+    counts = [counted(kinds.count(kind), kind.removesuffix("s")) for kind in KINDS if kind in kinds]
+    return ", ".join(counts) or "nothing"
 
 
 def listing(choices: Sequence[Choice]) -> str:
     """Describe the first choices, one on each line, and say how many more there are."""
     lines = [describe(choice) for choice in choices[:SHOWN]]
-    return "\n".join([*lines, f"… and {len(choices) - SHOWN} more"] if len(choices) > SHOWN else lines)
+    if len(choices) > SHOWN:
+        lines.append(f"… and {len(choices) - SHOWN} more")
+    return "\n".join(lines)
 
 
 def describe(choice: Choice) -> str:
     """Describe a choice in one line."""
-    what = outcome_of(choice)
+    outcome = outcome_of(choice)
     if choice.of.startswith(DELAY):
-        what = f"message {choice.number} {what}"
+        outcome = f"message {choice.number} {outcome}"
     elif choice.of.startswith(FATE):
-        what = f"request {choice.number} {what}"
+        outcome = f"request {choice.number} {outcome}"
     elif choice.of.startswith(DISK):
-        what = f"{choice.number} {what}"
-    return f"{choice.time:9.4f} s  {subject_of(choice)}: {what}"
+        outcome = f"{choice.number} {outcome}"
+    return f"{choice.time:9.4f} s  {subject_of(choice)}: {outcome}"
 
 
 def subject_of(choice: Choice) -> str:
@@ -190,11 +204,13 @@ def outcome_of(choice: Choice) -> str:
     if choice.of.startswith(FATE):
         return _fate(choice)
     if choice.of.startswith(LOCK):
-        how = f"{1000 * choice.value:.1f} ms late" if choice.value else "on time"
-        return f"comes {how} to the Lock at {choice.place}"
+        lateness = f"{1000 * choice.value:.1f} ms late" if choice.value else "on time"
+        return f"comes {lateness} to the Lock at {choice.place}"
     if choice.of.startswith((DELAY, DISK)) and isinstance(choice.value, float):
         return "never arrives" if choice.value >= NEVER else f"takes {1000 * choice.value:.1f} ms"
-    return " ".join(map(_words, choice.value)) if isinstance(choice.value, list) else str(choice.value)
+    if isinstance(choice.value, list):
+        return " ".join(_words(part) for part in choice.value)
+    return str(choice.value)
 
 
 def _words(part: object) -> str:
@@ -211,13 +227,15 @@ def _fate(choice: Choice) -> str:
         return "arrives once and on time, as does its reply"
     if not copies:
         return "is lost"
-    said = []
+    faults = []
     if len(copies) > 1:
-        said.append("arrives twice")
-    if any(copy not in choice.simplest[0] for copy in copies):
-        said.append(f"is held back {' and '.join(f'{1000 * copy:.1f}' for copy in copies)} ms")
+        faults.append("arrives twice")
+    simplest_copies = choice.simplest[0]
+    if any(delay not in simplest_copies for delay in copies):
+        milliseconds = " and ".join(f"{1000 * delay:.1f}" for delay in copies)
+        faults.append(f"is held back {milliseconds} ms")
     if reply_lost:
-        said.append("loses its reply")
+        faults.append("loses its reply")
     elif reply_delay:
-        said.append(f"has its reply held back {1000 * reply_delay:.1f} ms")
-    return ", ".join(said)
+        faults.append(f"has its reply held back {1000 * reply_delay:.1f} ms")
+    return ", ".join(faults)

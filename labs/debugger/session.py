@@ -1,7 +1,7 @@
 """A session of `lab debug`, without the terminal: go to any moment of a run, inspect it, and change what happens next.
 
-Going to another moment only needs the recorded events. To show the state at a moment, a `Player` plays the run again up
-to that moment. It is the same run, because everything in it comes from the seed.
+Going to another moment only needs the recorded events. To show the state at a moment, a `RunPlayer` plays the run again
+up to that moment. It is the same run, because everything in it comes from the seed.
 """
 
 from collections.abc import Callable, Sequence
@@ -14,6 +14,7 @@ from labs.debugger.timeline import Timeline, Wanted
 from labs.prompt.grammar import BadCommand
 from labs.simulation.choices import NEVER, Choice
 from labs.simulation.one_run import Outcome
+from labs.traces.events import Event
 from labs.traces.history import Operation
 
 
@@ -83,7 +84,8 @@ class DebugSession:
         """Return the state at any position. Raises `CommandRefused`."""
         if place not in self._looks:
             if len(self._looks) >= KEPT_LOOKS:
-                del self._looks[next(iter(self._looks))]
+                oldest = next(iter(self._looks))
+                del self._looks[oldest]
             self._looks[place] = self._player.look(self.instead, self.timeline.time(place))
         return self._looks[place]
 
@@ -102,16 +104,8 @@ class DebugSession:
 
         This is the wrong answer to a client, or the end of the run if the failure has another reason.
         """
-        if answer := _wrong_answer(self.timeline.outcome):
-            place = self.timeline.forward(
-                0,
-                lambda event: (
-                    event.kind == "answer"
-                    and event.src == answer.client
-                    and answer.return_ is not None
-                    and abs(event.t - answer.return_) < SAME_INSTANT
-                ),
-            )
+        if operation := _wrong_answer(self.timeline.outcome):
+            place = self.timeline.forward(0, lambda event: _is_answer_to(operation, event))
             if place is not None:
                 return place
         return len(self.timeline)
@@ -131,14 +125,16 @@ class DebugSession:
             raise CommandRefused("this is the end of the run" if count > 0 else "this is the beginning of the run")
         self.place = place
 
-    def find(self, wanted: Wanted, what: str, back: bool = False) -> None:
+    def find(self, wanted: Wanted, description: str, back: bool = False) -> None:
         """Go forward to just after the next wanted event. If `back` is true, go back to just after the last one.
 
-        Raises `CommandRefused` if there is none. `what` describes the event in the error message.
+        Raises `CommandRefused` if there is none. `description` names the event in the error message.
         """
-        place = (self.timeline.backward if back else self.timeline.forward)(self.place, wanted)
+        search = self.timeline.backward if back else self.timeline.forward
+        place = search(self.place, wanted)
         if place is None:
-            raise CommandRefused(f"there is no {what} {'before' if back else 'after'} this moment")
+            direction = "before" if back else "after"
+            raise CommandRefused(f"there is no {description} {direction} this moment")
         self.place = place
 
     # --- choosing ----------------------------------------------------------------------------------------------------
@@ -168,24 +164,24 @@ class DebugSession:
         flights = labelled(self.look.flights)
         flight = flights.get(label.removeprefix("#"))
         if flight is None:
-            raise CommandRefused(
-                f"no message in flight has the number {label}. There are: {', '.join(flights) or 'none'}"
-            )
+            labels = ", ".join(flights) or "none"
+            raise CommandRefused(f"no message in flight has the number {label}. There are: {labels}")
         if flight.choice is None:
             raise CommandRefused(f"the time of this message cannot be changed: {flight.why}")
         return flight
 
     def _choose(self, flight: MessageInFlight, later: float, words: str) -> RunChange:
         """Let the message arrive this much later, and record the run again from here."""
-        made = flight.choice
-        assert made is not None
-        choice = Choice(made.of, made.number, made.time, made.value + later, made.simplest)
-        said = f"{flight.method} #{flight.id} ({flight.what} {flight.src} > {flight.dst}) {words}"
-        change = RunChange(said, choice, self.place)
+        original = flight.choice
+        assert original is not None
+        choice = Choice(original.of, original.number, original.time, original.value + later, original.simplest)
+        description = f"{flight.method} #{flight.id} ({flight.what} {flight.src} > {flight.dst}) {words}"
+        change = RunChange(description, choice, self.place)
         before = self.timeline
-        self._take([*(each for each in self.changes if not _about(each.choice, choice)), change])
+        other_changes = [each for each in self.changes if not _is_same_choice(each.choice, choice)]
+        self._set_changes([*other_changes, change])
         if self.timeline.same_until(before) < self.place:
-            self._take([each for each in self.changes if each is not change])
+            self._set_changes([each for each in self.changes if each is not change])
             raise CommandRefused("this would also change the run before this moment, so nothing was changed")
         return change
 
@@ -194,23 +190,23 @@ class DebugSession:
         if not self.changes:
             raise CommandRefused("there is nothing to undo: you have not changed this run")
         change = self.changes[-1]
-        self._take(self.changes[:-1])
+        self._set_changes(self.changes[:-1])
         self.place = min(change.place, len(self.timeline))
         return change
 
     # --- comparing runs ----------------------------------------------------------------------------------------------
 
-    def nearest(self, told: Callable[[str], object]) -> Nearest | None:
+    def nearest(self, progress: Callable[[str], object]) -> Nearest | None:
         """Find a run near this one that passes (see `labs.debugger.divergence`). Raises `CommandRefused`."""
         if self.timeline.outcome.status == "passed":
             raise CommandRefused("this run passes, and `diverge` needs one that fails")
-        return nearest(self.timeline.outcome.choices, self._player.record_schedule, told)
+        return nearest(self.timeline.outcome.choices, self._player.record_schedule, progress)
 
     def other_seed(self, seed: int) -> Timeline:
         """Record the run of another seed. Raises `CommandRefused`."""
         return Timeline(self._player.record_seed(seed))
 
-    def _take(self, changes: list[RunChange]) -> None:
+    def _set_changes(self, changes: list[RunChange]) -> None:
         self.timeline = self._play([change.choice for change in changes])
         self.changes = changes
         self._looks = {}
@@ -238,6 +234,12 @@ def _wrong_answer(outcome: Outcome) -> Operation | None:
     return asked[-1] if asked and finding.symptom == "wrong" else None
 
 
+def _is_answer_to(operation: Operation, event: Event) -> bool:
+    if event.kind != "answer" or event.src != operation.client or operation.return_ is None:
+        return False
+    return abs(event.t - operation.return_) < SAME_INSTANT
+
+
 def arrival(flight: MessageInFlight) -> float:
     """Return the time at which a message arrives. The message must have a `choice`."""
     assert flight.arrives is not None
@@ -251,15 +253,15 @@ def just_after(time: float) -> float:
 
 def labelled(flights: Sequence[MessageInFlight]) -> dict[str, MessageInFlight]:
     """Label each message with the number of its call. If a call has several messages, add a letter."""
-    found: dict[str, MessageInFlight] = {}
+    by_label: dict[str, MessageInFlight] = {}
     for flight in flights:
         label = str(flight.id)
         for letter in "bcdefgh":
-            if label not in found:
+            if label not in by_label:
                 break
             label = f"{flight.id}{letter}"
-        found[label] = flight
-    return found
+        by_label[label] = flight
+    return by_label
 
 
 def server_in(look: StoppedRun, name: str) -> ServerLook:
@@ -275,8 +277,9 @@ def differences(before: ServerLook | None, after: ServerLook) -> list[Difference
     """Return the parts of a server's state that have changed."""
     old = _paths(before.fields) if before is not None else {}
     new = _paths(after.fields)
-    found = [Difference(path, old.get(path), value) for path, value in new.items() if old.get(path) != value]
-    return found + [Difference(path, value, None) for path, value in old.items() if path not in new]
+    changed = [Difference(path, old.get(path), value) for path, value in new.items() if old.get(path) != value]
+    gone = [Difference(path, value, None) for path, value in old.items() if path not in new]
+    return changed + gone
 
 
 def _paths(fields: Sequence[Field]) -> dict[str, str]:
@@ -284,15 +287,16 @@ def _paths(fields: Sequence[Field]) -> dict[str, str]:
 
     If several fields have the same path, such as the items of a set, add a number to the path.
     """
-    found: dict[str, str] = {}
+    values: dict[str, str] = {}
     for path, value in fields:
         name, number = path, 1
-        while name in found:
+        while name in values:
             number += 1
             name = f"{path} ({number})"
-        found[name] = value
-    return found
+        values[name] = value
+    return values
 
 
-def _about(one: Choice, other: Choice) -> bool:
+def _is_same_choice(one: Choice, other: Choice) -> bool:
+    """Whether both decide the same thing, even if their outcomes differ."""
     return (one.of, one.number) == (other.of, other.number)

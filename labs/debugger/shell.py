@@ -27,6 +27,8 @@ PARTINGS: Final = 6
 """`diverge` lists the first difference of at most this many servers and clerks."""
 DIFFERENCES: Final = 8
 """The maximum number of changes of state that are shown after a step."""
+INDENT: Final = " " * 23
+"""Stands before each change of state, so that it is indented below the events of its moment."""
 
 NO_VARIABLES: Final = (
     "The debugger cannot show the variables of a server in Go. Print them with log.Printf, and read them with `log`."
@@ -45,10 +47,10 @@ STYLES: Final = {
 class Shell:
     """Carries out the commands of a user."""
 
-    def __init__(self, session: DebugSession, console: Console, saved: Callable[[Path], str]) -> None:
+    def __init__(self, session: DebugSession, console: Console, save: Callable[[Path], str]) -> None:
         self.session = session
         self.console = console
-        self._save = saved
+        self._save = save
         """Saves the run as a schedule, and returns the command that replays it."""
         self._seen: dict[str, tuple[int, ServerLook]] = {}
         """For each server, the state that was last shown to the user, and the moment to which it belongs."""
@@ -64,21 +66,29 @@ class Shell:
                 command, given = found
                 command.action(self, given)
         except (BadCommand, KeyboardInterrupt) as error:
-            self.console.print(Text(f"! {str(error) or 'interrupted'}", "red"))
+            reason = str(error) or "interrupted"
+            self.console.print(Text(f"! {reason}", "red"))
             return False
         return True
 
     def prompt(self) -> str:
         """Return the text of the prompt: the current moment and its time."""
         session = self.session
-        return f"{session.place}/{len(session.timeline)} {max(0.0, session.timeline.time(session.place)):.4f} s> "
+        time = max(0.0, session.timeline.time(session.place))
+        return f"{session.place}/{len(session.timeline)} {time:.4f} s> "
 
     def complete(self, words: list[str]) -> list[str]:
         """Return the words that the user can type next."""
         names = self.names()
         messages = [label for label, flight in labelled(self.session.look.flights).items() if flight.choice]
-        choices = {"WHAT": ["op", "fault", *names], "WHERE": ["start", "end"], "NUMBER": messages}
-        return complete(COMMANDS, words, {**choices, **dict.fromkeys(("SERVERS", "PARTS"), names)})
+        choices = {
+            "WHAT": ["op", "fault", *names],
+            "WHERE": ["start", "end"],
+            "NUMBER": messages,
+            "SERVERS": names,
+            "PARTS": names,
+        }
+        return complete(COMMANDS, words, choices)
 
     def names(self) -> list[str]:
         """Return the names of all servers and clerks in the run."""
@@ -111,16 +121,16 @@ class Shell:
         """Go back to the last event that matches WHAT. WHAT can be the same as for `next`."""
         self._find(" ".join(given["WHAT"]), back=True)
 
-    def _find(self, what: str, back: bool) -> None:
+    def _find(self, query: str, back: bool) -> None:
         timeline = self.session.timeline
-        if what == "fault":
+        if query == "fault":
             self.session.find(is_fault, "fault", back)
-        elif what == "op":
+        elif query == "op":
             self.session.find(is_operation, "operation of a client", back)
-        elif what in self.names():
-            self.session.find(message_to(what), f"message that reaches {what}", back)
+        elif query in self.names():
+            self.session.find(message_to(query), f"message that reaches {query}", back)
         else:
-            self.session.find(lambda event: timeline.mentions(event, what), f"event with {what!r} in it", back)
+            self.session.find(lambda event: timeline.mentions(event, query), f"event with {query!r} in it", back)
         self.show()
 
     def goto(self, given: Arguments) -> None:
@@ -157,16 +167,14 @@ class Shell:
         self._moment(session.place, moment)
         before, after = session.look_at(session.place - 1), session.look
         old = {server.name: server for server in before.servers if server.fields}
-        found = [
-            (server.name, difference)
-            for server in after.servers
-            if server.name in old and server.state != "killed"
-            for difference in differences(old[server.name], server)
-        ]
-        for name, difference in found[:DIFFERENCES]:
+        changes = []
+        for server in after.servers:
+            if server.name in old and server.state != "killed":
+                changes += [(server.name, difference) for difference in differences(old[server.name], server)]
+        for name, difference in changes[:DIFFERENCES]:
             self.console.print(_difference(name, difference))
-        if len(found) > DIFFERENCES:
-            self.console.print(Text(f"{'':>23}… and {len(found) - DIFFERENCES} more changes", "dim"))
+        if len(changes) > DIFFERENCES:
+            self.console.print(Text(f"{INDENT}… and {len(changes) - DIFFERENCES} more changes", "dim"))
         if session.place == len(session.timeline):
             self.verdict()
 
@@ -180,20 +188,24 @@ class Shell:
             for line in outcome.message.splitlines():
                 self.console.print(Text(visible(line), "red"))
 
-    def _moment(self, at: int, moment: Instant, here: bool = False, timeline: Timeline | None = None) -> None:
+    def _moment(self, at: int, moment: Instant, is_current: bool = False, timeline: Timeline | None = None) -> None:
         for number, event in enumerate(_without_tracebacks(moment.events)):
             head = f"{at:>6} {moment.time:10.4f} s  " if number == 0 else f"{'':>6} {'':>10}    "
             words = (timeline or self.session.timeline).words(event)
-            self.console.print(Text.assemble((head, "bold" if here else "dim"), (words, STYLES.get(event.kind, ""))))
+            self.console.print(
+                Text.assemble((head, "bold" if is_current else "dim"), (words, STYLES.get(event.kind, "")))
+            )
 
     def events(self, given: Arguments) -> None:
         """Show the N moments before and after this one."""
         session = self.session
         around = given.number("N", otherwise=AROUND)
-        for at in range(max(1, session.place - around), min(len(session.timeline), session.place + around) + 1):
+        first = max(1, session.place - around)
+        last = min(len(session.timeline), session.place + around)
+        for at in range(first, last + 1):
             moment = session.timeline.at(at)
             assert moment is not None
-            self._moment(at, moment, here=at == session.place)
+            self._moment(at, moment, is_current=at == session.place)
             if at == session.place:
                 self.console.print(Text(f"{'':>6} {'you are here':-^60}", "bold"))
 
@@ -207,13 +219,17 @@ class Shell:
         known = {server.name for server in look.servers}
         named = [word for word in words if word in known or word in self.names()]
         parts = [word for word in words if word not in named]
-        servers = [server_in(look, name) for name in named] or [s for s in look.servers if s.state != "killed"]
+        if named:
+            servers = [server_in(look, name) for name in named]
+        else:
+            servers = [server for server in look.servers if server.state != "killed"]
         if not servers:
             raise CommandRefused("no server is running yet. Use `step` to go on")
         is_go = bool(self.session.timeline.outcome.go)
         if parts and is_go:
             raise CommandRefused(f"there is no server {shown(parts[0])}. {NO_VARIABLES}")
-        if parts and not any(part in path for server in servers for path, _ in server.fields for part in parts):
+        paths = [field.path for server in servers for field in server.fields]
+        if parts and not any(_matches(path, parts) for path in paths):
             raise CommandRefused(f"no server ({', '.join(known)}) and no part of their state has this name")
         for server in servers:
             self._server(server, parts)
@@ -222,19 +238,18 @@ class Shell:
 
     def _server(self, server: ServerLook, parts: list[str]) -> None:
         """Show the state of a server. If `parts` is not empty, show only fields whose names contain one of them."""
-        at, before = self._seen.get(server.name, (None, None))
+        seen_at, before = self._seen.get(server.name, (None, None))
         self._seen[server.name] = self.session.place, server
-        since = "" if at is None or at == self.session.place else f", changes since moment {at}"
+        since = "" if seen_at is None or seen_at == self.session.place else f", changes since moment {seen_at}"
         self.console.print(Text.assemble((server.name, "bold"), f" ({server.role}, {server.state}{since})"))
         changed = {each.path: each for each in differences(before, server)} if before is not None else {}
         for path, value in server.fields:
-            if parts and not any(part in path for part in parts):
+            if parts and not _matches(path, parts):
                 continue
-            self.console.print(
-                Text.assemble(f"  {path} = ", (value, "bold yellow"), _was(changed[path]))
-                if path in changed
-                else Text(f"  {path} = {value}")
-            )
+            if path in changed:
+                self.console.print(Text.assemble(f"  {path} = ", (value, "bold yellow"), _was(changed[path])))
+            else:
+                self.console.print(Text(f"  {path} = {value}"))
         for difference in changed.values():
             if difference.after is None:
                 self.console.print(Text(f"  {difference.path} is gone, was {difference.before}", "yellow"))
@@ -243,7 +258,7 @@ class Shell:
         for call in server.calls:
             self.console.print(Text(f"  waits for {call}", "cyan"))
         for task in server.tasks:
-            self._task(task, last=True)
+            self._task(task, only_last_line=True)
 
     def where(self, given: Arguments) -> None:
         """Show where the test is waiting, or where the tasks or goroutines of the given servers are waiting.
@@ -254,19 +269,21 @@ class Shell:
         if given:
             for name in given["SERVERS"]:
                 for task in server_in(look, name).tasks:
-                    self._task(task, last=False)
+                    self._task(task, only_last_line=False)
             return
         if not look.test:
             self.console.print("the test is over")
         for task in look.test:
-            self._task(task, last=False)
+            self._task(task, only_last_line=False)
         for operation in look.operations:
             self.console.print(Text(f"  not answered yet: {operation}", "cyan"))
 
-    def _task(self, task: TaskLook, last: bool) -> None:
+    def _task(self, task: TaskLook, only_last_line: bool) -> None:
         self.console.print(Text(f"  {task.kind} {task.name}", "dim"))
-        for file, line, function, text in task.places[-1:] if last else task.places:
-            self.console.print(Text(f"    {_short(file)}:{line} in {function}: {text}", "dim" if last else ""))
+        stack = task.places[-1:] if only_last_line else task.places
+        style = "dim" if only_last_line else ""
+        for file, line, function, text in stack:
+            self.console.print(Text(f"    {_short(file)}:{line} in {function}: {text}", style))
 
     def flight(self, _: Arguments) -> None:
         """List the messages in flight.
@@ -286,12 +303,21 @@ class Shell:
     def _message(self, flight: MessageInFlight) -> str:
         if flight.what == "notice":
             return f"no reply to {flight.method} will come"
-        moments = self.session.timeline.moments[: self.session.place]
         kind = "request" if flight.what == "request" else "reply"
-        sent = (each for moment in moments for each in moment.events if each.kind == kind and each.id == flight.id)
-        event = next(sent, None)
-        said = flight.method if event is None else self.session.timeline.words(event)
-        return said.partition(": ")[2].partition(" is sent")[0] + f" (reply to {flight.method})" * (kind == "reply")
+        event = self._past_event(kind, flight.id)
+        line = flight.method if event is None else self.session.timeline.words(event)
+        # The line has the form "SENDER > RECEIVER: MESSAGE is sent …".
+        _, _, after_names = line.partition(": ")
+        message, _, _ = after_names.partition(" is sent")
+        return f"{message} (reply to {flight.method})" if kind == "reply" else message
+
+    def _past_event(self, kind: str, call_id: int) -> Event | None:
+        """Return the first event of this kind in a call, if it is before the current position."""
+        for moment in self.session.timeline.moments[: self.session.place]:
+            for event in moment.events:
+                if event.kind == kind and event.id == call_id:
+                    return event
+        return None
 
     def timers(self, _: Arguments) -> None:
         """List the timers that are running."""
@@ -319,25 +345,25 @@ class Shell:
         The run continues from there, and everything else still comes from the seed. The change stays when you go back
         to an earlier moment. `undo` removes it.
         """
-        self._chosen(self.session.deliver(given.word("NUMBER")).words)
+        self._show_change(self.session.deliver(given.word("NUMBER")).words)
 
     def drop(self, given: Arguments) -> None:
         """Lose a message.
 
         The caller is not told, and waits until its timeout.
         """
-        self._chosen(self.session.drop(given.word("NUMBER")).words)
+        self._show_change(self.session.drop(given.word("NUMBER")).words)
 
     def delay(self, given: Arguments) -> None:
         """Let a message arrive MS milliseconds later."""
         seconds = _decimal(given.word("MS").removesuffix("ms")) / 1000
-        self._chosen(self.session.delay(given.word("NUMBER"), seconds).words)
+        self._show_change(self.session.delay(given.word("NUMBER"), seconds).words)
 
     def undo(self, _: Arguments) -> None:
         """Undo your last change."""
-        self._chosen(f"undone: {self.session.undo().words}")
+        self._show_change(f"undone: {self.session.undo().words}")
 
-    def _chosen(self, words: str) -> None:
+    def _show_change(self, words: str) -> None:
         status = self.session.timeline.outcome.status
         self._seen = {}
         self.console.print(
@@ -361,7 +387,8 @@ class Shell:
 
         `lab replay FILE` repeats exactly this run, and `lab debug --schedule FILE` steps through it.
         """
-        self.console.print(f"replay  {self._save(Path(given.word('FILE')))}", soft_wrap=True)
+        replay_command = self._save(Path(given.word("FILE")))
+        self.console.print(f"replay  {replay_command}", soft_wrap=True)
 
     # --- comparing runs ----------------------------------------------------------------------------------------------
 
@@ -372,57 +399,54 @@ class Shell:
         a seed, it compares this run with the run of that seed.
         """
         if given:
-            self._beside_seed(given.number("SEED"))
+            self._compare_with_seed(given.number("SEED"))
             return
         with self.console.status("looking for the nearest run that passes") as status:
-            found = self.session.nearest(status.update)
-        if found is None:
+            nearest = self.session.nearest(status.update)
+        if nearest is None:
             raise CommandRefused(
                 "this run fails even without any delays and faults, so there is no similar run that passes. Use"
                 " `diverge SEED` to compare it with the run of another seed"
             )
-        self.console.print(f"The nearest run that passes ({found.runs} runs tried) differs in this:")
-        self.console.print(Text(f"  here   {describe(found.choice).strip()}", "red"))
-        self.console.print(Text(f"  there  {describe(simple(found.choice)).strip()}", "green"))
-        if not found.alone:
+        self.console.print(f"The nearest run that passes ({nearest.runs} runs tried) differs in this:")
+        self.console.print(Text(f"  here   {describe(nearest.choice).strip()}", "red"))
+        self.console.print(Text(f"  there  {describe(simple(nearest.choice)).strip()}", "green"))
+        if not nearest.alone:
             self.console.print("  and without all later delays and faults")
-        here, there = self.session.timeline, found.timeline
-        same = here.same_until(there)
-        self.console.print(Text(f"\nBoth are the same up to moment {same}, {here.time(same):.4f} s:", "bold"))
+        failing, passing = self.session.timeline, nearest.timeline
+        same = failing.same_until(passing)
+        self.console.print(Text(f"\nBoth are the same up to moment {same}, {failing.time(same):.4f} s:", "bold"))
         for at in range(max(1, same - COMMON + 1), same + 1):
-            self._moment(at, here.moments[at - 1])
-        for name, timeline, style in (("here", here, "bold red"), ("there", there, "bold green")):
+            self._moment(at, failing.moments[at - 1])
+        for name, timeline, style in (("here", failing, "bold red"), ("there", passing, "bold green")):
             self.console.print(Text(f"then {name}", style))
             for at in range(same + 1, min(same + APART, len(timeline)) + 1):
                 self._moment(at, timeline.moments[at - 1], timeline=timeline)
-        self._partings(partings(here, there), there)
+        self._partings(partings(failing, passing), passing)
 
-    def _beside_seed(self, seed: int) -> None:
-        there = self.session.other_seed(seed)
-        self.console.print(f"seed {seed} has {there.outcome.status} after {there.outcome.virtual_seconds:.3f} s")
+    def _compare_with_seed(self, seed: int) -> None:
+        other_run = self.session.other_seed(seed)
+        self.console.print(
+            f"seed {seed} has {other_run.outcome.status} after {other_run.outcome.virtual_seconds:.3f} s"
+        )
         self.console.print(
             "Messages take other times with that seed, so only operations, faults and logs are compared."
         )
-        self._partings(partings(self.session.timeline, there, lambda event: event.kind in COARSE), there)
+        self._partings(partings(self.session.timeline, other_run, lambda event: event.kind in COARSE), other_run)
 
-    def _partings(self, found: list[Divergence], there: Timeline) -> None:
-        if not found:
+    def _partings(self, divergences: list[Divergence], other_run: Timeline) -> None:
+        if not divergences:
             self.console.print("\nThe runs differ only in the times of their events.")
             return
-        here = self.session.timeline
+        this_run = self.session.timeline
         self.console.print(Text("\nThe first difference of each server:", "bold"))
-        for parting in found[:PARTINGS]:
-            self.console.print(
-                Text(f"{parting.who}, at moment {parting.here}, {here.time(parting.here):.4f} s", "bold")
-            )
-            for name, event, timeline, style in (
-                ("here ", parting.event, here, "red"),
-                ("there", parting.other, there, "green"),
-            ):
-                said = "no more events" if event is None else timeline.words(event)
-                self.console.print(Text(f"  {name}  {said}", style))
-        if len(found) > PARTINGS:
-            self.console.print(Text(f"… and {len(found) - PARTINGS} more", "dim"))
+        for divergence in divergences[:PARTINGS]:
+            time = this_run.time(divergence.place)
+            self.console.print(Text(f"{divergence.owner}, at moment {divergence.place}, {time:.4f} s", "bold"))
+            self.console.print(Text(f"  here   {_event_or_end(this_run, divergence.event)}", "red"))
+            self.console.print(Text(f"  there  {_event_or_end(other_run, divergence.other_event)}", "green"))
+        if len(divergences) > PARTINGS:
+            self.console.print(Text(f"… and {len(divergences) - PARTINGS} more", "dim"))
 
     # --- help --------------------------------------------------------------------------------------------------------
 
@@ -491,8 +515,16 @@ def _without_tracebacks(events: Sequence[Event]) -> Iterator[Event]:
             yield event
 
 
+def _matches(path: str, parts: Sequence[str]) -> bool:
+    return any(part in path for part in parts)
+
+
 def _short(file: str) -> str:
     return "/".join(Path(file).parts[-3:])
+
+
+def _event_or_end(timeline: Timeline, event: Event | None) -> str:
+    return "no more events" if event is None else timeline.words(event)
 
 
 def _was(difference: Difference) -> str:
@@ -501,7 +533,7 @@ def _was(difference: Difference) -> str:
 
 def _difference(name: str, difference: Difference) -> Text:
     path, before, after = difference
-    line = Text(f"{'':>23}{name}.{path}: ", "dim")
+    line = Text(f"{INDENT}{name}.{path}: ", "dim")
     if before is None:
         return line.append(f"{after}", "yellow").append(" (new)")
     if after is None:

@@ -59,7 +59,11 @@ def shrink(
     with SimWorker() as worker, console.status("the failing run itself") as status:
         first = run(worker, job, None)
         if first.status != "failed":
-            raise BadUsage(_NOT_FAILED.format(item.name, seed, first.status, f"\n{first.message}".rstrip()))
+            details = f"\n{first.message}".rstrip()
+            raise BadUsage(
+                f"{item.name} with seed {seed} has {first.status}, so there is no failure to shrink."
+                f" Choose a seed that fails{details}"
+            )
         item = item.playing(first.episode)
         trial = partial(run, worker, replace(job, episode=item.episode))
         if trial(first.choices).digest != first.digest:
@@ -83,16 +87,15 @@ def shrink(
     Schedule.of(item, patience, message, best).write(out)
     console.print(f"before  {count(first.choices)}; {first.messages} messages in {first.virtual_seconds:.1f} s")
     console.print(f"after   {count(best.choices)}; {best.messages} messages in {best.virtual_seconds:.1f} s")
-    how_far = "" if shrinker.done else " (interrupted)" if interrupted else " (the limit)"
-    console.print(f"took    {shrinker.runs} runs, {shrinker.elapsed:.0f} s{how_far}")
+    why_stopped = ""
+    if not shrinker.done:
+        why_stopped = " (interrupted)" if interrupted else " (the limit)"
+    console.print(f"took    {shrinker.runs} runs, {shrinker.elapsed:.0f} s{why_stopped}")
     console.print(listing(best.choices))
     console.print(f"\n{message}\n")
-    whose = f" --submission {shlex.quote(short(submission))}" if submission else ""
-    console.print(f"replay  {command()} replay {shlex.quote(short(out))}{whose}")
+    submission_option = f" --submission {shlex.quote(short(submission))}" if submission else ""
+    console.print(f"replay  {command()} replay {shlex.quote(short(out))}{submission_option}")
     return INTERRUPTED if interrupted else PASSED
-
-
-_NOT_FAILED: Final = "{} with seed {} has {}, so there is no failure to shrink. Choose a seed that fails{}"
 
 
 class Shrinker:
@@ -104,7 +107,7 @@ class Shrinker:
         failure: Outcome,
         runs: int,
         seconds: float,
-        told: Callable[[str], Any] = lambda text: None,
+        progress: Callable[[str], Any] = lambda text: None,
     ) -> None:
         self.best = failure
         self.runs = 0
@@ -116,7 +119,7 @@ class Shrinker:
         self._most_runs = runs
         self._most_seconds = seconds
         self._began = time.monotonic()
-        self._told = told
+        self._progress = progress
         self._tried: set[str] = set()
 
     @property
@@ -156,27 +159,29 @@ class Shrinker:
         if outcome.status != "failed" or outcome.finding.signature != self._signature:
             return False
         self.best = outcome
-        self._told(f"run {self.runs}, {self.elapsed:.0f} s: {count(outcome.choices)} left")
+        self._progress(f"run {self.runs}, {self.elapsed:.0f} s: {count(outcome.choices)} left")
         return True
 
     def _thin_out(self, kind: str, pieces: int) -> int:
         """Divide the choices of a kind into pieces, and try to leave out each piece. Return the size of a piece."""
-        size = math.ceil(len(self._those(kind)) / pieces)
+        size = math.ceil(len(self._choices_of(kind)) / pieces)
         start = 0
-        while start < len(those := self._those(kind)) and not self.spent:
-            gone = {(choice.of, choice.number) for choice in those[start : start + size]}
-            if not self._fails([c for c in self.best.choices if (c.of, c.number) not in gone]):
+        while start < len(self._choices_of(kind)) and not self.spent:
+            piece = self._choices_of(kind)[start : start + size]
+            left_out = {(choice.of, choice.number) for choice in piece}
+            kept = [choice for choice in self.best.choices if (choice.of, choice.number) not in left_out]
+            if not self._fails(kept):
                 start += size
         return size
 
-    def _those(self, kind: str) -> list[Choice]:
+    def _choices_of(self, kind: str) -> list[Choice]:
         return [choice for choice in self.best.choices if kind_of(choice) == kind]
 
     def _simplify(self) -> None:
         """Simplify message faults that have several parts, such as a delay and a lost reply."""
-        for choice in self._those("message faults"):
+        for choice in self._choices_of("message faults"):
             for place, part in enumerate(choice.simplest):
                 value = [*choice.value[:place], part, *choice.value[place + 1 :]]
                 if value not in (choice.value, choice.simplest):
                     simpler = Choice(choice.of, choice.number, choice.time, value, choice.simplest)
-                    self._fails([simpler if c == choice else c for c in self.best.choices])
+                    self._fails([simpler if other == choice else other for other in self.best.choices])

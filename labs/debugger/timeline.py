@@ -13,10 +13,8 @@ from labs.traces.naming import named
 from labs.traces.wording import content, said
 
 FAULTS: Final = frozenset(
-    (
-        *("kill", "crash", "pause", "resume", "disk fault", "cut", "join", "tap", "hold", "release"),
-        *("lose request", "lose reply"),
-    )
+    {"kill", "crash", "pause", "resume", "disk fault"}
+    | {"cut", "join", "tap", "hold", "release", "lose request", "lose reply"}
 )
 OPERATIONS: Final = frozenset(("call", "answer"))
 
@@ -38,7 +36,6 @@ class Timeline:
 
     def __init__(self, recording: RecordedRun) -> None:
         self.outcome: Outcome = recording.outcome
-        self.moments: list[Instant] = []
         self._asked: dict[tuple[str, int], Event] = {}
         self._answered: dict[int, Event] = {}
         events = list(named(recording.events))
@@ -47,15 +44,15 @@ class Timeline:
                 self._asked.setdefault((event.kind, event.id), event)
             elif event.kind == "reply":
                 self._answered[event.id] = event
-        dull = set(self._dull(events))
-        told = (
-            event
-            for event in events
-            if event.src != HARNESS or (event.id not in dull and event.kind not in ("arrive", "return"))
-        )
-        self.moments = [Instant(time, tuple(events)) for time, events in groupby(told, lambda event: event.t)]
+        repeated = set(self._repeated_calls(events))
 
-    def _dull(self, events: Iterable[Event]) -> Iterator[int]:
+        def is_hidden(event: Event) -> bool:
+            return event.src == HARNESS and (event.id in repeated or event.kind in ("arrive", "return"))
+
+        shown = [event for event in events if not is_hidden(event)]
+        self.moments = [Instant(time, tuple(group)) for time, group in groupby(shown, lambda event: event.t)]
+
+    def _repeated_calls(self, events: Iterable[Event]) -> Iterator[int]:
         """Yield the ids of the calls in which the test only repeated an earlier call and got the same reply.
 
         There are often many.
@@ -99,7 +96,10 @@ class Timeline:
         return self._first(range(place - 1, 0, -1), wanted)
 
     def _first(self, places: Iterable[int], wanted: Wanted) -> int | None:
-        return next((place for place in places if any(map(wanted, self.moments[place - 1].events))), None)
+        for place in places:
+            if any(wanted(event) for event in self.moments[place - 1].events):
+                return place
+        return None
 
     def at_time(self, seconds: float) -> int:
         """Return the position just after all events up to this time."""
@@ -107,11 +107,11 @@ class Timeline:
 
     def same_until(self, other: "Timeline") -> int:
         """Return the last position up to which both runs are the same."""
-        pairs = zip(self.moments, other.moments, strict=False)
-        return next(
-            (at for at, (one, two) in enumerate(pairs) if one != two),
-            min(len(self), len(other)),
-        )
+        common_length = min(len(self), len(other))
+        for place in range(common_length):
+            if self.moments[place] != other.moments[place]:
+                return place
+        return common_length
 
 
 # --- conditions ------------------------------------------------------------------------------------------------------

@@ -98,9 +98,9 @@ def test_each_event_belongs_to_the_process_that_causes_it() -> None:
 def test_the_first_difference_of_each_process_is_found() -> None:
     later = [Event(e.t + 1, e.kind, e.src, e.dst, e.id + 7, e.method, e.body, e.text) for e in RUN]
     assert partings(timeline(RUN), timeline(later)) == []
-    (vs, ck) = partings(timeline([*RUN, Event(0.9, "log", "vs", text="more")]), timeline(RUN[:-1]))
-    assert (ck.who, ck.here, ck.event, ck.other) == ("vs", 9, Event(0.9, "log", "vs", text="more"), None)
-    assert (vs.who, vs.here, vs.event, vs.there) == ("ck-1", 8, RUN[-1], 7)
+    (ck, vs) = partings(timeline([*RUN, Event(0.9, "log", "vs", text="more")]), timeline(RUN[:-1]))
+    assert (vs.owner, vs.place, vs.event, vs.other_event) == ("vs", 9, Event(0.9, "log", "vs", text="more"), None)
+    assert (ck.owner, ck.place, ck.event, ck.other_place) == ("ck-1", 8, RUN[-1], 7)
 
 
 @pytest.mark.parametrize("needed", [0, 1, 17, 99])
