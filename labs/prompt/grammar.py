@@ -45,7 +45,7 @@ class UsageWord:
     word: str
     """The name of an argument, in capitals, or a word that is typed as it is."""
     many: bool = False
-    """Whether this part stands for one or more words. Only the last part of a usage can stand for several."""
+    """Whether the user can type several words here. This is only possible at the end of a usage."""
 
     @property
     def is_literal(self) -> bool:
@@ -102,10 +102,10 @@ def named(commands: Sequence[C], name: str) -> list[C]:
     Raises `BadCommand` if there is none.
     """
     names = [command.name for command in commands]
-    found = [name] if name in names else [each for each in names if each.startswith(name)]
-    if not found:
+    matching = [name] if name in names else [each for each in names if each.startswith(name)]
+    if not matching:
         raise BadCommand(f"There is no command {shown(name)}. `help` lists all commands.")
-    return [command for command in commands if command.name == found[0]]
+    return [command for command in commands if command.name == matching[0]]
 
 
 def find(commands: Sequence[C], line: str) -> tuple[C, Arguments] | None:
@@ -119,7 +119,8 @@ def find(commands: Sequence[C], line: str) -> tuple[C, Arguments] | None:
             arguments = read(form, words[1:])
             if arguments is not None:
                 return command, arguments
-    raise BadCommand(f"Usage: {' or '.join(each.usage for each in meant)} (for example: {meant[0].example})")
+    usages = " or ".join(command.usage for command in meant)
+    raise BadCommand(f"Usage: {usages} (for example: {meant[0].example})")
 
 
 def complete(commands: Sequence[Command], words: Sequence[str], choices: Mapping[str, Sequence[str]]) -> list[str]:
@@ -132,8 +133,11 @@ def complete(commands: Sequence[Command], words: Sequence[str], choices: Mapping
     except BadCommand:
         return []
     choices = {"COMMAND": names, **choices}
-    found = (each for command in meant for form in command.forms for each in completions(form, words[1:], choices))
-    return list(dict.fromkeys(found))
+    next_words = []
+    for command in meant:
+        for form in command.forms:
+            next_words += completions(form, words[1:], choices)
+    return list(dict.fromkeys(next_words))
 
 
 def explain(commands: Sequence[Command], name: str = "") -> str:
@@ -148,7 +152,9 @@ def explain(commands: Sequence[Command], name: str = "") -> str:
     width = max(len(each.usage) for each in commands)
     lines = []
     for topic in dict.fromkeys(each.topic for each in commands):
-        lines += [topic, *(f"  {each.usage:{width}}  {each.does}" for each in commands if each.topic == topic), ""]
+        lines.append(topic)
+        lines += [f"  {each.usage:{width}}  {each.does}" for each in commands if each.topic == topic]
+        lines.append("")
     return "\n".join([*lines, "`help COMMAND` says more about a command. `quit` or Ctrl-D leaves."])
 
 
@@ -161,7 +167,9 @@ def forms(usage: str) -> list[Form]:
     """Return all forms of a usage, without the command's name. Forms with more words come first."""
     bracket = _BRACKET.search(usage)
     if bracket is None:
-        return [tuple(UsageWord(word.removesuffix("..."), word.endswith("...")) for word in usage.split()[1:])]
+        words = usage.split()[1:]
+        form = tuple(UsageWord(word.removesuffix("..."), many=word.endswith("...")) for word in words)
+        return [form]
     before, after = usage[: bracket.start()], usage[bracket.end() :]
     return forms(before + bracket[1] + after) + forms(before + after)
 
@@ -183,8 +191,8 @@ def joined(words: Sequence[str]) -> str:
 
 def read(form: Form, words: Sequence[str]) -> Arguments | None:
     """Match the words after the command's name with one form of its usage. Return None if they do not fit."""
-    endless = bool(form) and form[-1].many
-    if len(words) < len(form) or (len(words) > len(form) and not endless):
+    takes_more_words = bool(form) and form[-1].many
+    if len(words) < len(form) or (len(words) > len(form) and not takes_more_words):
         return None
     arguments = Arguments()
     for place, part in enumerate(form):

@@ -20,6 +20,10 @@ from labs.support.text import printable
 from labs.support.usage import FAILED, PASSED
 
 LEAVE: Final = ("quit", "exit", "q")
+TOOLBAR_REFRESH: Final = 0.5
+"""Seconds between two updates of the toolbar."""
+CC: Final = 6
+"""The index of `cc`, the list of special characters, in the result of `termios.tcgetattr`."""
 
 
 async def converse(
@@ -39,17 +43,17 @@ async def converse(
     if not at_terminal():
         return await carry_out_input(do, prompt, stays and not sys.stdin.isatty())
     runs_folder().mkdir(parents=True, exist_ok=True)
-    asking: PromptSession[str] = PromptSession(
+    session: PromptSession[str] = PromptSession(
         history=FileHistory(str(runs_folder() / history)),
         completer=Completions(complete),
         complete_while_typing=False,
         bottom_toolbar=toolbar,
-        refresh_interval=0.5 if toolbar else 0.0,
+        refresh_interval=TOOLBAR_REFRESH if toolbar else 0.0,
     )
     with keys_typed_ahead():
         while True:
             try:
-                line = await asking.prompt_async(prompt(), handle_sigint=False)
+                line = await session.prompt_async(prompt(), handle_sigint=False)
             except (EOFError, KeyboardInterrupt):
                 return PASSED
             if line.strip() in LEAVE:
@@ -102,9 +106,10 @@ def keys_typed_ahead() -> Iterator[None]:
     and the next prompt would never get the key.
     """
     before = termios.tcgetattr(sys.stdin)
-    while_asking = termios.tcgetattr(sys.stdin)
-    while_asking[6][termios.VEOF] = os.fpathconf(sys.stdin.fileno(), "PC_VDISABLE").to_bytes()
-    termios.tcsetattr(sys.stdin, termios.TCSANOW, while_asking)
+    without_eof = termios.tcgetattr(sys.stdin)
+    disabled = os.fpathconf(sys.stdin.fileno(), "PC_VDISABLE").to_bytes()
+    without_eof[CC][termios.VEOF] = disabled
+    termios.tcsetattr(sys.stdin, termios.TCSANOW, without_eof)
     try:
         yield
     finally:
@@ -113,7 +118,10 @@ def keys_typed_ahead() -> Iterator[None]:
 
 
 def lines_of_input(stays: bool) -> asyncio.Queue[str]:
-    """Yield the lines of standard input as they arrive, except empty ones. Unless `stays`, add `quit` at the end."""
+    """Return a queue that gets the lines of standard input as they arrive, except empty ones.
+
+    Unless `stays` is true, it gets `quit` at the end of the input.
+    """
     loop = asyncio.get_running_loop()
     lines: asyncio.Queue[str] = asyncio.Queue()
 
