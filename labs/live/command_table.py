@@ -1,5 +1,6 @@
 """The table of commands for a live cluster, for the prompt, for scripts and for the panel."""
 
+import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
@@ -10,6 +11,7 @@ from labs.processes.process_cluster import ProcessCluster
 from labs.prompt import grammar
 from labs.prompt.grammar import Arguments, BadCommand, find, split
 from labs.support.text import shown
+from labs.support.usage import PASSED
 from labs.traces.recorder import Recorder
 
 SESSION: Final = "Session"
@@ -63,6 +65,10 @@ class CommandSession(LiveSession):
     ) -> None:
         super().__init__(cluster, shape, recorder)
         self.commands = commands
+        self.exit_status = PASSED
+        """The exit status if the session ends now. It is `FAILED` once a line from a pipe or a file has failed."""
+        self.ended_by_panel = asyncio.Event()
+        """The panel sets this when it gets `quit`, typed or in a script."""
 
 
 def command(usage: str, topic: str, example: str, **more: Any) -> Callable[[Action], LiveCommand]:

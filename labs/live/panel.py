@@ -17,7 +17,7 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from labs.live import scripts
-from labs.live.command_table import SESSION, CommandSession, LiveCommand, carry_out, choices_of, complete
+from labs.live.command_table import SESSION, CommandSession, LiveCommand, choices_of, complete
 from labs.live.live_session import GivenCommand, Trouble
 from labs.live.network_commands import NETWORK
 from labs.live.server_commands import SERVERS
@@ -210,7 +210,11 @@ class Panel:
     async def _carry_out(self, line: str) -> dict[str, Any]:
         first_new = len(self._session.entries)
         try:
-            answer = await carry_out(self._session, line)
+            answer = await scripts.carry_out_or_quit(self._session, line)
+            failed = False
+        except scripts.Quit:
+            self._session.ended_by_panel.set()
+            answer = "the session ends"
             failed = False
         except Trouble as error:
             answer = str(error)

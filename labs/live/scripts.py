@@ -13,6 +13,7 @@ from labs.live.command_table import SESSION, CommandSession, TypedCommand, carry
 from labs.live.layouts import FIRST_CLERKS, Launch, Layout, messages_of
 from labs.live.live_session import GivenCommand, Trouble
 from labs.prompt.grammar import Arguments, BadCommand, find, joined, split
+from labs.prompt.loop import LEAVE
 from labs.traces.history import Operation
 
 SHORTEST_PAUSE: Final = 0.15
@@ -27,6 +28,10 @@ MOST_NESTED: Final = 10
 
 class ScriptFailed(BadCommand):
     """A line of a script has failed. The message contains the line and the reason."""
+
+
+class Quit(Exception):
+    """A script or the panel has given the command `quit`. This ends all running scripts, and the session."""
 
 
 @dataclass(slots=True)
@@ -290,8 +295,15 @@ async def run_(words: TypedCommand) -> str:
     return f"{count} commands of {file} were carried out"
 
 
+async def carry_out_or_quit(session: CommandSession, line: str) -> str:
+    """Like `carry_out`, but raise `Quit` for the words that leave the prompt. They are not in the table of commands."""
+    if line.strip() in LEAVE:
+        raise Quit
+    return await carry_out(session, line)
+
+
 async def run(session: CommandSession, file: Path) -> int:
-    """Carry out a script, and return the number of its commands. Raises `ScriptFailed`."""
+    """Carry out a script, and return the number of its commands. Raises `ScriptFailed` or `Quit`."""
     try:
         lines = _read(file)
     except (OSError, UnicodeDecodeError) as error:
@@ -306,7 +318,7 @@ async def run(session: CommandSession, file: Path) -> int:
                 continue
             count += 1
             try:
-                answer = await carry_out(session, line)
+                answer = await carry_out_or_quit(session, line)
             except Trouble as error:
                 raise ScriptFailed(f"{file}, line {number}: {line.strip()}: {error}") from None
             echo = f"> {line.strip()}"

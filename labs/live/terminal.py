@@ -11,6 +11,7 @@ from labs.live.cluster_state import ClusterPicture
 from labs.live.command_table import CommandSession, carry_out, complete
 from labs.live.live_session import Trouble
 from labs.prompt.loop import at_terminal, converse, show
+from labs.support.usage import FAILED
 
 HISTORY: Final = ".up-history"
 COLOURS: Final = {"running": "ansigreen", "paused": "ansiyellow", "dead": "ansired"}
@@ -39,6 +40,8 @@ async def do(session: CommandSession, line: str) -> bool:
         answer = await carry_out(session, line)
     except Trouble as error:
         show(f"! {error}")
+        if not at_terminal():  # At a terminal, the user has seen the error, so it does not count.
+            session.exit_status = FAILED
         return False
     if answer:
         show(answer)

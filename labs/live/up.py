@@ -21,7 +21,7 @@ from labs.live.data_folder import DataFolder
 from labs.live.layouts import FIRST_CLERKS, Launch, Layout, shape
 from labs.live.live_session import Trouble
 from labs.live.message_commands import messages, send
-from labs.live.scripts import ScriptFailed
+from labs.live.scripts import Quit, ScriptFailed
 from labs.live.session_commands import experiments, help_, until_answered, wait
 from labs.live.terminal import ask
 from labs.processes import leftovers
@@ -187,11 +187,7 @@ async def _run_session(
                 show(f"The data is in {short(data.path)}. docs/anyone/store.md shows how your programs can use it.")
             if panel is not None:
                 show(f"the panel is at {await panel.start()}")
-            if options.script is not None:
-                session.hearers.append(show)
-                await scripts.run(session, options.script)
-                session.hearers.remove(show)
-            return await ask(session, stays=panel is not None or data is not None)
+            return await _until_quit(options, session)
         except ScriptFailed as error:
             show(f"! {error}")
             return FAILED
@@ -205,6 +201,33 @@ async def _run_session(
             if panel is not None:
                 await panel.close()
             _save_session(session)
+
+
+async def _until_quit(options: UpOptions, session: CommandSession) -> int:
+    """Take commands until they end, or until the panel ends the session. Return the exit status."""
+    taking_commands = asyncio.create_task(_take_commands(options, session))
+    ended_by_panel = asyncio.create_task(session.ended_by_panel.wait())
+    try:
+        await asyncio.wait([taking_commands, ended_by_panel], return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        ended_by_panel.cancel()
+        taking_commands.cancel()
+        await asyncio.wait([taking_commands])  # The prompt must restore the terminal.
+    if taking_commands.cancelled():
+        return session.exit_status
+    return taking_commands.result()
+
+
+async def _take_commands(options: UpOptions, session: CommandSession) -> int:
+    """Carry out the script, and then the user's commands. Return the exit status. Raises `ScriptFailed`."""
+    try:
+        if options.script is not None:
+            session.hearers.append(show)
+            await scripts.run(session, options.script)
+            session.hearers.remove(show)
+        return await ask(session, stays=options.web or options.data is not None)
+    except Quit:
+        return session.exit_status
 
 
 async def _check_answers(session: CommandSession) -> None:

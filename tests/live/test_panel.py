@@ -15,7 +15,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labs.report.browser import until
-from tests.live.sessions import NOTHING_LEFT, PATIENT, SOON, UP
+from tests.live.sessions import NOTHING_LEFT, PATIENT, SOON, UP, script
 
 WITHIN: Final = 1000 * SOON
 """The time limit for every change of the page, in milliseconds. The machine may be slow."""
@@ -260,6 +260,21 @@ def test_the_session_is_saved_as_a_script_and_as_a_test(panel: Page) -> None:
         with panel.expect_download() as download:
             panel.get_by_role("button", name=button).click()
         assert line in Path(download.value.path()).read_text().splitlines()
+
+
+@pytest.mark.parametrize("line", ["quit", "run {file}"])
+def test_quit_in_the_panel_ends_the_session(page: Page, tmp_path: Path, line: str) -> None:
+    session = Live("counter", tmp_path)
+    try:
+        command_line = show(page, session).get_by_role("textbox", name="command", exact=True)
+        command_line.fill(line.format(file=script(tmp_path, "quit", "wait 500")))
+        command_line.press("Enter")
+        expect(page.get_by_role("log")).to_contain_text("the session ends", timeout=WITHIN)
+        output, _ = session.process.communicate(timeout=SOON)
+    finally:
+        session.process.kill()
+    assert session.process.returncode == 0
+    assert output.splitlines()[-1] == NOTHING_LEFT
 
 
 def test_light_dark_and_small_windows(panel: Page) -> None:

@@ -3,6 +3,8 @@
 import shutil
 from pathlib import Path
 
+import pytest
+
 from tests.commands import ROOT, lab
 from tests.live.sessions import answers, script, up
 
@@ -70,6 +72,29 @@ def test_a_script_ends_at_an_unexpected_result(tmp_path: Path) -> None:
     assert done.returncode == 1
     assert f'! {file}, line 3: expect a 2: expected "2", got "1"' in done.stdout
     assert "kill" not in done.stdout.partition("line 3")[2]
+
+
+@pytest.mark.parametrize(
+    ("word", "options"),
+    [("quit", ()), ("exit", ("--web",)), ("  q ", ("--data", "data"))],
+    ids=["plain", "web", "data"],
+)
+def test_quit_in_a_script_ends_the_session(tmp_path: Path, word: str, options: tuple[str, ...]) -> None:
+    """With `--web` or `--data`, the end of the input alone would not end the session."""
+    file = script(tmp_path, "put a 1", word, "put b 2")
+    done = up(tmp_path, "lab2", "put c 3", options=("--script", str(file), *options))
+    assert done.returncode == 0, done.stdout
+    assert list(answers(done)) == ["put a 1"]
+    assert "put a 1" in (tmp_path / "run/kvpaxos/session.lab").read_text().splitlines()
+
+
+@pytest.mark.parametrize(("first_line", "status"), [("wait 0", 0), ("nonsense", 1)])
+def test_quit_in_an_inner_script_ends_the_session_with_its_status(tmp_path: Path, first_line: str, status: int) -> None:
+    (tmp_path / "inner.lab").write_text("put a 1\nquit\nput b 2\n")
+    (tmp_path / "outer.lab").write_text("run inner.lab\nput c 3\n")
+    done = up(tmp_path, "lab1", first_line, "run outer.lab", "put d 4")
+    assert done.returncode == status, done.stdout
+    assert list(answers(done)) == [first_line, "run outer.lab", "put a 1"]
 
 
 def test_a_script_that_runs_itself_is_stopped(tmp_path: Path) -> None:

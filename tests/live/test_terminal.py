@@ -283,6 +283,16 @@ def test_the_prompt_completes_commands_and_keys(tmp_path: Path) -> None:
         assert terminal.process.returncode == 0
 
 
+def test_quit_in_a_script_ends_the_session_at_a_terminal(tmp_path: Path) -> None:
+    with Terminal(tmp_path) as terminal:
+        terminal.type("nonsense\r")
+        terminal.until("There is no command")
+        terminal.type(f"run {script(tmp_path, 'quit')}\r")
+        terminal.until(NOTHING_LEFT)
+        terminal.ends()
+        assert terminal.process.returncode == 0, "at a terminal, a failed command does not change the status"
+
+
 def test_keys_typed_while_a_command_runs_are_kept_for_the_next_prompt(tmp_path: Path) -> None:
     with Terminal(tmp_path) as terminal:
         terminal.type("wait 1\r")
