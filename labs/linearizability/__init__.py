@@ -5,7 +5,8 @@ A history is linearizable if a single server that does one operation at a time c
 * `keys`: Checks gets, puts and appends, one key at a time. The tests of labs 1 to 3 need only this.
 * `transactions`: Checks keys that transactions or swaps tie together.
 * `files`: The commands `lab linearizable` and `lab recheck`, which read histories from files.
-* `values`, `micro_operations`, `phrases`: Values that are not strings, the parts of a transaction, and both in words.
+* `values`, `micro_operations`, `phrases`: Values that are not strings, the parts of a transaction, and the words that
+  describe an operation.
 
 The search gives up after a number of steps, not after a time, so a history has the same verdict on every machine. If
 it gives up, the verdict is "inconclusive", never "passed".
@@ -26,7 +27,7 @@ from labs.traces.history import Operation
 STEP_LIMIT: Final = 2_000_000
 """The maximum number of steps for all searches in one history together. In each step, a search tries one operation."""
 ENDLESS: Final = 1e14
-"""More steps than anybody waits for. Unlike infinity, this number shows how many were used."""
+"""A budget that is never used up. It is finite, so that a subtraction shows how many steps were used."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +41,7 @@ class Verdict:
     operations: tuple[Operation, ...] = ()
     """The operations in the explanation: first the one with the wrong answer, then those that prove the mistake.
 
-    With transactions, there are none if not even a wrong answer could be found.
+    In a history with transactions, this is empty if the checker could not tell which answer is wrong.
     """
     anomaly: str = ""
     """The kind of mistake: one of `epochs.Anomaly`, or of those in `serial_explain`. Empty if none was found."""
@@ -73,38 +74,42 @@ def check_lazily(operations: list[Operation], step_limit: float, is_thorough: bo
     if has_transactions(operations):
         return _check_transactions(operations, step_limit, is_thorough)
     keys = by_key(operations)
-    found = decide(keys, step_limit)
-    if found is None:
+    outcome = decide(keys, step_limit)
+    if outcome is None:
         return True, lambda: Verdict(True)
-    if isinstance(found, Undecided):
-        return None, lambda: Verdict(None, _gave_up(found.key, step_limit, found.reason), key=found.key)
+    if isinstance(outcome, Undecided):
+        return None, lambda: Verdict(None, _gave_up(outcome.key, step_limit, outcome.reason), key=outcome.key)
 
     def explained() -> Verdict:
-        anomaly, text, witness = explain(keys[found.key], found.progress, is_quick=not is_thorough)
-        return Verdict(False, text, witness, anomaly, found.key)
+        anomaly, text, witness = explain(keys[outcome.key], outcome.progress, is_quick=not is_thorough)
+        return Verdict(False, text, witness, anomaly, outcome.key)
 
     return False, explained
 
 
 def has_transactions(operations: Iterable[Operation]) -> bool:
     """Return whether any operation is a txn or a swap."""
-    return not {each.op for each in operations}.isdisjoint(("txn", "swap"))
+    kinds = {each.op for each in operations}
+    return "txn" in kinds or "swap" in kinds
 
 
 def _check_transactions(operations: list[Operation], step_limit: float, is_thorough: bool) -> LazyVerdict:
     from labs.linearizability.transactions import serial_explain, serial_search, serial_steps
 
-    def refuted(found: serial_explain.SerialAnomaly) -> Verdict:
-        return Verdict(False, found.text, found.operations, found.anomaly, found.key)
+    def refuted(anomaly: serial_explain.SerialAnomaly) -> Verdict:
+        return Verdict(False, anomaly.text, anomaly.operations, anomaly.anomaly, anomaly.key)
 
     if misread := serial_explain.misread(operations):
         return False, lambda: refuted(misread)
-    joined = {key for each in operations if each.op in ("txn", "swap") for key in each.all_keys}
-    others = [each for each in operations if each.op != "txn" and each.key not in joined]
-    ok, of_others = check_lazily(others, step_limit, is_thorough)
+    tied_keys: set[str] = set()
+    for each in operations:
+        if each.op in ("txn", "swap"):
+            tied_keys.update(each.all_keys)
+    other_operations = [each for each in operations if each.op != "txn" and each.key not in tied_keys]
+    ok, explain_others = check_lazily(other_operations, step_limit, is_thorough)
     if ok is False:
-        return ok, of_others
-    history = [each for each in operations if each.op == "txn" or each.key in joined]
+        return ok, explain_others
+    history = [each for each in operations if each.op == "txn" or each.key in tied_keys]
     work = Budget(ENDLESS)
     try:
         serial_search.require_order(history, Budget(step_limit), work)
@@ -117,15 +122,15 @@ def _check_transactions(operations: list[Operation], step_limit: float, is_thoro
             f"gave up on the transactions: {step_limit:,} steps of the search were not enough to decide. Give each"
             " write a value of its own, use fewer swaps or fewer clients at once, or allow more steps",
         )
-    return ok, of_others
+    return ok, explain_others
 
 
 def by_key(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
     """Return the operations on each key."""
-    found: defaultdict[str, list[Operation]] = defaultdict(list)
+    histories: defaultdict[str, list[Operation]] = defaultdict(list)
     for operation in operations:
-        found[operation.key].append(operation)
-    return found
+        histories[operation.key].append(operation)
+    return histories
 
 
 def legal_prefix(operations: Iterable[Operation], verdict: Verdict) -> list[Operation] | None:

@@ -49,11 +49,13 @@ def looks_like_steps(value: object) -> bool:
 def parse(value: Any) -> list[MicroOperation]:
     """Return the micro-operations in the value of an event. Raises `ValueError`."""
     steps = []
-    for each in value if isinstance(value, tuple | list) else [value]:
+    items = value if isinstance(value, tuple | list) else [value]
+    for each in items:
         if (verb := _verb(each)) is None:
             got = shown(marked(each))
             raise ValueError(f"expected a txn to have [:r key value], [:w key value] or [:append key value], got {got}")
-        steps.append(MicroOperation(verb, encoded(each[1]), each[2] if len(each) > 2 else None))
+        step_value = each[2] if len(each) > 2 else None
+        steps.append(MicroOperation(verb, encoded(each[1]), step_value))
     return steps
 
 
@@ -68,39 +70,50 @@ def _verb(step: object) -> Verb | None:
 
 def are_same(asked: Sequence[MicroOperation], done: Sequence[MicroOperation]) -> bool:
     """Return whether two lists of micro-operations differ only in the results of their reads."""
-    return len(asked) == len(done) and all(
-        one[:2] == other[:2] and (one.verb == "read" or literal(one.value) == literal(other.value))
-        for one, other in zip(asked, done, strict=True)
-    )
+    if len(asked) != len(done):
+        return False
+    for one, other in zip(asked, done, strict=True):
+        if one.verb != other.verb or one.key != other.key:
+            return False
+        if one.verb != "read" and literal(one.value) != literal(other.value):
+            return False
+    return True
 
 
 def transaction(
     client: str, steps: Sequence[MicroOperation], call: float, end: float | None, lists: Container[str]
 ) -> Transaction:
-    """Sum up micro-operations. `lists` has the keys with appends. Raises `ValueError`."""
+    """Combine micro-operations into one operation. `lists` has the keys with appends. Raises `ValueError`."""
     steps = [MicroOperation(step.verb, step.key, _encoded(step, step.key in lists)) for step in steps]
     reads: dict[str, str | None] = {}
     writes: dict[str, str] = {}
-    found = Transaction(client, "txn", steps[0].key if steps else "", call=call, return_=end, steps=steps, appends={})
+    first_key = steps[0].key if steps else ""
+    txn = Transaction(client, "txn", first_key, call=call, return_=end, steps=steps, appends={})
     for verb, key, value in steps:
-        own = found.appends.get(key, "")
+        appended = txn.appends.get(key, "")
         if verb == "write":
             writes[key] = value
         elif verb == "append":
-            found.appends[key] = own + value
+            txn.appends[key] = appended + value
         elif end is not None:
-            right = writes[key] if key in writes else f"{reads.setdefault(key, value.removesuffix(own))}{own}"
-            if value != right:
-                found.misread = key
-    found.reads, found.writes = reads or None, writes or None
-    return found
+            if key in writes:
+                expected = writes[key]
+            else:
+                value_before_txn = reads.setdefault(key, value.removesuffix(appended))
+                expected = f"{value_before_txn}{appended}"
+            if value != expected:
+                txn.misread = key
+    txn.reads = reads or None
+    txn.writes = writes or None
+    return txn
 
 
 def undone(steps: Sequence[MicroOperation], has_failed: bool) -> Iterator[tuple[str, str]]:
     """Yield each key and value that a txn wrote in vain: it failed, or wrote the key again."""
-    last = {step.key: step for step in steps if step.verb == "write"}
+    last_writes = {step.key: step for step in steps if step.verb == "write"}
     for step in steps:
-        if step.verb != "read" and (has_failed or last.get(step.key, step) is not step):
+        is_overwritten = step.key in last_writes and last_writes[step.key] is not step
+        if step.verb != "read" and (has_failed or is_overwritten):
             yield step.key, _encoded(step, step.verb == "append")
 
 
@@ -110,8 +123,6 @@ def _encoded(step: MicroOperation, is_list: bool) -> str:
     if step.verb == "write" and is_list:
         raise ValueError(f"key {shown(step.key)} has both writes and appends. Check each workload on its own")
     # A list without any appends is read as [] or nil.
-    return (
-        listed(step.value)
-        if isinstance(step.value, tuple | list) and (is_list or not step.value)
-        else encoded(step.value)
-    )
+    if isinstance(step.value, tuple | list) and (is_list or not step.value):
+        return listed(step.value)
+    return encoded(step.value)

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from labs.linearizability.keys.ranks import original
-from labs.linearizability.micro_operations import Transaction
+from labs.linearizability.micro_operations import MicroOperation, Transaction
 from labs.linearizability.values import Name, marked, pair, shown
 from labs.traces.history import Operation
 
@@ -22,11 +22,11 @@ def describe(operation: Operation) -> str:
     begin, finish = original(operation).call, original(operation).return_
     if operation.return_ is None or finish is None:
         return f"{call} by {client} ({time_text(begin)} to no answer yet)"
-    begun, ended = times_text(begin, finish)
-    return f"{call} by {client} ({begun} to {ended})"
+    begin_text, finish_text = times_text(begin, finish)
+    return f"{call} by {client} ({begin_text} to {finish_text})"
 
 
-def told(operation: Operation) -> str:
+def describe_with_answer(operation: Operation) -> str:
     """Describe an operation of a history with transactions, and its answer."""
     if operation.return_ is None:
         return describe(operation)
@@ -34,27 +34,42 @@ def told(operation: Operation) -> str:
         return f"{describe(operation)} gave {answer_of(operation)}"
     if isinstance(operation, Transaction):
         reads = [(step.key, step.value or NIL) for step in operation.steps if step.verb == "read"]
+    elif operation.op == "get":
+        reads = [(operation.key, operation.result)]
     else:
-        reads = [(operation.key, operation.result)] if operation.op == "get" else [*(operation.reads or {}).items()]
+        reads = list((operation.reads or {}).items())
     return f"{describe(operation)} gave {_values(reads)}" if reads else describe(operation)
 
 
 def _arguments(operation: Operation) -> str:
     if isinstance(operation, Transaction):
-        return "; ".join(
-            f"read {shown(key)}" if verb == "read" else f"{verb} {_values([(key, value)])}"
-            for verb, key, value in operation.steps
-        )
+        return "; ".join(_step_text(step) for step in operation.steps)
     if operation.op == "txn":
-        reads = [f"read {', '.join(map(shown, operation.reads))}"] if operation.reads else []
-        writes = [f"write {_values(operation.writes.items())}"] if operation.writes else []
-        return "; ".join(reads + writes)
-    values = {"get": (), "cas": (operation.expected, operation.value)}.get(operation.op, (operation.value,))
-    return ", ".join(shown(each or "") for each in (operation.key, *values))
+        parts = []
+        if operation.reads:
+            keys = ", ".join(shown(key) for key in operation.reads)
+            parts.append(f"read {keys}")
+        if operation.writes:
+            parts.append(f"write {_values(operation.writes.items())}")
+        return "; ".join(parts)
+    arguments: list[str | None] = [operation.key]
+    if operation.op == "cas":
+        arguments.append(operation.expected)
+    if operation.op != "get":
+        arguments.append(operation.value)
+    return ", ".join(shown(each or "") for each in arguments)
+
+
+def _step_text(step: MicroOperation) -> str:
+    if step.verb == "read":
+        return f"read {shown(step.key)}"
+    return f"{step.verb} {_values([(step.key, step.value)])}"
 
 
 def _values(values: Iterable[tuple[str, str | None]]) -> str:
-    return "{" + ", ".join(pair(shown(key), shown(value or "")) for key, value in dict.fromkeys(values)) + "}"
+    """Format keys and their values as a map. A pair that occurs several times is shown once."""
+    pairs = [pair(shown(key), shown(value or "")) for key, value in dict.fromkeys(values)]
+    return "{" + ", ".join(pairs) + "}"
 
 
 def answer_of(operation: Operation) -> str:
@@ -65,9 +80,9 @@ def answer_of(operation: Operation) -> str:
 def times_text(begin: float, finish: float) -> tuple[str, str]:
     """Format two times with enough digits to show the difference between them."""
     for digits in (3, 6, 9):
-        texts = time_text(begin, digits), time_text(finish, digits)
-        if texts[0] != texts[1] or begin == finish:
-            return texts
+        begin_text, finish_text = time_text(begin, digits), time_text(finish, digits)
+        if begin_text != finish_text or begin == finish:
+            return begin_text, finish_text
     return repr(begin), repr(finish)
 
 

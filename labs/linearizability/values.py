@@ -27,7 +27,7 @@ class EdnNumber(Name):
 
 
 class Members(dict[str, object]):
-    """A set of EDN, by the `literal` of each member. A set of Python would take 1 and true for the same member."""
+    """An EDN set. The key of each member is its `literal`, because a Python set treats 1 and true as equal."""
 
 
 def encoded(value: object) -> str:
@@ -60,11 +60,12 @@ def literal(value: object) -> str:
         case float() if value.is_integer():
             return str(int(value))
         case list() | tuple():
-            return f"[{', '.join(map(literal, value))}]"
+            return "[" + ", ".join(map(literal, value)) + "]"
         case Members():
-            return f"#{{{', '.join(sorted(value))}}}"
+            return "#{" + ", ".join(sorted(value)) + "}"
         case dict():
-            return f"{{{', '.join(sorted(pair(literal(key), literal(each)) for key, each in value.items()))}}}"
+            pairs = sorted(pair(literal(key), literal(each)) for key, each in value.items())
+            return "{" + ", ".join(pairs) + "}"
     return json.dumps(value, ensure_ascii=False)
 
 
@@ -79,15 +80,19 @@ def plain(value: object) -> Any:
         case EdnNumber():
             return float(value.removesuffix("M"))
         case Members():
-            return [*map(plain, value.values())]
+            return list(map(plain, value.values()))
         case dict():
-            return {
-                json.loads(key) if isinstance(key, Name) and key[0] == '"' else str(key): plain(each)
-                for key, each in value.items()
-            }
+            return {_plain_key(key): plain(each) for key, each in value.items()}
         case tuple() | list():
-            return [*map(plain, value)]
+            return list(map(plain, value))
     return str(value) if isinstance(value, Name) else value
+
+
+def _plain_key(key: object) -> Any:
+    """Convert the key of a map to a string. The EDN reader keeps a string key as its literal, with the quotes."""
+    if isinstance(key, Name) and key[0] == '"':
+        return json.loads(key)
+    return str(key)
 
 
 def bare(value: str) -> str:
@@ -97,14 +102,19 @@ def bare(value: str) -> str:
 
 def shown(value: str, start: int = 0) -> str:
     """Format a value, from character `start` on. Only strings get quotes. Of a long list, show the end."""
-    if value.startswith(OPEN) and is_list(value):
-        items = bare(value[:-1]).replace(END_OF_ITEM, ", ")
-        return f"[{items}]" if len(items) <= text.SHOWN else f"[…, {items[-text.SHOWN :].split(', ', 1)[-1]}]"
-    return text.shown_part(bare(value)) if value.startswith(OPEN) else text.shown(value, start)
+    if not value.startswith(OPEN):
+        return text.shown(value, start)
+    if not is_list(value):
+        return text.shown_part(bare(value))
+    items = bare(value.removesuffix(END_OF_ITEM)).replace(END_OF_ITEM, ", ")
+    if len(items) <= text.SHOWN:
+        return f"[{items}]"
+    last_items = items[-text.SHOWN :].split(", ", 1)[-1]  # without the first item, which may be cut
+    return f"[…, {last_items}]"
 
 
-def contrast(came: str, expected: str) -> tuple[str, str]:
+def contrast(actual: str, expected: str) -> tuple[str, str]:
     """Format two different values. If they are long strings, show the part where the difference begins."""
-    if came.startswith(OPEN) or expected.startswith(OPEN):
-        return shown(came), shown(expected)
-    return text.contrast(came, expected)
+    if actual.startswith(OPEN) or expected.startswith(OPEN):
+        return shown(actual), shown(expected)
+    return text.contrast(actual, expected)

@@ -32,8 +32,10 @@ def _after(each, values):
     for verb, key, value in each.steps:
         if verb == "read":
             fits &= new.get(key, "") == value
+        elif verb == "append":
+            new[key] = new.get(key, "") + value
         else:
-            new[key] = new.get(key, "") * (verb == "append") + value
+            new[key] = value
     return fits, new
 
 

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from labs.linearizability import STEP_LIMIT, check, legal_prefix
 from labs.linearizability.keys.epochs import Ambiguous, end, find_flaw, legal_order
 from labs.linearizability.keys.explain import MANY, Judge, expected_value, relaxed
-from labs.linearizability.keys.glance import is_plain
+from labs.linearizability.keys.glance import likely_order_fits
 from labs.linearizability.keys.ranks import Ranked, ranked
 from labs.linearizability.keys.search import Budget, search
 from labs.traces.history import Operation, OperationKind
@@ -155,8 +155,8 @@ def answer(random: Random, operations: list[Operation]) -> None:
 def compare(history: list[Operation]) -> str:
     """Check that all results for a history agree with brute force. Return which check decided, and the result."""
     expected = is_linearizable(history)
-    plain = is_plain(history)
-    assert expected or not plain, f"the check at a glance is wrong about {history}"
+    fits_at_a_glance = likely_order_fits(history)
+    assert expected or not fits_at_a_glance, f"the check at a glance is wrong about {history}"
     order = search(history, Budget(STEP_LIMIT))
     assert (order is not None) == expected, f"the search is wrong about {history}"
     assert order is None or explained(order, history), f"the search gave a wrong order of {history}: {order}"
@@ -173,9 +173,11 @@ def compare(history: list[Operation]) -> str:
     verdict = check(history)
     assert verdict.ok == expected, f"the check is wrong about {history}"
     if expected:
-        return f"{decided}: linearizable{', at a glance' * plain}"
+        return f"{decided}: linearizable, at a glance" if fits_at_a_glance else f"{decided}: linearizable"
     compare_explanation(history)
-    return f"{decided}: {verdict.anomaly}{', which many contradict' * verdict.explanation.endswith(MANY)}"
+    if verdict.explanation.endswith(MANY):
+        return f"{decided}: {verdict.anomaly}, which many contradict"
+    return f"{decided}: {verdict.anomaly}"
 
 
 def compare_explanation(history: list[Operation]) -> None:

@@ -282,19 +282,20 @@ def test_a_good_history_has_a_picture_too(tmp_path: Path, lines: tuple[str, ...]
 # --- lab recheck -----------------------------------------------------------------------------------------------------
 
 
-def test_recheck_judges_the_saved_histories_of_a_run(tmp_path: Path) -> None:
+@pytest.mark.parametrize("command", ["linearizable", "recheck"])
+def test_the_saved_histories_of_a_run_are_judged(tmp_path: Path, command: str) -> None:
     run = tmp_path / "run"
     for name, lines in {"kvpaxos/test_a.process": [PUT, FRESH], "kvpaxos/test_b.sim/7": [PUT, STALE]}.items():
         (run / name).mkdir(parents=True)
         (run / name / "history.jsonl").write_text("\n".join(lines))
     (run / "paxos").mkdir()
     (run / "paxos" / "history.jsonl").touch()  # the tests of this suite have no clerks
-    result = CliRunner().invoke(lab, ["recheck", str(run)], standalone_mode=False)
+    result = CliRunner().invoke(lab, [command, str(run)], standalone_mode=False)
     assert status(result) == 1
     assert "kvpaxos/test_b.sim/7\n  stale read" in result.output
     assert "1 of 2 histories linearizable" in result.output
     shutil.rmtree(run / "kvpaxos" / "test_b.sim")
-    result = CliRunner().invoke(lab, ["recheck", str(run), "--json"], standalone_mode=False)
+    result = CliRunner().invoke(lab, [command, str(run), "--json"], standalone_mode=False)
     assert status(result) == 0
     assert [each["linearizable"] for each in json.loads(result.output)["histories"]] == [True]
 
@@ -332,6 +333,19 @@ def test_recheck_goes_on_after_a_history_that_cannot_be_read(tmp_path: Path) -> 
     result = CliRunner().invoke(lab, ["recheck", str(tmp_path), "--json"], standalone_mode=False)
     found = json.loads(result.output)
     assert list(found["unreadable"]) == ["kvpaxos/test_a", "kvpaxos/test_c"]
+
+
+@pytest.mark.parametrize(
+    ("words", "complaint"),
+    [
+        ([".", "--verdict-only"], "are for files"),
+        ([".", "."], "Name either files, or one run"),
+        (["nowhere"], "there is no file or run nowhere"),
+    ],
+)
+def test_a_run_is_not_taken_for_a_file(words: list[str], complaint: str) -> None:
+    with pytest.raises(BadUsage, match=complaint):
+        status(CliRunner().invoke(lab, ["linearizable", *words], standalone_mode=False))
 
 
 def test_recheck_needs_a_run_with_histories(tmp_path: Path) -> None:

@@ -34,7 +34,8 @@ def small_history(random):
         each.value = {"swap": random.choice("abc"), "get": None, "txn": None}.get(each.op, value)
         if each.op == "txn":
             each.reads = dict.fromkeys(random.sample("abc", random.randint(0, 3)))
-            each.writes = {key: key * (now % 2) + value for key in random.sample("abc", random.randint(0, 2))}
+            written_keys = random.sample("abc", random.randint(0, 2))
+            each.writes = {key: key + value if now % 2 else value for key in written_keys}
         if each.op == "cas":
             each.expected = random.choice(states)[each.key]
         values = {key: (random.choice(states) if random.random() < 0.3 else states[-1])[key] for key in "abc"}

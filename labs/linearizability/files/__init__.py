@@ -1,7 +1,7 @@
 """Check histories that are saved in files.
 
 * `judging`: The commands `lab linearizable` and `lab recheck`.
-* `reading`: Reads a file in any known format into a `recording`.
+* `reading`: Reads a file in any known format. `recording` has the class for the result.
 * `json_history`: Our own format. `extras` decides about fields that it does not have.
 * `jepsen`: The formats of other tools, with `edn` and `jepsen_log`.
 * `initial`: Keys that do not start empty.

@@ -15,12 +15,22 @@ from labs.linearizability.values import EdnNumber, Members, Name, literal
 
 COMMENT: Final = r";[^\0-\x08\n-\x1f\x85\udc85\u2028\u2029]*"
 """A comment ends at anything that some program takes for the end of a line. Otherwise it could swallow events."""
-TOKEN: Final = re.compile(COMMENT + r'|\n|"(?:[^"\\]++|\\.)*+"|#[{_]|(?:\\.|[^\s,;"()\[\]{}])[^\s,;"()\[\]{}]*|[^\s,]')
+TOKEN: Final = re.compile(
+    COMMENT
+    + r"|\n"
+    + r'|"(?:[^"\\]++|\\.)*+"'  # a string
+    + r"|#[{_]"  # the start of a set, or the mark that discards a value
+    + r'|(?:\\.|[^\s,;"()\[\]{}])[^\s,;"()\[\]{}]*'  # a word, a number or a character
+    + r"|[^\s,]"  # a bracket, or a quote without its partner
+)
 INTEGER: Final = re.compile(r"[+-]?\d+N?")
 FLOAT: Final = re.compile(r"[+-]?\d+(\.\d*)?([eE][+-]?\d{1,9})?M?")
 CLOSING: Final = {"(": ")", "[": "]", "{": "}", "#{": "}"}
 CONSTANTS: Final = {"nil": None, "true": True, "false": False}
 END: Final = ""
+"""The token at the end of the text."""
+TOKEN_SHOWN: Final = 40
+"""An error message shows at most this many characters of a token."""
 
 
 class Reader:
@@ -45,9 +55,11 @@ class Reader:
 
     def entries(self) -> Iterator[tuple[int, Any]]:
         """Yield each value with its line. If the whole text is one list or vector, yield its items."""
-        token, closing = self._next(0), END
+        token = self._next(0)
+        closing = END
         if token in ("(", "["):
-            token, closing = self._next(0), CLOSING[token]
+            closing = CLOSING[token]
+            token = self._next(0)
         while token != closing:
             yield self._line, self._value(token, 0)
             token = self._next(0)
@@ -82,7 +94,7 @@ class Reader:
         except UnicodeEncodeError:
             raise BadLine(f"line {self._line} is not UTF-8") from None
         except ValueError:
-            raise self._bad(f"invalid value {token[:40]}") from None
+            raise self._bad(f"invalid value {token[:TOKEN_SHOWN]}") from None
 
     def _atom(self, token: str) -> Any:
         token.encode()  # refuses bytes that could not be decoded
@@ -97,13 +109,15 @@ class Reader:
         items = []
         while (token := self._next(depth)) != CLOSING[opening]:
             items.append(self._value(token, depth))
+        if opening == "#{":
+            return Members((literal(each), each) for each in items)
         if opening != "{":
-            return Members((literal(each), each) for each in items) if opening == "#{" else tuple(items)
+            return tuple(items)
         keys = [key if isinstance(key, Name) else Name(literal(key)) for key in items[::2]]
-        found = dict(zip(keys, items[1::2], strict=False))
-        if 2 * len(found) != len(items):
+        mapping = dict(zip(keys, items[1::2], strict=False))
+        if 2 * len(mapping) != len(items):
             raise self._bad("a map has a key twice, or a key without a value")
-        return found
+        return mapping
 
     def _bad(self, reason: str) -> BadLine:
         return BadLine(f"line {self._line} cannot be read as EDN: {reason}")

@@ -15,18 +15,25 @@ OF_TXN: Final = ("reads", "writes")
 SUCCESS: Final = re.compile(r"ok(ay)?|succe\w*|true|yes|done|(committ|complet|appli|ack)ed", re.IGNORECASE)
 FAILURE: Final = re.compile(r"err|fail|abort|reject|refus|exception|timed?.?out|unknown|^info$", re.IGNORECASE)
 OUTCOME: Final = re.compile(r"status|outcome|(^|_)(code|ok|res|result)$", re.IGNORECASE)
+HTTP_OK: Final = 200
 HOW_TO_FAIL: Final = 'Write "result": false if the operation had no effect, or "return": null if that is unknown'
 
 
 def beside_return(records: Iterable[object]) -> set[str]:
     """Return the fields that occur together with a time of return, and so are not another name for it."""
-    return {name for each in records if isinstance(each, dict) and each.get("return") is not None for name in each}
+    names: set[str] = set()
+    for record in records:
+        if isinstance(record, dict) and record.get("return") is not None:
+            names.update(record)
+    return names
 
 
 def ignored(fields: Mapping[str, Any], not_times: Collection[str]) -> list[str]:
     """Return the unknown fields of an operation. Raises `ValueError` if one of them may change its meaning."""
-    names = [name for name in fields if name not in FIELDS and (fields["op"] != "txn" or name not in OF_TXN)]
-    counts_as_done = fields.get("return") is not None and (fields.get("result") is not False or fields["op"] == "cas")
+    known = FIELDS.union(OF_TXN) if fields["op"] == "txn" else FIELDS
+    names = [name for name in fields if name not in known]
+    has_failed = fields.get("result") is False and fields["op"] != "cas"
+    counts_as_done = fields.get("return") is not None and not has_failed
     for name in names:
         if name in (*OF_TXN, "expected") and fields[name] is not None:
             raise ValueError(f'"{name}" does not go with "op": "{fields["op"]}". See `lab linearizable --help`')
@@ -44,7 +51,7 @@ def ignored(fields: Mapping[str, Any], not_times: Collection[str]) -> list[str]:
 
 def is_success(value: object) -> bool:
     """Whether a result or status is empty, or plainly reports success."""
-    return value in (None, "", 200) or bool(SUCCESS.fullmatch(str(value)))
+    return value in (None, "", HTTP_OK) or bool(SUCCESS.fullmatch(str(value)))
 
 
 def _may_be_failure(name: str, value: object) -> bool:

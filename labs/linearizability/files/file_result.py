@@ -35,20 +35,25 @@ class FileResult:
     prefix: Sequence[Operation] | None = ()
     """See `legal_prefix`."""
     guess: Guess | None = None
-    """Another initial value."""
+    """Another initial value of the keys, which may explain a refuted history."""
 
     @property
     def model(self) -> str:
-        """What a correct history is called."""
+        """The name of the consistency model that the history is checked against."""
         is_serial = self.recording.has_micro_operations or has_transactions(self.recording.operations)
         return "strictly serializable" if is_serial else "linearizable"
 
     def headline(self) -> str:
         """Return the verdict in one line."""
-        sizes = [counted(number, things[:-1]) for things, number in self._sizes().items()]
+        sizes = [counted(number, plural.removesuffix("s")) for plural, number in self._sizes().items()]
         if self.recording.failed:
             sizes[0] += f" and {self.recording.failed:,} that failed"
-        answer = "inconclusive" if self.verdict.ok is None else "not " * (not self.verdict.ok) + self.model
+        if self.verdict.ok is None:
+            answer = "inconclusive"
+        elif self.verdict.ok:
+            answer = self.model
+        else:
+            answer = f"not {self.model}"
         return f"{self.file}: {answer} ({', '.join(sizes)}, {self.seconds:.2f} s)"
 
     def details(self) -> Iterator[str]:
@@ -89,7 +94,7 @@ class FileResult:
             **self._sizes(),
             "failed": recording.failed,
             "ignored_fields": sorted(recording.ignored),
-            "notes": [*self.notes()],
+            "notes": list(self.notes()),
             "witness": [{**_plain(sources[place]), "line": lines[place]} for place in witness],
             "legal_prefix": None if self.prefix is None else [lines[place] for place in self._places(self.prefix)],
             "seconds": round(self.seconds, 3),
@@ -97,11 +102,16 @@ class FileResult:
 
     def undone(self) -> str:
         """Name the transaction that wrote a value from nowhere, but did not commit it. Otherwise return ""."""
-        if self.verdict.anomaly == "value from nowhere":
-            read = reads_of(self.verdict.operations[0]).get(self.verdict.key or "", "")
-            for (key, value), line in self.recording.undone.items():
-                if key == self.verdict.key and (value in read if is_list(value) else value == read):
-                    return f"The transaction on line {line} wrote {shown(value)}, but it failed or wrote the key again."
+        if self.verdict.anomaly != "value from nowhere":
+            return ""
+        reads = reads_of(self.verdict.operations[0])
+        read_value = reads.get(self.verdict.key or "", "")
+        for (key, value), line in self.recording.undone.items():
+            if key != self.verdict.key:
+                continue
+            was_read = (value in read_value) if is_list(value) else (value == read_value)
+            if was_read:
+                return f"The transaction on line {line} wrote {shown(value)}, but it failed or wrote the key again."
         return ""
 
     def _sizes(self) -> dict[str, int]:
@@ -111,7 +121,9 @@ class FileResult:
 
     def _places(self, wanted: Sequence[Operation]) -> list[int]:
         """Return the position of each wanted operation. The puts of --initial have none."""
-        places = {id(each): place for place, each in enumerate(self.recording.operations)} if wanted else {}
+        if not wanted:
+            return []
+        places = {id(each): place for place, each in enumerate(self.recording.operations)}
         return [places[id(each)] for each in wanted if id(each) in places]
 
 
@@ -120,7 +132,7 @@ def facts(verdict: Verdict) -> dict[str, Any]:
     return {
         "linearizable": verdict.ok,
         "anomaly": verdict.anomaly or None,
-        "key": verdict.key and bare(verdict.key),
+        "key": None if verdict.key is None else bare(verdict.key),
         "explanation": bare(verdict.explanation),
     }
 

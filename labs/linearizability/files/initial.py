@@ -5,7 +5,6 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from itertools import islice
 from typing import Final, NamedTuple
 
 from labs.linearizability import check_lazily
@@ -21,7 +20,8 @@ CLIENT: Final = "--initial"
 GUESSES: Final = 3
 """How many other initial values are tried."""
 STEPS: Final = 10_000
-"""Each of them gets this many steps of the search, and ten more for each operation."""
+STEPS_PER_OPERATION: Final = 10
+"""The search for each guess gets `STEPS` steps, and this many more for each operation."""
 EARLY: Final = 10
 """The guesses come from this many of the first reads of a key."""
 
@@ -42,14 +42,19 @@ def parse(text: str, is_edn: bool) -> str:
 def starting_with(value: str, operations: Sequence[Operation]) -> list[Operation]:
     """Return the history with a first put of this value to each key. Raises `BadLine`."""
     if not value or not operations:
-        return [*operations]
-    for key, tail in (append for each in operations for append in appends_of(each).items()):
-        if is_list(tail) or value.startswith(OPEN):
-            raise BadLine(f"key {shown(key)} has appends, so it cannot start as {shown(value)}. Leave out --initial")
+        return list(operations)
+    for operation in operations:
+        for key, tail in appends_of(operation).items():
+            if is_list(tail) or value.startswith(OPEN):
+                raise BadLine(
+                    f"key {shown(key)} has appends, so it cannot start as {shown(value)}. Leave out --initial"
+                )
     first = min(each.call for each in operations)
+    # Subtracting 1 does not change a very large float.
     time = first - 1 if first - 1 < first else math.nextafter(first, -math.inf)
     keys = dict.fromkeys(key for each in operations for key in each.all_keys)
-    return [*(Operation(CLIENT, "put", key, value, None, time, time) for key in keys), *operations]
+    puts = [Operation(CLIENT, "put", key, value, None, time, time) for key in keys]
+    return [*puts, *operations]
 
 
 class Guess(NamedTuple):
@@ -65,34 +70,48 @@ def guess(operations: Sequence[Operation], tried: str, step_limit: float) -> Gue
 
     Return one that makes it correct, or else one that an early read found although nobody wrote it.
     """
-    reads = [*_early_reads(operations)]
+    reads = list(_early_reads(operations))
+    read_values = [value for _, _, value in reads]
     tails = {tail for each in operations for tail in appends_of(each).values()}
-    if any(is_list(text) for text in (*tails, *(value for _, _, value in reads))):
+    if any(is_list(text) for text in (*tails, *read_values)):
         return None  # lists always start empty
-    sources = Sources(operations)
-    unwritten = (value for each, key, value in reads if not any(sources.origin(key, value).head.before(each)))
-    certain = next(unwritten, None)
-    seen = [value for _, _, value in reads[:EARLY]] if certain is None else [certain]
-    starts = dict.fromkeys(start for value in seen for start in _starts(value, tails) if start != tried)
-    for value in islice(starts, GUESSES):
+    unwritten = _first_unwritten(reads, Sources(operations))
+    seen = read_values[:EARLY] if unwritten is None else [unwritten]
+    starts = dict.fromkeys(start for value in seen for start in _starts(value, tails))
+    untried = [start for start in starts if start != tried]
+    for value in untried[:GUESSES]:
         with suppress(BadLine):
             history = starting_with(value, operations)
-            if check_lazily(history, min(step_limit, STEPS + 10 * len(history)), is_thorough=False)[0]:
+            steps = min(step_limit, STEPS + STEPS_PER_OPERATION * len(history))
+            ok, _ = check_lazily(history, steps, is_thorough=False)
+            if ok:
                 return Guess(value, fits=True)
-    return None if certain is None or certain == tried or tails else Guess(certain, fits=False)
+    if unwritten is None or unwritten == tried or tails:
+        return None
+    return Guess(unwritten, fits=False)
+
+
+def _first_unwritten(reads: list[tuple[Operation, str, str]], sources: Sources) -> str | None:
+    """Return the first value that was read although no put can have written its beginning, or None."""
+    for reader, key, value in reads:
+        puts = sources.origin(key, value).head.before(reader)
+        if not any(puts):
+            return value
+    return None
 
 
 def _early_reads(operations: Sequence[Operation]) -> Iterator[tuple[Operation, str, str]]:
     """Yield the first reads of each key that began before a put had returned, each with its key and value."""
     counts: Counter[str] = Counter()
     first_put: dict[str, float] = {}
-    for each in sorted((each for each in operations if each.return_ is not None), key=end):
-        for key, value in needs_of(each).items():
+    answered = [each for each in operations if each.return_ is not None]
+    for operation in sorted(answered, key=end):
+        for key, value in needs_of(operation).items():
             counts[key] += 1
-            if counts[key] <= EARLY and each.call <= first_put.get(key, math.inf):
-                yield each, key, value
-        for key in writes_of(each):
-            first_put.setdefault(key, end(each))
+            if counts[key] <= EARLY and operation.call <= first_put.get(key, math.inf):
+                yield operation, key, value
+        for key in writes_of(operation):
+            first_put.setdefault(key, end(operation))
 
 
 def _starts(value: str, tails: set[str]) -> list[str]:
@@ -100,7 +119,16 @@ def _starts(value: str, tails: set[str]) -> list[str]:
 
     If "1" and "2" were appended, then "x12" started as "x", as "x1", or as "x12".
     """
-    lengths, ends = sorted(set(map(len, tails)), reverse=True), [len(value)]
-    while size := next((n for n in lengths if n <= ends[-1] and value[ends[-1] - n : ends[-1]] in tails), 0):
+    lengths = sorted(set(map(len, tails)), reverse=True)
+
+    def longest_tail_before(position: int) -> int:
+        """Return the length of the longest appended text that ends at this position, or 0."""
+        for length in lengths:
+            if length <= position and value[position - length : position] in tails:
+                return length
+        return 0
+
+    ends = [len(value)]
+    while size := longest_tail_before(ends[-1]):
         ends.append(ends[-1] - size)
     return [value[:each] for each in sorted(ends)[:EARLY]]

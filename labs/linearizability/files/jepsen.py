@@ -57,7 +57,7 @@ class JepsenEvent(NamedTuple):
 
     @property
     def value(self) -> Any:
-        """The argument or the result. With independent keys, it is a pair of the key and that."""
+        """The argument or the result. With independent keys, it is the pair [key value]."""
         return self.fields.get(":value")
 
     def bad(self, reason: str) -> BadLine:
@@ -75,9 +75,11 @@ def from_json(fields: object) -> object:
     if not isinstance(fields, dict):
         return fields
     event = {f":{name}": value for name, value in fields.items()}
-    for name in (":type", ":f", ":process"):
-        if isinstance(word := event.get(name), str) and (name != ":process" or word == "nemesis"):
-            event[name] = _keyword(word)
+    for name in (":type", ":f"):
+        if isinstance(event.get(name), str):
+            event[name] = _keyword(event[name])
+    if event.get(":process") == "nemesis":
+        event[":process"] = _keyword("nemesis")
     return event
 
 
@@ -88,26 +90,33 @@ def _keyword(word: str) -> Name:
 def read(entries: Iterable[tuple[int, Any]]) -> RecordedHistory:
     """Return the operations of these events. Raises `BadLine`."""
     events = list(_events(entries))
-    found = RecordedHistory(ignored={str(name) for name in set().union(*(event.fields for event in events)) - FIELDS})
+    field_names: set[str] = set()
+    for event in events:
+        field_names.update(event.fields)
+    recording = RecordedHistory(ignored={str(name) for name in field_names - FIELDS})
     pairs = _paired(events)
     is_independent = _has_independent_keys([call for call, _ in pairs if call.f != TXN])
-    asked = {call.time: _steps(call) for call, _ in pairs if call.f == TXN}
-    lists = {step.key for steps in asked.values() for step in steps if step.verb == "append"}
-    found.has_micro_operations = bool(asked)
+    invoked_steps = {call.time: _steps(call) for call, _ in pairs if call.f == TXN}
+    list_keys: set[str] = set()
+    for steps in invoked_steps.values():
+        list_keys.update(step.key for step in steps if step.verb == "append")
+    recording.has_micro_operations = bool(invoked_steps)
     for call, answer in pairs:
         has_failed = answer is not None and answer.type == ":fail"
-        for write in micro_operations.undone(asked[call.time], has_failed) if call.f == TXN else ():
-            found.undone[write] = call.line
-        if has_failed:
-            found.failed += 1
-            continue
-        answer = answer if answer and answer.type == ":ok" else None
         if call.f == TXN:
-            operation, source = _transaction(call, asked[call.time], answer, lists)
+            for write in micro_operations.undone(invoked_steps[call.time], has_failed):
+                recording.undone[write] = call.line
+        if has_failed:
+            recording.failed += 1
+            continue
+        if answer is not None and answer.type != ":ok":
+            answer = None  # the outcome is unknown
+        if call.f == TXN:
+            operation, source = _transaction(call, invoked_steps[call.time], answer, list_keys)
         else:
             operation, source = _operation(call, answer, is_independent)
-        found.add(operation, call.line, source | {"call": operation.call, "return": operation.return_})
-    return found
+        recording.add(operation, call.line, source | {"call": operation.call, "return": operation.return_})
+    return recording
 
 
 def _events(entries: Iterable[tuple[int, Any]]) -> Iterator[JepsenEvent]:
@@ -117,7 +126,8 @@ def _events(entries: Iterable[tuple[int, Any]]) -> Iterator[JepsenEvent]:
             continue
         is_txn = type(fields) is dict and micro_operations.looks_like_steps(fields.get(":value"))
         # Elle's examples leave out :f, and also :process if there is only one.
-        if type(fields) is not dict or not fields.keys() >= ({":type"} if is_txn else {":process", ":type", ":f"}):
+        required = {":type"} if is_txn else {":process", ":type", ":f"}
+        if type(fields) is not dict or not fields.keys() >= required:
             raise BadLine(f"line {line}: expected a map with :process, :type, :f and :value")
         time = max(time + 1, line)
         process = str(fields.get(":process", "the client"))
@@ -150,11 +160,14 @@ def _paired(events: list[JepsenEvent]) -> list[tuple[JepsenEvent, JepsenEvent | 
             raise event.bad(f"process {shown_part(event.process)} completes a {event.f} that it has not invoked")
         else:
             pairs[call.time] = call, event
-    # Jepsen's long-fork workload calls its transactions :read and :write.
-    return [
-        (call._replace(f=TXN) if call.f != TXN and micro_operations.looks_like_steps(call.value) else call, answer)
-        for call, answer in pairs.values()
-    ]
+    return [(_recognise_txn(call), answer) for call, answer in pairs.values()]
+
+
+def _recognise_txn(call: JepsenEvent) -> JepsenEvent:
+    """Make an invocation with micro-operations a :txn. Jepsen's long-fork workload calls these :read and :write."""
+    if call.f != TXN and micro_operations.looks_like_steps(call.value):
+        return call._replace(f=TXN)
+    return call
 
 
 def _has_independent_keys(calls: list[JepsenEvent]) -> bool:
@@ -164,10 +177,12 @@ def _has_independent_keys(calls: list[JepsenEvent]) -> bool:
     reads = [call for call in calls if KINDS[call.f] == "get"]
     if any(_is_pair(call.value) and call.value[1] is None for call in reads):
         return True
-    if not calls or not all(_is_pair(call.value) and (call.f != ":cas" or _is_pair(call.value[1])) for call in calls):
+    if not calls or not all(_is_pair(call.value) for call in calls):
         return False
-    swaps = [call for call in calls if call.f == ":cas"]
-    if (reads or swaps) and all(_is_pair(call.value[0]) for call in swaps):
+    cas_calls = [call for call in calls if call.f == ":cas"]
+    if not all(_is_pair(call.value[1]) for call in cas_calls):  # with a key, a cas has [key [old new]]
+        return False
+    if (reads or cas_calls) and all(_is_pair(call.value[0]) for call in cas_calls):
         raise calls[0].bad("cannot tell whether :value is [key value] or one value. Give each event a :key")
     return True
 
@@ -188,18 +203,22 @@ def _operation(call: JepsenEvent, answer: JepsenEvent | None, is_independent: bo
             raise call.bad(f"the {call.f} has no :value")
         if call.f == ":delete" and value is not None:
             raise call.bad(f"expected the :value of a :delete to be nil, got {_text(value)}")
-        operation.value, source["value"] = encoded(value), value
+        operation.value = encoded(value)
+        source["value"] = value
     if answer is not None:
         answered_key, result = _key_and_value(answer, is_independent, key)
-        if encoded(answered_key) != operation.key or (kind != "get" and encoded(result) not in ("", encoded(value))):
+        has_other_value = kind != "get" and encoded(result) not in ("", encoded(value))
+        if encoded(answered_key) != operation.key or has_other_value:
             raise answer.bad(f"the key or the value differs from that of the invocation on line {call.line}")
         operation.return_ = answer.time
         if kind == "cas":
-            operation.result, source["result"] = "yes", True
+            operation.result = "yes"
+            source["result"] = True
         elif kind == "get":
             if ":value" not in answer.fields:
                 raise answer.bad(f"the {call.f} has no :value. Write nil if it found nothing")
-            operation.result, source["result"] = encoded(result), result
+            operation.result = encoded(result)
+            source["result"] = result
     return operation, source
 
 
@@ -207,12 +226,15 @@ def _transaction(
     call: JepsenEvent, steps: list[micro_operations.MicroOperation], answer: JepsenEvent | None, lists: set[str]
 ) -> tuple[Operation, dict[str, Any]]:
     """Like `_operation`, for a txn that was invoked with these steps."""
+    return_time = None
     if answer is not None:
-        asked, steps = steps, _steps(answer)
-        if not micro_operations.are_same(asked, steps):
+        completed_steps = _steps(answer)
+        if not micro_operations.are_same(steps, completed_steps):
             raise answer.bad(f"the micro-operations differ from those of the invocation on line {call.line}")
+        steps = completed_steps
+        return_time = answer.time
     try:
-        operation = micro_operations.transaction(call.process, steps, call.time, answer and answer.time, lists)
+        operation = micro_operations.transaction(call.process, steps, call.time, return_time, lists)
     except ValueError as error:
         raise call.bad(str(error)) from None
     return operation, {"client": operation.client, "op": "txn", "value": (answer or call).value}

@@ -20,6 +20,7 @@ LIKE_AN_EVENT: Final = re.compile(
 INVISIBLE: Final = re.compile(r"\x1b\[[\d;]*m|[\0\u200b\ufeff]")
 """Colours, and what remains of UTF-16 in a file that is read as UTF-8."""
 SURPLUS: Final = "the text after a value"
+"""If an event has more text after its value, the verdict lists this among the ignored fields."""
 
 
 def entries(text: str) -> Iterator[tuple[int, Any]]:
@@ -27,15 +28,17 @@ def entries(text: str) -> Iterator[tuple[int, Any]]:
     known: dict[str, dict[str, Any]] = {}  # a log of a register has only a few different events
     for number, line in enumerate(text.split("\n"), 1):
         match = LOGGED.search(line)
-        if len(LIKE_AN_EVENT.findall(INVISIBLE.sub("", line))) > bool(match):
-            if match:
-                raise BadLine(f"line {number} has several events. Put each event on a line of its own")
+        apparent_events = len(LIKE_AN_EVENT.findall(INVISIBLE.sub("", line)))
+        if match and apparent_events > 1:
+            raise BadLine(f"line {number} has several events. Put each event on a line of its own")
+        if not match and apparent_events > 0:
             reason = "but is damaged, or not from jepsen.util"
             raise BadLine(f"line {number} looks like an event, {reason}. Check history.edn instead")
         if match:
-            if match[2] not in known:
-                known[match[2]] = _fields(match[2], number)
-            yield number, {":process": match[1], **known[match[2]]}
+            process, event_text = match.groups()
+            if event_text not in known:
+                known[event_text] = _fields(event_text, number)
+            yield number, {":process": process, **known[event_text]}
 
 
 def _fields(text: str, line: int) -> dict[str, Any]:

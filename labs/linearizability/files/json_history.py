@@ -26,6 +26,9 @@ from labs.traces.history import Operation, OperationKind
 KINDS: Final = ("get", "put", "append", "delete", "cas", "txn", "swap")
 SHORTEST: Final = 60
 """An operation has at least about this many bytes."""
+BYTES_PER_USUAL_LINE: Final = 400
+BYTES_PER_OBJECT: Final = 900
+"""The memory that is reserved for each decoded operation: as a `_UsualLine`, and as a general JSON object."""
 TO_SHOW: Final = 60
 """Longer values are cut after this many characters in an error message."""
 
@@ -40,12 +43,15 @@ class _UsualLine(Operation, kw_only=True, gc=False, forbid_unknown_fields=True, 
 
 def read_usual(data: bytes) -> RecordedHistory | None:
     """Quickly read a history as the harness writes it. Return None if any line needs a closer look."""
-    _reserve(data, 400)
+    _reserve(data, BYTES_PER_USUAL_LINE)
     try:
         operations: list[_UsualLine] = msgspec.json.Decoder(_UsualLine).decode_lines(data)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
-    if not data.count(b"\n") - data.endswith(b"\n") == data.count(b"}\n{") == len(operations) - 1:
+    inner_newlines = data.count(b"\n")
+    if data.endswith(b"\n"):
+        inner_newlines -= 1
+    if inner_newlines != len(operations) - 1 or inner_newlines != data.count(b"}\n{"):
         return None  # some lines are blank, or do not contain exactly one operation
     for each in operations:
         if each.op == "get":
@@ -63,7 +69,7 @@ def read_usual(data: bytes) -> RecordedHistory | None:
 
 def read_lines(data: bytes) -> RecordedHistory:
     """Read one operation from each line. Raises `BadLine`."""
-    _reserve(data, 900)
+    _reserve(data, BYTES_PER_OBJECT)
     records: list[tuple[int, Any]] = []
     bad: list[tuple[int, str]] = []
     for number, line in enumerate(data.split(b"\n"), 1):
@@ -79,16 +85,17 @@ def read_lines(data: bytes) -> RecordedHistory:
 
 def read_array(data: bytes) -> RecordedHistory:
     """Read an array of operations. Raises `BadLine`."""
-    _reserve(data, 900)
+    _reserve(data, BYTES_PER_OBJECT)
     records: list[tuple[int, Any]] = []
-    line, start = 1, 0
+    line, search_from = 1, 0
     try:
         items = msgspec.json.decode(data, type=list[msgspec.Raw])
-        counted = 0
+        counted_until = 0
         for item in map(bytes, items):
-            place = data.index(item, start)
-            line += data.count(b"\n", counted, place)
-            counted, start = place, place + len(item)
+            place = data.index(item, search_from)
+            line += data.count(b"\n", counted_until, place)
+            counted_until = place
+            search_from = place + len(item)
             records.append((line, _decoded(item)))
     except UnicodeDecodeError:
         raise BadLine(f"line {line} is not UTF-8") from None
@@ -108,45 +115,60 @@ def _reserve(data: bytes, for_each_object: int) -> None:
 def _decoded(text: bytes) -> Any:
     """Decode JSON. Raises `RecursionError` if it is nested too deeply."""
     value = msgspec.json.decode(text)
-    level = [value] if text.count(b"[") + text.count(b"{") > DEEPEST else []
+    if text.count(b"[") + text.count(b"{") <= DEEPEST:
+        return value
+    level = [value]
     for _ in range(DEEPEST + 1):
-        if not (level := [each for each in level if isinstance(each, list | dict)]):
+        containers = [each for each in level if isinstance(each, list | dict)]
+        if not containers:
             return value
-        level = [inner for each in level for inner in (each.values() if isinstance(each, dict) else each)]
+        level = []
+        for container in containers:
+            level += container.values() if isinstance(container, dict) else container
     raise RecursionError
 
 
 def _recording(records: list[tuple[int, Any]], bad: list[tuple[int, str]]) -> RecordedHistory:
     """Convert decoded lines to operations. `bad` has the errors of the lines that could not be decoded."""
-    if records and jepsen.is_json_event(records[0][1]):
+    objects = [fields for _, fields in records]
+    if objects and jepsen.is_json_event(objects[0]):
         _refuse(bad)
         return jepsen.read((number, jepsen.from_json(fields)) for number, fields in records)
-    found = RecordedHistory()
-    not_times = extras.beside_return(fields for _, fields in records)
+    recording = RecordedHistory()
+    not_times = extras.beside_return(objects)
     for number, fields in records:
         try:
             operation = _operation(fields)
-            found.ignored.update(extras.ignored(fields, not_times))
+            recording.ignored.update(extras.ignored(fields, not_times))
         except ValueError as error:
             bad.append((number, f"line {number}: {error}"))
         else:
-            found.add(operation, number, fields)
+            recording.add(operation, number, fields)
     _refuse(bad)
-    _check_false_reads(found)
-    return found
+    _check_false_reads(recording)
+    return recording
 
 
 def _refuse(bad: list[tuple[int, str]]) -> None:
-    if bad:
-        raise BadLine(min(bad)[1] + f" ({len(bad):,} lines are bad)" * (len(bad) > 1))
+    """Raise `BadLine` with the error of the first bad line, if there is one."""
+    if not bad:
+        return
+    _, message = min(bad)
+    if len(bad) > 1:
+        message += f" ({len(bad):,} lines are bad)"
+    raise BadLine(message)
 
 
-def _check_false_reads(found: RecordedHistory) -> None:
+def _check_false_reads(recording: RecordedHistory) -> None:
     """Refuse a get with the result false, unless false is written somewhere. It probably means that the get failed."""
     false = encoded(False)
-    line = next((line for line, each in zip(found.lines, found.operations, strict=True) if each.result == false), None)
-    if line and not any(false in (each.value, *(each.writes or {}).values()) for each in found.operations):
-        raise BadLine(f'line {line}: the get gave false, which nobody wrote. If it failed, write "return": null')
+    lines = [line for line, each in zip(recording.lines, recording.operations, strict=True) if each.result == false]
+    if not lines:
+        return
+    for operation in recording.operations:
+        if operation.value == false or false in (operation.writes or {}).values():
+            return
+    raise BadLine(f'line {lines[0]}: the get gave false, which nobody wrote. If it failed, write "return": null')
 
 
 def _not_json(line: bytes, error: Exception) -> str:
@@ -165,7 +187,8 @@ def _operation(fields: object) -> Operation | None:
     client = fields.get("client")
     client = str(client) if type(client) is int else _field(fields, "client", "a string or a whole number")
     kind: OperationKind = "put" if op == "delete" else op  # type: ignore[assignment]  # one of KINDS
-    operation = Operation(client, kind, "" if op == "txn" else _key(fields, "key"), call=_time(fields, "call"))
+    key = "" if op == "txn" else _key(fields, "key")
+    operation = Operation(client, kind, key, call=_time(fields, "call"))
     if fields.get("return") is not None:
         operation.return_ = _time(fields, "return")
     if end(operation) < operation.call:
@@ -203,10 +226,12 @@ def _set_arguments(operation: Operation, fields: Mapping[str, Any]) -> None:
             operation.value = _key(fields, "value")
         case "txn":
             reads, writes = _values(fields, "reads"), _values(fields, "writes")
-            if not (reads or writes) and (fields.get("key") != "" or fields.get("value") is not None):
+            is_empty_on_purpose = fields.get("key") == "" and fields.get("value") is None  # as the harness saves it
+            if not reads and not writes and not is_empty_on_purpose:
                 raise ValueError('a txn needs "reads" or "writes", such as {"x": "1", "y": "2"}')
             operation.key = next(iter(reads or writes), "")
-            operation.reads = {key: None if operation.return_ is None else reads[key] for key in reads} or None
+            if reads:
+                operation.reads = dict.fromkeys(reads) if operation.return_ is None else dict(reads)
             operation.writes = writes or None
 
 
@@ -216,23 +241,23 @@ def _key(fields: Mapping[str, Any], name: str) -> str:
 
 
 def _values(fields: Mapping[str, Any], name: str) -> dict[str, str]:
-    found = fields.get(name) or {}
-    if not isinstance(found, dict):
-        raise ValueError(f'expected "{name}" to be an object with keys and their values, got {_json(found)}')
-    return {encoded(key): encoded(value) for key, value in found.items()}
+    values = fields.get(name) or {}
+    if not isinstance(values, dict):
+        raise ValueError(f'expected "{name}" to be an object with keys and their values, got {_json(values)}')
+    return {encoded(key): encoded(value) for key, value in values.items()}
 
 
-def _field(fields: Mapping[str, Any], name: str, what: str = "a string") -> str:
+def _field(fields: Mapping[str, Any], name: str, expected: str = "a string") -> str:
     value = fields.get(name)
     if not isinstance(value, str):
-        raise ValueError(f'expected "{name}" to be {what}, got {_json(value) if name in fields else "nothing"}')
+        raise ValueError(f'expected "{name}" to be {expected}, got {_field_text(fields, name)}')
     return value
 
 
 def _time(fields: Mapping[str, Any], name: str) -> float:
     value = fields.get(name)
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise ValueError(f'expected "{name}" to be a number, got {_json(value) if name in fields else "nothing"}')
+        raise ValueError(f'expected "{name}" to be a number, got {_field_text(fields, name)}')
     return value
 
 
@@ -263,6 +288,10 @@ def _result_of_get(fields: Mapping[str, Any]) -> str:
             'a get that returned needs its value in "result" (null for none). If it failed, write "return": null'
         )
     return encoded(fields["result"])
+
+
+def _field_text(fields: Mapping[str, Any], name: str) -> str:
+    return _json(fields[name]) if name in fields else "nothing"
 
 
 def _json(value: object) -> str:

@@ -66,13 +66,15 @@ def judge_files(files: Sequence[Path], options: LinearizableOptions) -> int:
         else:
             verdicts.append(result.verdict)
             models.add(result.model)
-            reports += [result.as_json()] if options.json else []
+            if options.json:
+                reports.append(result.as_json())
             del result  # the next file may need its memory
     if options.json:
         several = {"version": VERSION, "histories": reports, "unreadable": unreadable}
         _print_json(reports[0] if len(files) == 1 else several)
     elif len(files) > 1:
-        print(_summary(verdicts, " or ".join(sorted(models)) or "linearizable"), flush=True)
+        model = " or ".join(sorted(models)) if models else "linearizable"
+        print(_summary(verdicts, model), flush=True)
     if unreadable:
         raise BadUsage(f"{len(unreadable):,} of {len(files):,} files could not be read")
     return _status(verdicts)
@@ -101,8 +103,10 @@ def _within_memory(file: Path, options: LinearizableOptions) -> FileResult:
 def _judge_file(file: Path, options: LinearizableOptions) -> FileResult:
     """Check one history. Print the result, unless it is wanted as JSON."""
 
-    def tell(lines: Iterable[str]) -> None:
-        for line in () if options.json else lines:
+    def print_lines(lines: Iterable[str]) -> None:
+        if options.json:
+            return
+        for line in lines:
             print(visible(bare(line)), flush=True)
 
     began = time.perf_counter()
@@ -112,18 +116,19 @@ def _judge_file(file: Path, options: LinearizableOptions) -> FileResult:
         operations = initial.starting_with(start, recording.operations)
     except BadLine as error:
         raise BadUsage(f"{file}: {error}") from None
-    steps, is_thorough = options.steps or math.inf, bool(options.json or options.html)
-    with _patience_asked():
+    steps = options.steps or math.inf
+    is_thorough = bool(options.json or options.html)
+    with _notice_if_slow():
         ok, explained = check_lazily(operations, steps, is_thorough)
     result = FileResult(file, recording, Verdict(ok), time.perf_counter() - began)
-    tell([result.headline()])
+    print_lines([result.headline()])
     if ok is None or (ok is False and not options.verdict_only):
-        with _patience_asked(EXPLAINING):
+        with _notice_if_slow(EXPLAINING):
             result.verdict = explained()
-            tell(result.details())
+            print_lines(result.details())
             if ok is False and not result.undone():
                 result.guess = initial.guess(recording.operations, start, steps)
-    tell(result.notes())
+    print_lines(result.notes())
     if result.verdict.operations and is_thorough:
         result.prefix = legal_prefix(operations, result.verdict)
     if options.html is not None:
@@ -155,17 +160,22 @@ def judge_run(course: Course, run: str, json: bool, steps: int | None) -> int:
         operations += len(history)
         if not json and not verdict.ok:
             print(visible(name))
-            print(visible(f"  {'' if verdict.ok is False else 'inconclusive: '}{verdict.explanation}"), flush=True)
+            label = "inconclusive: " if verdict.ok is None else ""
+            print(visible(f"  {label}{verdict.explanation}"), flush=True)
     if json:
         histories = [{"history": name, **facts(verdict)} for name, verdict in verdicts.items()]
-        found = {"version": VERSION, "run": str(folder), "operations": operations, "histories": histories}
-        _print_json({**found, "unreadable": unreadable})
+        report = {"version": VERSION, "run": str(folder), "operations": operations, "histories": histories}
+        _print_json({**report, "unreadable": unreadable})
     else:
         good = "correct by the check of their lab" if any(map(_has_own_check, files)) else "linearizable"
-        print(_summary(list(verdicts.values()), good) + f", {counted(operations, 'operation')}" * bool(operations))
+        summary = _summary(list(verdicts.values()), good)
+        if operations:
+            summary += f", {counted(operations, 'operation')}"
+        print(summary)
     if unreadable:
         others = f" (and {counted(len(unreadable) - 1, 'history')} more)" if len(unreadable) > 1 else ""
-        raise BadUsage(f"{next(iter(unreadable.values()))}{others}")
+        first_error = next(iter(unreadable.values()))
+        raise BadUsage(f"{first_error}{others}")
     return _status(list(verdicts.values()))
 
 
@@ -178,12 +188,12 @@ def _judge_saved(course: Course, file: Path, operations: list[Operation], steps:
     if _has_own_check(file):
         why = saved_calls.check_again(course, file)
         return Verdict(not why, explanation=why)
-    with _patience_asked():
+    with _notice_if_slow():
         return check(operations, steps)
 
 
 @contextlib.contextmanager
-def _patience_asked(text: str = PATIENCE) -> Iterator[None]:
+def _notice_if_slow(text: str = PATIENCE) -> Iterator[None]:
     """If the search takes long, tell the user why and how to stop it."""
     notice = threading.Timer(LONG, say, (text,))
     notice.daemon = True
@@ -208,7 +218,7 @@ def _status(verdicts: Sequence[Verdict]) -> int:
 def _load(file: Path) -> RecordedHistory:
     try:
         if file.stat().st_size > LARGEST:
-            raise BadUsage(f"{file} is too large: the limit is {LARGEST >> 30} GiB. Split the history by key")
+            raise BadUsage(f"{file} is too large: the limit is {LARGEST // 1024**3} GiB. Split the history by key")
         recording = load(file.read_bytes())
     except OSError as error:
         raise BadUsage(f"cannot read {file}: {error.strerror}") from None
@@ -224,7 +234,7 @@ def _draw(file: Path, result: FileResult, operations: list[Operation]) -> None:
 
     if not operations:
         raise BadUsage(f"there is nothing to draw: all operations of {result.file} failed")
-    text = page(result.file.name, operations, result.verdict, result.prefix, [*result.notes()])
+    text = page(result.file.name, operations, result.verdict, result.prefix, list(result.notes()))
     try:
         file.write_text(bare(text), encoding="utf-8", errors="backslashreplace")
     except OSError as error:
@@ -232,8 +242,9 @@ def _draw(file: Path, result: FileResult, operations: list[Operation]) -> None:
 
 
 def _summary(verdicts: Sequence[Verdict], good: str) -> str:
-    return f"{sum(each.ok is True for each in verdicts):,} of {counted(len(verdicts), 'history')} {good}"
+    passed = sum(each.ok is True for each in verdicts)
+    return f"{passed:,} of {counted(len(verdicts), 'history')} {good}"
 
 
-def _print_json(found: dict[str, Any]) -> None:
-    sys.stdout.buffer.write(msgspec.json.format(msgspec.json.encode(found), indent=2) + b"\n")
+def _print_json(report: dict[str, Any]) -> None:
+    sys.stdout.buffer.write(msgspec.json.format(msgspec.json.encode(report), indent=2) + b"\n")

@@ -9,12 +9,12 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import count
 from typing import Final
 
 from labs.linearizability import Verdict, has_transactions
 from labs.linearizability.keys.epochs import end
-from labs.linearizability.phrases import answer_of, describe, time_text, told
+from labs.linearizability.keys.ranks import CALL, RETURN
+from labs.linearizability.phrases import answer_of, describe, describe_with_answer, time_text
 from labs.linearizability.transactions.serial_steps import appends_of
 from labs.linearizability.values import bare, contrast, shown
 from labs.support.html import render
@@ -58,13 +58,18 @@ def page(
     operations = sorted(operations, key=lambda each: each.call)
     keys = Counter(key for each in operations for key in each.all_keys)
     chosen = {key for each in verdict.operations for key in each.all_keys}
-    chosen = chosen or ({key for key, _ in keys.most_common(1)} if verdict.key is None else {verdict.key})
+    if not chosen:
+        chosen = {key for key, _ in keys.most_common(1)} if verdict.key is None else {verdict.key}
     history = [each for each in operations if not chosen.isdisjoint(each.all_keys)]
     transactions = has_transactions(operations)
     good = "strictly serializable" if transactions else "linearizable"
-    title = {True: good, None: "inconclusive", False: f"not {good}: {verdict.anomaly}"}[verdict.ok]
+    if verdict.ok is None:
+        title = "inconclusive"
+    elif verdict.ok:
+        title = good
+    else:
+        title = f"not {good}: {verdict.anomaly}"
     drawn, skipped = _window(history, verdict.operations)
-    results = [each.result for each in verdict.operations if each.op == "get"]
     bars, times = _bars(drawn, verdict.operations)
     _place_points(bars, prefix or ())
     return render(
@@ -72,9 +77,7 @@ def page(
         title=f"{name}: {title}",
         verdict=verdict,
         notes=notes,
-        witness=[
-            _told(each, next((other for other in results if other != each.result), None)) for each in verdict.operations
-        ],
+        witness=_witness_lines(verdict.operations),
         chosen=[shown(key) for key in sorted(chosen)],
         transactions=transactions,
         operations=len(history),
@@ -85,18 +88,29 @@ def page(
         lanes=_lanes(bars),
         times=times,
         gaps=[bars[number].begin for number in sorted(skipped)],
-        told=_told,
+        describe=_description,
         appends_of=appends_of,
         label=_label_with_keys if transactions else _label,
         time_text=time_text,
     )
 
 
-def _told(operation: Operation, other: str | None = None) -> str:
+def _witness_lines(operations: Sequence[Operation]) -> list[str]:
+    """Describe the operations of the explanation. Each result is contrasted with the first one that differs from it."""
+    results = [each.result for each in operations if each.op == "get"]
+    lines = []
+    for operation in operations:
+        different = [result for result in results if result != operation.result]
+        lines.append(_description(operation, different[0] if different else None))
+    return lines
+
+
+def _description(operation: Operation, other: str | None = None) -> str:
     """Describe an operation and its result. A long value is cut to the part where it begins to differ from `other`."""
     if operation.op != "get" or operation.result is None:
-        return told(operation)
-    return f"{describe(operation)} gave {contrast(operation.result, other or '')[0]}"
+        return describe_with_answer(operation)
+    result, _ = contrast(operation.result, other or "")
+    return f"{describe(operation)} gave {result}"
 
 
 def _window(history: list[Operation], marked: Sequence[Operation]) -> tuple[list[Operation], set[int]]:
@@ -107,12 +121,13 @@ def _window(history: list[Operation], marked: Sequence[Operation]) -> tuple[list
     places = {id(each): place for place, each in enumerate(history)}
     chosen: set[int] = set()
     for number, each in enumerate(marked):
-        before, after = AROUND_OTHERS if number else AROUND_ANSWER
+        before, after = AROUND_ANSWER if number == 0 else AROUND_OTHERS
         place = places[id(each)]
         chosen.update(range(max(0, place - before), min(len(history), place + after + 1)))
-    chosen = chosen or set(range(min(len(history), sum(AROUND_ANSWER))))
+    if not chosen:
+        chosen = set(range(min(len(history), sum(AROUND_ANSWER))))
     order = sorted(chosen)
-    skipped = {number for number, place in enumerate(order) if place - (order[number - 1] if number else -1) > 1}
+    skipped = {number for number, place in enumerate(order) if place > 0 and place - 1 not in chosen}
     return [history[place] for place in order], skipped
 
 
@@ -121,26 +136,31 @@ def _bars(drawn: list[Operation], marked: Sequence[Operation]) -> tuple[list[Bar
 
     If an operation never returned, its bar ends in a column without a time.
     """
-    events = [(each.call, 0, number) for number, each in enumerate(drawn)]
-    events += [(end(each), 1, number) for number, each in enumerate(drawn)]
+    events = [(each.call, CALL, number) for number, each in enumerate(drawn)]
+    events += [(end(each), RETURN, number) for number, each in enumerate(drawn)]
     events.sort()  # at equal times, calls come before returns, so that these operations overlap
     columns = {(kind, number): column for column, (_, kind, number) in enumerate(events)}
     marks = {id(each): number for number, each in enumerate(marked, 1)}
     last = end(marked[0]) if marked else math.inf
     busy: dict[tuple[str, int], int] = {}  # the last column in use, for each lane of a client
     bars: list[Bar] = []
-    for number, each in enumerate(drawn):
-        begin, finish = columns[0, number], columns[1, number]
-        lane = next(lane for lane in count() if busy.get((each.client, lane), -1) < begin)
-        busy[each.client, lane] = finish
-        bars.append(Bar(each, begin, finish, (each.client, lane), marks.get(id(each), 0), each.call <= last))
+    for number, operation in enumerate(drawn):
+        begin, finish = columns[CALL, number], columns[RETURN, number]
+        client = operation.client
+        lane = 0
+        while busy.get((client, lane), -1) >= begin:
+            lane += 1
+        busy[client, lane] = finish
+        mark = marks.get(id(operation), 0)
+        bars.append(Bar(operation, begin, finish, (client, lane), mark, is_known=operation.call <= last))
     return bars, [time for time, _, _ in events if time < math.inf]
 
 
 def _lanes(bars: list[Bar]) -> list[tuple[str, int]]:
     """Return all lanes from top to bottom: first those of the explanation, then the clients by their names."""
     first = [bar.lane for bar in sorted(bars, key=lambda bar: bar.mark) if bar.mark]
-    return list(dict.fromkeys([*first, *sorted({bar.lane for bar in bars}, key=_natural)]))
+    by_name = sorted({bar.lane for bar in bars}, key=_natural)
+    return list(dict.fromkeys(first + by_name))
 
 
 def _place_points(bars: list[Bar], prefix: Sequence[Operation]) -> None:
@@ -148,13 +168,14 @@ def _place_points(bars: list[Bar], prefix: Sequence[Operation]) -> None:
 
     Each point lies in the bar of its operation, and the points go from left to right.
     """
-    of = {id(bar.operation): bar for bar in bars}
+    bar_by_id = {id(bar.operation): bar for bar in bars}
     groups: dict[int, list[tuple[Bar, int]]] = {}
     column = 0
-    for place, each in enumerate(prefix, 1):
-        if id(each) in of:
-            column = max(column, of[id(each)].begin)
-            groups.setdefault(column, []).append((of[id(each)], place))
+    for place, operation in enumerate(prefix, 1):
+        if id(operation) in bar_by_id:
+            bar = bar_by_id[id(operation)]
+            column = max(column, bar.begin)
+            groups.setdefault(column, []).append((bar, place))
     for column, group in groups.items():
         for number, (bar, place) in enumerate(group):
             bar.point = column + 0.5 + number / len(group), place
@@ -163,35 +184,44 @@ def _place_points(bars: list[Bar], prefix: Sequence[Operation]) -> None:
 def _label(operation: Operation, room: int) -> str:
     """Return a label that fits into the bar. Of a long value, only the end is shown, because appends change the end."""
     if operation.op == "get":
-        name, value = "get", "?" if operation.result is None else operation.result
+        value = "?" if operation.result is None else operation.result
     elif operation.op == "cas":
-        name, value = (
-            "cas",
-            f"{operation.expected}→{operation.value} {answer_of(operation) if operation.result else '?'}",
-        )
+        answer = answer_of(operation) if operation.result else "?"
+        value = f"{operation.expected}→{operation.value} {answer}"
     else:
-        name, value = operation.op, operation.value or ""
+        value = operation.value or ""
     value = bare(value)
-    left = room - len(name) - 1
-    if left < 2:
-        return name[:room] if room < len(name) else name
-    return f"{name} {value if len(value) <= left else '…' + value[len(value) - left + 1 :]}"
+    room_for_value = room - len(operation.op) - len(" ")
+    if room_for_value < 2:  # not even "…" and one character fit
+        return operation.op[:room]
+    if len(value) > room_for_value:
+        value = "…" + value[-(room_for_value - 1) :]
+    return f"{operation.op} {value}"
 
 
 def _label_with_keys(operation: Operation, room: int) -> str:
     """Return a label for a picture of several keys."""
     if operation.op == "txn":
-        text = "; ".join(
-            " ".join([verb, *(f"{key}={'?' if value is None else shown(value)}" for key, value in values.items())])
-            for verb, values in (("get", operation.reads), ("put", operation.writes), ("append", appends_of(operation)))
-            if values
-        )
+        text = _txn_label(operation)
     elif operation.op == "swap":
         text = f"swap {operation.key}↔{operation.value}"
     else:
-        text = f"{operation.key}: {_label(operation, max(room - len(operation.key) - 2, 0))}"
+        prefix = f"{operation.key}: "
+        text = prefix + _label(operation, max(room - len(prefix), 0))
     text = bare(text)
     return text if len(text) <= room else text[: max(room - 1, 0)] + "…"
+
+
+def _txn_label(txn: Operation) -> str:
+    """Return a label such as `get x="1" y=?; put x="2"`."""
+    parts = []
+    for verb, values in (("get", txn.reads), ("put", txn.writes), ("append", appends_of(txn))):
+        if values:
+            words = [verb]
+            for key, value in values.items():
+                words.append(f"{key}=?" if value is None else f"{key}={shown(value)}")
+            parts.append(" ".join(words))
+    return "; ".join(parts)
 
 
 def _natural(name: tuple[str, int]) -> tuple[str, int, str, int]:

@@ -11,6 +11,7 @@ from labs.linearizability.values import OPEN, is_list, shown
 from labs.traces.history import Operation
 
 EDN: Final = re.compile(rb"(?:\s|;.*+)*+[\[(]?(?:\s|;.*+)*+(#[\w.]+\s*)?\{\s*:")
+"""The start of an EDN history: a map whose first key is a keyword. Comments, a bracket and a tag may come before it."""
 ARRAY: Final = re.compile(rb"\s*\[\s*[\[\]{]")
 OBJECT: Final = re.compile(rb"\s*\{")
 
@@ -24,19 +25,19 @@ def load(data: bytes) -> RecordedHistory:
     """Read a history. Raises `BadLine`."""
     data = _tidy(data)
     if EDN.match(data):
-        found = jepsen.read(edn.Reader(_text(data)).entries())
-        found.is_edn = True
+        recording = jepsen.read(edn.Reader(_text(data)).entries())
+        recording.is_edn = True
     elif ARRAY.match(data):
-        found = json_history.read_array(_limited(data))
+        recording = json_history.read_array(_limited(data))
     elif not OBJECT.match(data) and (b":invoke" in data or b"jepsen." in data):
-        found = jepsen.read(jepsen_log.entries(_text(data)))
-        found.is_edn = True
+        recording = jepsen.read(jepsen_log.entries(_text(data)))
+        recording.is_edn = True
     elif usual := json_history.read_usual(data):
         return usual
     else:
-        found = json_history.read_lines(data)
-    _check_appends(found)
-    return found
+        recording = json_history.read_lines(data)
+    _check_appends(recording)
+    return recording
 
 
 def _tidy(data: bytes) -> bytes:
@@ -51,7 +52,8 @@ def _tidy(data: bytes) -> bytes:
 
 def _limited(data: bytes) -> bytes:
     if len(data) > LARGEST_PARSED:
-        raise BadLine(f"too large: the limit for this format is {LARGEST_PARSED >> 20} MiB. Split the history by key")
+        mebibytes = LARGEST_PARSED // 1024**2
+        raise BadLine(f"too large: the limit for this format is {mebibytes} MiB. Split the history by key")
     return data
 
 
@@ -61,12 +63,32 @@ def _text(data: bytes) -> str:
 
 
 def _check_appends(recording: RecordedHistory) -> None:
-    """Refuse values that do not go with the appends to their key: a string for an operation, a list for a txn."""
-    strings = {each.key for each in recording.operations if each.op == "append"}
-    lists = {key for each in recording.operations if isinstance(each, Transaction) for key in each.appends}
-    for line, each in zip(recording.lines, recording.operations, strict=True):
-        written = [] if each.op == "swap" else [(each.key, each.value), (each.key, each.result)]
-        for key, value in (*written, *(each.reads or {}).items(), *(each.writes or {}).items()):
-            if value and (value.startswith(OPEN) if key in strings else key in lists and not is_list(value)):
-                kind = "strings" if key in strings else "lists"
-                raise BadLine(f"line {line}: key {shown(key)} has appends, so it must hold {kind}; got {shown(value)}")
+    """Refuse values of the wrong type. Plain appends need a key with strings, and appends in a txn one with lists."""
+    string_keys = {each.key for each in recording.operations if each.op == "append"}
+    list_keys: set[str] = set()
+    for operation in recording.operations:
+        if isinstance(operation, Transaction):
+            list_keys.update(operation.appends)
+    for line, operation in zip(recording.lines, recording.operations, strict=True):
+        for key, value in _keys_and_values(operation):
+            if not value:
+                continue
+            if key in string_keys and value.startswith(OPEN):
+                kind = "strings"
+            elif key in list_keys and key not in string_keys and not is_list(value):
+                kind = "lists"
+            else:
+                continue
+            raise BadLine(f"line {line}: key {shown(key)} has appends, so it must hold {kind}; got {shown(value)}")
+
+
+def _keys_and_values(operation: Operation) -> list[tuple[str, str | None]]:
+    """Return the values that an operation reads or writes, each with its key."""
+    pairs = []
+    if operation.op != "swap":  # the `value` of a swap is its second key
+        pairs += [(operation.key, operation.value), (operation.key, operation.result)]
+    if operation.reads:
+        pairs += operation.reads.items()
+    if operation.writes:
+        pairs += operation.writes.items()
+    return pairs

@@ -38,7 +38,7 @@ class RecordedHistory:
     has_micro_operations: bool = False
     """Whether the file has transactions in Elle's format, even if they all failed."""
     undone: dict[tuple[str, str], int] = field(default_factory=dict)
-    """For each key and value that such a transaction wrote but did not commit, its line."""
+    """For each key and value that a transaction wrote but did not commit, the line of that transaction."""
 
     def add(self, operation: Operation | None, line: int, source: dict[str, Any]) -> None:
         """Add an operation. None stands for one that failed."""

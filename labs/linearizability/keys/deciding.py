@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from labs.linearizability.keys.epochs import Ambiguous, find_flaw
-from labs.linearizability.keys.glance import is_plain
+from labs.linearizability.keys.glance import likely_order_fits
 from labs.linearizability.keys.search import Budget, LimitExceeded, Search, SearchProgress
 from labs.traces.history import Operation
 
@@ -29,17 +29,18 @@ def decide(keys: Mapping[str, list[Operation]], step_limit: float) -> Refuted | 
     hard: list[Undecided] = []
     for key, history in keys.items():
         try:
-            if not is_plain(history) and find_flaw(history):
+            if not likely_order_fits(history) and find_flaw(history):
                 return Refuted(key)
         except Ambiguous as why:
             hard.append(Undecided(key, str(why)))
     budget = Budget(step_limit)
     given_up = None
-    for each in sorted(hard, key=lambda each: len(keys[each.key])):
-        search = Search(keys[each.key])
+    for undecided in sorted(hard, key=lambda each: len(keys[each.key])):
+        search = Search(keys[undecided.key])
         try:
             if search.run(budget) is None:
-                return Refuted(each.key, search.progress())
+                return Refuted(undecided.key, search.progress())
         except LimitExceeded:
-            given_up = given_up or each
+            if given_up is None:
+                given_up = undecided
     return given_up

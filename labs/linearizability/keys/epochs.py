@@ -122,14 +122,19 @@ def legal_order(history: Iterable[Operation]) -> list[Operation]:
     """
     divided = _divide(history)
     assert isinstance(divided, Division), "expected a history without a flaw"
-    order: list[tuple[float, bool, list[Operation]]] = []
+    zones: list[tuple[float, bool, list[Operation]]] = []
     blocks: list[Epoch | Operation] = [*divided.epochs, *divided.unseen]
     for block in blocks:
         operations = _operations(block)
-        first_return, last_call = min(map(end, operations)), max(map(called, operations))
-        order.append((min(first_return, last_call), first_return < last_call, operations))
-    order.sort(key=lambda each: each[:2])
-    return [operation for *_, operations in order for operation in operations if operation is not START]
+        first_return = min(map(end, operations))
+        last_call = max(map(called, operations))
+        is_forward = first_return < last_call
+        zones.append((min(first_return, last_call), is_forward, operations))
+    zones.sort(key=itemgetter(0, 1))  # by their beginnings, and a backward zone before a forward one
+    order: list[Operation] = []
+    for _, _, operations in zones:
+        order += operations
+    return [operation for operation in order if operation is not START]
 
 
 def called(operation: Operation) -> float:
@@ -176,6 +181,9 @@ class Epoch:
 
 Block = tuple[float, float, Epoch | Operation]
 """The first return and the last call of a block, and the block itself: an epoch, or a write that no get saw."""
+FIRST_RETURN: Final = 0
+LAST_CALL: Final = 1
+"""The positions of the two times in a `Block`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -221,47 +229,48 @@ class _Tokens:
 
 def _divide(history: Iterable[Operation]) -> Division | Flaw:
     """Divide a history into blocks. Return a `Flaw` if a get does not fit into any block. Raises `Ambiguous`."""
-    gets, puts, appends = _sorted_out(history)
+    gets, puts, appends = _split_by_kind(history)
     gets.sort(key=lambda get: len(get.result or ""), reverse=True)
     epochs: dict[str, Epoch] = {}  # by the value of their put
-    beginnings: list[int] = []  # the different lengths of these values
+    put_lengths: list[int] = []  # the different lengths of these values
     shown_in: dict[str, Epoch] = {}  # the epoch in which each appended value was seen
-    same: dict[str, list[Operation]] = {}  # the gets that returned each value
+    gets_by_result: dict[str, list[Operation]] = {}  # the gets that returned each value
     for get in gets:
         text = get.result or ""
-        level = same.get(text)
+        level = gets_by_result.get(text)
         if level is not None:
             level.append(get)
             continue
-        for beginning in beginnings:
-            epoch = epochs.get(text[:beginning])
+        for put_length in put_lengths:
+            epoch = epochs.get(text[:put_length])
             if epoch is not None:
                 level = epoch.levels.get(len(text))
                 if level is not None and epoch.text.startswith(text):
                     level.append(get)
-                    same[text] = level
+                    gets_by_result[text] = level
                     break
         else:
             ends = cut(text, puts, appends)
             if ends[-1] < len(text):
                 return _nowhere(get, text, ends[-1], puts, appends)
-            first = text[: ends[0]]
-            if first in epochs:
-                return _disagreement(get, epochs[first], puts)
+            put_value = text[: ends[0]]
+            if put_value in epochs:
+                return _disagreement(get, epochs[put_value], puts)
             tokens = [text[begin:finish] for begin, finish in pairwise(ends)]
-            epoch = Epoch(get, [puts.writer(first) if first else START, *map(appends.writer, tokens)], ends)
+            put = puts.writer(put_value) if put_value else START
+            epoch = Epoch(get, [put, *map(appends.writer, tokens)], ends)
             for token in tokens:
                 if token in shown_in:
                     return _twice(get, shown_in[token], appends.writer(token))
                 shown_in[token] = epoch
-            epochs[first] = epoch
-            same[text] = epoch.gets[-1]
-            if len(first) not in beginnings:
-                beginnings.append(len(first))
+            epochs[put_value] = epoch
+            gets_by_result[text] = epoch.gets[-1]
+            if len(put_value) not in put_lengths:
+                put_lengths.append(len(put_value))
     return Division(list(epochs.values()), puts.not_in(epochs) + appends.not_in(shown_in))
 
 
-def _sorted_out(history: Iterable[Operation]) -> tuple[list[Operation], _Tokens, _Tokens]:
+def _split_by_kind(history: Iterable[Operation]) -> tuple[list[Operation], _Tokens, _Tokens]:
     """Return the gets that returned, the puts, and the appends. Raises `Ambiguous` if there is a cas."""
     operations: dict[str, list[Operation]] = {"get": [], "put": [], "append": [], "cas": []}
     for each in history:
@@ -285,16 +294,16 @@ def _impossible(operations: list[Operation]) -> Flaw | None:
     """
     puts = _Tokens([each for each in operations if each.op in ("put", "cas")])
     appends = _Tokens([each for each in operations if each.op == "append" and each.value])
-    told = [(each.result or "", each) for each in operations if each.op == "get" and each.return_ is not None]
-    told += [(each.expected or "", each) for each in operations if each.op == "cas" and each.result == "yes"]
-    told.sort(key=lambda each: len(each[0]), reverse=True)
-    made: list[tuple[str, Container[int]]] = []
-    for text, answer in told:
-        if not any(len(text) in ends and longer.startswith(text) for longer, ends in made):
+    seen = [(each.result or "", each) for each in operations if each.op == "get" and each.return_ is not None]
+    seen += [(each.expected or "", each) for each in operations if each.op == "cas" and each.result == "yes"]
+    seen.sort(key=lambda each: len(each[0]), reverse=True)  # the longest value first
+    possible: list[tuple[str, Container[int]]] = []  # each value that can be made, and where its parts can end
+    for text, answer in seen:
+        if not any(len(text) in ends and longer.startswith(text) for longer, ends in possible):
             begins, _ = _reach(text, puts, appends)
             if len(text) not in begins:
                 return _nowhere(answer, text, max(begins), puts, appends)
-            made.append((text, begins))
+            possible.append((text, begins))
     return None
 
 
@@ -307,12 +316,12 @@ def cut(text: str, puts: Written, appends: Written) -> list[int]:
     position = len(text)
     if text and not appends.writers and text in puts.writers:
         return [position]  # without appends, each value was written by a single put
-    begins, doubtful = _reach(text, puts, appends)
+    begins, reached_twice = _reach(text, puts, appends)
     if position not in begins:
         return [max(begins)]
     ends = []
     while position >= 0:
-        if position in doubtful:
+        if position in reached_twice:
             raise Ambiguous(f"there are two ways to make {shown(text[:position])} of what was written")
         ends.append(position)
         position = begins[position]
@@ -327,11 +336,11 @@ def _reach(text: str, puts: Written, appends: Written) -> tuple[dict[int, int], 
     """
     size = len(text)
     begins = {0: -1}
-    doubtful = set()
+    reached_twice = set()
     for position in puts.lengths:
         if position <= size and text[:position] in puts.writers:
             if position in begins:
-                doubtful.add(position)
+                reached_twice.add(position)
             begins[position] = -1
     reached = sorted(begins)
     while reached:
@@ -342,11 +351,11 @@ def _reach(text: str, puts: Written, appends: Written) -> tuple[dict[int, int], 
                 break
             if text[position:following] in appends.writers:
                 if following in begins:
-                    doubtful.add(following)
+                    reached_twice.add(following)
                 else:
                     begins[following] = position
                     heappush(reached, following)
-    return begins, doubtful
+    return begins, reached_twice
 
 
 # --- what is wrong ---------------------------------------------------------------------------------------------------
@@ -354,19 +363,19 @@ def _reach(text: str, puts: Written, appends: Written) -> tuple[dict[int, int], 
 
 def _nowhere(answer: Operation, text: str, position: int, puts: _Tokens, appends: _Tokens) -> Flaw:
     """Explain an answer that cannot consist of written values, because none of them fits at this position."""
-    behind = [value for value in puts.writers if value and text.startswith(value, position)] if position else []
-    if behind:
-        value = max(behind, key=len)
+    misplaced_puts = [value for value in puts.writers if value and text.startswith(value, position)]
+    if position > 0 and misplaced_puts:
+        value = max(misplaced_puts, key=len)
         put = puts.writers[value]
         anomaly: Anomaly = "applied twice" if text.startswith(value) else "order broken"
         because = f"because {describe(put)} replaces what was there, but here it follows something else"
         return Flaw(anomaly, answer, because, (put,))
     if appends.writers:
-        how = "written" if puts.writers and not position else "appended"
+        verb = "written" if puts.writers and position == 0 else "appended"
     else:
-        how = "written" if any(each.op == "cas" for each in puts.writes) else "put"
-    what = shown(text, position) if position or answer.op == "cas" else "that"
-    return Flaw("value from nowhere", answer, f"because nobody had {how} {what}")
+        verb = "written" if any(each.op == "cas" for each in puts.writes) else "put"
+    unwritten = shown(text, position) if position > 0 or answer.op == "cas" else "that"
+    return Flaw("value from nowhere", answer, f"because nobody had {verb} {unwritten}")
 
 
 def _disagreement(one: Operation, epoch: Epoch, puts: _Tokens) -> Flaw:
@@ -374,14 +383,16 @@ def _disagreement(one: Operation, epoch: Epoch, puts: _Tokens) -> Flaw:
     earlier, later = sorted((one, epoch.longest), key=end)
     put = epoch.writes[0]
     others = (earlier,) if put is START else (earlier, put)
-    lost = end(earlier) < later.call and len(later.result or "") < len(earlier.result or "")
+    has_shrunk = end(earlier) < later.call and len(later.result or "") < len(earlier.result or "")
     gave = f"because {_gave(earlier, later)}"
-    if not lost:
+    if not has_shrunk:
         return Flaw("order broken", later, f"{gave}, and neither value continues the other", others)
     if put is not START:
         since = f"both since {describe(put)}"
+    elif puts.writers:
+        since = "neither with anything that was put"
     else:
-        since = "neither with anything that was put" if puts.writers else "and nobody put anything"
+        since = "and nobody put anything"
     return Flaw("lost write", later, f"{gave}, {since}", others)
 
 
@@ -411,7 +422,7 @@ def _zone(epoch: Epoch) -> tuple[float, float] | Flaw:
             first_return = returned
         if write.call > last_call:
             last, last_call = write, write.call
-        lower, lower_call = last, last_call
+        lower, lower_call = last, last_call  # the gets of one level may come in any order
         for get in gets:
             returned = get.return_  # type: ignore[assignment]  # these were answered
             if returned < lower_call:
@@ -430,25 +441,26 @@ def _misplaced(epoch: Epoch, higher: Operation, lower: Operation) -> Flaw:
             return Flaw("stale read", lower, f"because {_gave(higher, lower)} before", (higher,))
         return Flaw("value from nowhere", higher, f"because {describe(lower)} came later", (lower,))
     witness = epoch.witness(higher)
-    done = f"because {describe(higher)} had been answered before"
+    because = f"because {describe(higher)} had been answered before"
     if lower.op != "get":
-        return Flaw("order broken", witness, f"{done} {describe(lower)} was called", (higher, lower))
+        return Flaw("order broken", witness, f"{because} {describe(lower)} was called", (higher, lower))
     if end(witness) < end(lower):
-        return Flaw("stale read", lower, f"{done}, and {_gave(witness, lower)}", (higher, witness))
-    return Flaw("order broken", witness, f"{done} {_gave(lower, witness)}", (higher, lower))
+        return Flaw("stale read", lower, f"{because}, and {_gave(witness, lower)}", (higher, witness))
+    return Flaw("order broken", witness, f"{because} {_gave(lower, witness)}", (higher, lower))
 
 
 def _between(blocks: list[Block]) -> Flaw | None:
     """Find two blocks that would each have to come before the other."""
-    forward = sorted((block for block in blocks if block[0] < block[1]), key=itemgetter(0))
+    forward = [block for block in blocks if block[FIRST_RETURN] < block[LAST_CALL]]
+    forward.sort(key=itemgetter(FIRST_RETURN))
     for one, other in pairwise(forward):
-        if other[0] < one[1]:
+        if other[FIRST_RETURN] < one[LAST_CALL]:  # two forward zones overlap
             return _crossing(one, other)
-    begins = [begin for begin, *_ in forward]
+    begins = [block[FIRST_RETURN] for block in forward]
     for block in blocks:
         first_return, last_call, _ = block
         place = bisect_left(begins, last_call) - 1
-        if place >= 0 and last_call <= first_return < forward[place][1]:
+        if place >= 0 and last_call <= first_return < forward[place][LAST_CALL]:  # a backward zone in a forward one
             return _crossing(forward[place], block)
     return None
 
@@ -458,16 +470,22 @@ def _crossing(one: Block, other: Block) -> Flaw:
 
     The simplest reason is that an operation of one block lies in the middle of the other.
     """
-    for (first_return, last_call, outer), (*_, inner) in ((one, other), (other, one)):
+    for outer_block, inner_block in ((one, other), (other, one)):
+        first_return, last_call, outer = outer_block
+        _, _, inner = inner_block
         if isinstance(outer, Epoch):
             for each in _operations(inner):
                 if first_return < each.call and end(each) < last_call:
                     return _in_the_middle(outer, each)
-    these, those = _operations(one[2]), _operations(other[2])
-    first, third = min(these, key=end), min(those, key=end)
-    second, fourth = max(those, key=called), max(these, key=called)
+    _, _, one_content = one
+    _, _, other_content = other
+    # `first` returned before `second` was called, and `third` returned before `fourth` was called.
+    first = min(_operations(one_content), key=end)
+    second = max(_operations(other_content), key=called)
+    third = min(_operations(other_content), key=end)
+    fourth = max(_operations(one_content), key=called)
     involved = [first, second, third, fourth]
-    for (*_, block), operations in ((one, (first, fourth)), (other, (second, third))):
+    for block, operations in ((one_content, (first, fourth)), (other_content, (second, third))):
         if isinstance(block, Epoch):
             involved += [block.witness(each) for each in operations if each.op == "append"]
     answer = max((each for each in involved if each.op == "get"), key=end)
@@ -479,19 +497,21 @@ def _crossing(one: Block, other: Block) -> Flaw:
     return Flaw("order broken", answer, because, tuple(others.values()))
 
 
-def _in_the_middle(epoch: Epoch, alien: Operation) -> Flaw:
+def _in_the_middle(epoch: Epoch, intruder: Operation) -> Flaw:
     """Explain an operation of another block that ran between two operations of this epoch."""
-    before = min((each for each in epoch.in_order() if end(each) < alien.call), key=lambda each: each.op != "put")
-    after = [each for each in epoch.in_order() if each.call > end(alien)]
-    last = min(after, key=lambda each: (each.op != "get", end(each)))
+    earlier = [each for each in epoch.in_order() if end(each) < intruder.call]
+    later = [each for each in epoch.in_order() if each.call > end(intruder)]
+    before = earlier[0]  # the put, if it is one of them
+    later_gets = [each for each in later if each.op == "get"]
+    last = min(later_gets or later, key=end)
     answer = last if last.op == "get" else epoch.witness(last)
-    fact = _gave(alien, answer) if alien.op == "get" else f"{describe(alien)} had been answered"
+    fact = _gave(intruder, answer) if intruder.op == "get" else f"{describe(intruder)} had been answered"
     since = "before" if before is START else f"since {describe(before)}"
-    others = [alien] if before is START else [alien, before]
+    others = [intruder] if before is START else [intruder, before]
     if last is answer:
-        anomaly: Anomaly = "lost write" if alien.op == "append" else "stale read"
+        anomaly: Anomaly = "lost write" if intruder.op == "append" else "stale read"
         return Flaw(anomaly, answer, f"because {fact} {since}", tuple(others))
-    anomaly = "order broken" if alien.op == "get" else "lost write"
+    anomaly = "order broken" if intruder.op == "get" else "lost write"
     because = f"because {fact} {since}, when {describe(last)} was called"
     return Flaw(anomaly, answer, because, (*others, last))
 
@@ -501,5 +521,5 @@ def _operations(block: Epoch | Operation) -> list[Operation]:
 
 
 def _gave(get: Operation, contradicted: Operation) -> str:
-    came, _ = contrast(get.result or "", contradicted.result or "")
-    return f"{describe(get)} had given {came}"
+    result, _ = contrast(get.result or "", contradicted.result or "")
+    return f"{describe(get)} had given {result}"

@@ -20,7 +20,7 @@ from typing import Final, NamedTuple, TypeVar
 from msgspec.structs import replace
 
 from labs.linearizability.keys.epochs import Ambiguous, Anomaly, Flaw, end, find_flaw, legal_order
-from labs.linearizability.keys.glance import is_plain
+from labs.linearizability.keys.glance import likely_order_fits
 from labs.linearizability.keys.ranks import original, ranked
 from labs.linearizability.keys.search import Budget, LimitExceeded, SearchProgress, search
 from labs.linearizability.phrases import answer_of, describe
@@ -33,7 +33,9 @@ STEPS_AT_ONCE: Final = 10_000
 """The maximum number of steps for each of these searches."""
 SPARE_STEPS: Final = 200
 """Even after the shortest search, each part of the explanation gets this many steps."""
-LOOKS_A_STEP: Final = 4
+QUICK_DIVISOR: Final = 4
+"""A quick explanation bases its limits on the steps of the verdict's search, divided by this number."""
+READS_PER_STEP: Final = 4
 """Reading this many operations counts as one step, because long histories take time to read."""
 NEAR: Final = 10
 """To find a proof with only one other operation, try this many of the last gets, and as many of the last writes."""
@@ -72,20 +74,24 @@ def explain(
     The `progress` of the search that refuted it leads to the first wrong answer. With `is_quick`, the rest of the work
     stays in proportion to that search, too.
     """
-    operations: list[Operation] = [*ranked(history)]
+    operations: list[Operation] = list(ranked(history))
     judge = prover = Judge()
     if progress is None:
         answer = _first_unexplained(operations, judge)
     else:
         steps = progress.steps + len(operations) + SPARE_STEPS
-        answer = _first_unexplained(operations, Judge(STEPS + 2 * steps, STEPS_AT_ONCE + 2 * steps), progress.time)
+        locator = Judge(STEPS + 2 * steps, at_once=STEPS_AT_ONCE + 2 * steps)
+        answer = _first_unexplained(operations, locator, progress.time)
         if is_quick:
-            steps = progress.steps // 4 + len(operations) + SPARE_STEPS
-            judge, prover = Judge(2 * steps, steps), Judge(steps, steps // 2)
+            steps = progress.steps // QUICK_DIVISOR + len(operations) + SPARE_STEPS
+            judge = Judge(2 * steps, at_once=steps)
+            prover = Judge(steps, at_once=steps // 2)
     known = until(operations, end(answer))
     flaw = _proof(known) or _smallest(answer, known, judge, prover)
-    sentence = f"{flaw.anomaly}: {_said(flaw.answer, expected_value(flaw.answer, known, judge))}"
-    return Explanation(flaw.anomaly, f"{sentence}, {flaw.because}", tuple(map(original, (flaw.answer, *flaw.others))))
+    expected = expected_value(flaw.answer, known, judge)
+    text = f"{flaw.anomaly}: {_describe_answer(flaw.answer, expected)}, {flaw.because}"
+    named = tuple(original(each) for each in (flaw.answer, *flaw.others))
+    return Explanation(flaw.anomaly, text, named)
 
 
 def order_before(answer: Operation, history: Iterable[Operation]) -> list[Operation] | None:
@@ -96,7 +102,7 @@ def order_before(answer: Operation, history: Iterable[Operation]) -> list[Operat
         order = _order_of(before(operations, last), Budget(STEPS))
     except LimitExceeded:
         return None
-    return None if order is None else [*map(original, order)]
+    return None if order is None else [original(each) for each in order]
 
 
 def _order_of(history: list[Operation], budget: Budget) -> list[Operation] | None:
@@ -121,7 +127,11 @@ class Judge:
 
     def refutes(self, history: list[Operation]) -> bool:
         """Whether the history is certainly not linearizable. False if the decision takes too many steps."""
-        return self._spend(history, lambda budget: not is_plain(history) and _order_of(history, budget) is None, False)
+
+        def has_no_order(budget: Budget) -> bool:
+            return not likely_order_fits(history) and _order_of(history, budget) is None
+
+        return self._spend(history, has_no_order, otherwise=False)
 
     def allows(self, history: list[Operation]) -> bool:
         """Whether the history is certainly linearizable. False if the decision takes too many steps."""
@@ -129,12 +139,13 @@ class Judge:
 
     def order(self, history: list[Operation]) -> list[Operation] | None:
         """Return an order that explains the history, or None if none was found."""
-        return self._spend(history, lambda budget: _order_of(history, budget), None)
+        return self._spend(history, lambda budget: _order_of(history, budget), otherwise=None)
 
     def _spend(self, history: list[Operation], action: Callable[[Budget], T], otherwise: T) -> T:
+        """Run `action`, and count its steps. Return `otherwise` if the steps are not enough."""
         if not self.has_steps:
             return otherwise
-        self._left -= len(history) // LOOKS_A_STEP
+        self._left -= len(history) // READS_PER_STEP
         budget = Budget(self._at_once)
         try:
             return action(budget)
@@ -196,7 +207,10 @@ def _first_unexplained(operations: list[Operation], judge: Judge, right_until: f
         for number in (high - 1, (low + high) // 2):
             if low <= number < high:
                 earlier = proven(number)
-                low, high = (number + 1, high) if earlier is None else (low, earlier)
+                if earlier is None:
+                    low = number + 1
+                else:
+                    high = earlier
     return answers[low]
 
 
@@ -234,18 +248,19 @@ def expected_value(answer: Operation, known: Sequence[Operation], judge: Judge) 
     return Expected(value, is_only=judge.refutes([*others, another]))
 
 
-def _said(answer: Operation, expected: Expected | None) -> str:
+def _describe_answer(answer: Operation, expected: Expected | None) -> str:
     """Describe the answer, and what it should have been."""
     example = "" if expected is None or expected.is_only else "for example "
     if answer.op == "cas":
-        said = f"{describe(answer)} gave {answer_of(answer)}, expected {'false' if answer.result == 'yes' else 'true'}"
+        opposite = "false" if answer.result == "yes" else "true"
+        text = f"{describe(answer)} gave {answer_of(answer)}, expected {opposite}"
         if expected is None:
-            return said
-        return f"{said}, the value being {example}{shown(expected.value)}"
+            return text
+        return f"{text}, the value being {example}{shown(expected.value)}"
     if expected is None:
         return f"{describe(answer)} gave {shown(answer.result or '')}, which cannot be"
-    came, value = contrast(answer.result or "", expected.value)
-    return f"{describe(answer)} gave {came}, expected {example}{value}"
+    result, value = contrast(answer.result or "", expected.value)
+    return f"{describe(answer)} gave {result}, expected {example}{value}"
 
 
 # --- the smallest proof ----------------------------------------------------------------------------------------------
@@ -259,25 +274,30 @@ def _smallest(answer: Operation, known: list[Operation], judge: Judge, prover: J
     others = [each for each in known if each is not answer and (each.op != "get" or each.return_ is not None)]
 
     def contradicts(kept: Collection[int]) -> bool:
-        named = {id(others[number]) for number in kept}
-        return prover.has_steps and prover.refutes([answer, *_without_surplus(relaxed(others, kept), named, answer)])
+        if not prover.has_steps:
+            return False
+        kept_ids = {id(others[number]) for number in kept}
+        history = _without_surplus(relaxed(others, kept), kept_ids, answer)
+        return prover.refutes([answer, *history])
 
     kept = _needed(answer, others, contradicts)
     if kept is None:
         return Flaw(_kind(answer, (), known, judge), answer, MANY)
     if not kept:
         return _made_of_too_much(answer, others, judge)
-    these = sorted((others[number] for number in kept), key=lambda each: each.call)
-    return Flaw(_kind(answer, these, known, judge), answer, _because(answer, these), tuple(these))
+    witnesses = sorted((others[number] for number in kept), key=lambda each: each.call)
+    return Flaw(_kind(answer, witnesses, known, judge), answer, _because(answer, witnesses), tuple(witnesses))
 
 
 def relaxed(operations: Sequence[Operation], kept: Collection[int]) -> list[Operation]:
     """Keep the operations at the positions `kept`, and relax all others."""
-    return [
-        each if number in kept else _relaxed(each)
-        for number, each in enumerate(operations)
-        if number in kept or each.op != "get"
-    ]
+    history = []
+    for number, operation in enumerate(operations):
+        if number in kept:
+            history.append(operation)
+        elif operation.op != "get":
+            history.append(_relaxed(operation))
+    return history
 
 
 def _relaxed(write: Operation) -> Operation:
@@ -297,16 +317,16 @@ def _without_surplus(history: list[Operation], kept: Collection[int], answer: Op
     if has_append and any(each.op == "cas" for each in operations):
         return history
     results = [each.result or "" for each in fixed if each.op == "get" and each.return_ is not None]
-    left: dict[tuple[str | None, ...], int] = {}
+    copies_left: dict[tuple[str | None, ...], int] = {}
     enough: list[Operation] = []
     for each in history:
         if id(each) not in kept:
-            same = (each.op, each.value, each.expected)
-            if same not in left:
+            identity = (each.op, each.value, each.expected)
+            if identity not in copies_left:
                 value = each.value or ""
-                left[same] = sum(text.count(value) for text in results) if has_append else len(fixed)
-            left[same] -= 1
-            if left[same] < 0:
+                copies_left[identity] = sum(text.count(value) for text in results) if has_append else len(fixed)
+            copies_left[identity] -= 1
+            if copies_left[identity] < 0:
                 continue
         enough.append(each)
     return enough
@@ -322,14 +342,14 @@ def _needed(
     if contradicts(()):
         return []
     order = sorted(range(len(others)), key=lambda number: -end(others[number]))
-    done = [number for number in order if end(others[number]) < answer.call]
-    under_way = [number for number in order if end(others[number]) >= answer.call]
-    gets = [number for number in done if others[number].op == "get"]
-    writes = [number for number in done if others[number].op != "get"]
+    finished = [number for number in order if end(others[number]) < answer.call]
+    overlapping = [number for number in order if end(others[number]) >= answer.call]
+    gets = [number for number in finished if others[number].op == "get"]
+    writes = [number for number in finished if others[number].op != "get"]
     for number in (*writes[:NEAR], *gets[:NEAR]):
         if contradicts((number,)):
             return [number]
-    rest = writes + gets + under_way
+    rest = writes + gets + overlapping
     if not contradicts(rest):
         return None
     kept: list[int] = []
@@ -350,21 +370,24 @@ def _needed(
 
 def _made_of_too_much(answer: Operation, others: list[Operation], judge: Judge) -> Flaw:
     """Explain an answer whose value no order of the writes can produce. Each write may take effect only once."""
-    told = (answer.expected if answer.op == "cas" else answer.result) or ""
+    seen_value = answer.expected if answer.op == "cas" else answer.result
     if answer.result == "no" and answer.op == "cas":
         return Flaw("order broken", answer, "because nobody had written anything else")
     writes = [each for each in others if each.op != "get"]
     for write in writes:
-        if write.value and write.value in told and judge.allows([answer, *relaxed([*others, write], ())]):
+        if not write.value or write.value not in (seen_value or ""):
+            continue
+        with_second_copy = relaxed([*others, write], kept=())
+        if judge.allows([answer, *with_second_copy]):
             same = tuple(each for each in writes if (each.op, each.value) == (write.op, write.value))
             times = {1: "once", 2: "twice"}.get(len(same), f"{len(same)} times")
-            named = same[:NAMED] if len(same) <= NAMED else (write,)
-            what = describe(write) if len(same) == 1 else f"{write.op.capitalize()} of {shown(write.value)}"
-            return Flaw("applied twice", answer, f"because {what} was called only {times}", named)
+            named = same if len(same) <= NAMED else (write,)
+            subject = describe(write) if len(same) == 1 else f"{write.op.capitalize()} of {shown(write.value)}"
+            return Flaw("applied twice", answer, f"because {subject} was called only {times}", named)
     return Flaw("value from nowhere", answer, "because no order of the writes gives that")
 
 
-def _kind(answer: Operation, these: Sequence[Operation], known: list[Operation], judge: Judge) -> Anomaly:
+def _kind(answer: Operation, witnesses: Sequence[Operation], known: list[Operation], judge: Judge) -> Anomaly:
     """Return the kind of mistake.
 
     Change the history a little, and check whether it becomes linearizable. If this works without one of the writes,
@@ -375,23 +398,23 @@ def _kind(answer: Operation, these: Sequence[Operation], known: list[Operation],
     def explains_loss(write: Operation) -> bool:
         return judge.allows([each for each in known if each is not write])
 
-    if any(each.op == "append" and explains_loss(each) for each in these):
+    if any(each.op == "append" and explains_loss(each) for each in witnesses):
         return "lost write"
     if judge.allows([replace(each, call=-math.inf) if each is answer else each for each in known]):
         return "stale read"
-    if any(each.op in ("put", "cas") and explains_loss(each) for each in these):
+    if any(each.op in ("put", "cas") and explains_loss(each) for each in witnesses):
         return "lost write"
-    for write in these:
+    for write in witnesses:
         if write.op != "get" and judge.allows([*known, replace(write, return_=None, result=None)]):
             return "applied twice"
     return "order broken"
 
 
-def _because(answer: Operation, these: Sequence[Operation]) -> str:
+def _because(answer: Operation, witnesses: Sequence[Operation]) -> str:
     """Return a reason for the verdict: a description of the operations that the answer contradicts."""
     facts: list[str] = []
     written: list[str] = []
-    for each in these:
+    for each in witnesses:
         if each.op == "get":
             facts.append(f"{describe(each)} had given {shown(each.result or '')}")
         elif each.op == "cas" and each.return_ is not None:
@@ -402,9 +425,12 @@ def _because(answer: Operation, these: Sequence[Operation]) -> str:
             facts.append(f"{describe(each)} had been called")
     if written:
         facts.insert(0, f"{_listed(written)} had been answered")
-    is_over = all(end(each) < answer.call for each in these)
-    return f"because {_listed(facts)}{' before' * is_over}"
+    if all(end(each) < answer.call for each in witnesses):
+        return f"because {_listed(facts)} before"
+    return f"because {_listed(facts)}"
 
 
 def _listed(texts: Sequence[str]) -> str:
-    return " and ".join(filter(None, (", ".join(texts[:-1]), texts[-1])))
+    """Join texts as in "a, b and c"."""
+    *others, last = texts
+    return f"{', '.join(others)} and {last}" if others else last

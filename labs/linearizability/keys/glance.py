@@ -15,12 +15,11 @@ to store the longest one so far, with three points in time.
 import math
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
-from itertools import chain, islice
-from operator import le
+from itertools import chain
 
 import msgspec
 
-from labs.linearizability.keys.epochs import end
+from labs.linearizability.keys.epochs import FIRST_RETURN, LAST_CALL, end
 from labs.traces.history import Operation
 
 
@@ -30,14 +29,14 @@ class SeenEpoch(msgspec.Struct, eq=False, gc=False):
     value: str
     first_return: float
     last_call: float
-    begun: float
+    earliest_return: float
     """The last call among the operations that come before a get of `value`.
 
     So the get cannot return before this time.
     """
 
 
-def is_plain(history: Iterable[Operation]) -> bool:
+def likely_order_fits(history: Iterable[Operation]) -> bool:
     """Whether the most likely order explains this history of one key. If it does not, another order may explain it."""
     epochs = {"": SeenEpoch("", -math.inf, -math.inf, -math.inf)}
     gets: list[Operation] = []
@@ -54,20 +53,20 @@ def is_plain(history: Iterable[Operation]) -> bool:
         else:
             epochs[each.value] = SeenEpoch(each.value, end(each), each.call, each.call)
     unseen = _Appends(appends)
-    beginnings = sorted(set(map(len, epochs)), reverse=True)
+    put_lengths = sorted(set(map(len, epochs)), reverse=True)
     gets.sort(key=lambda get: len(get.result or ""))
     for get in gets:
         result = get.result or ""
         returned: float = get.return_  # type: ignore[assignment]  # these were answered
-        for beginning in beginnings:
-            epoch = epochs.get(result[:beginning])
-            if epoch is not None and epoch.begun <= returned and result.startswith(epoch.value):
+        for put_length in put_lengths:
+            epoch = epochs.get(result[:put_length])
+            if epoch is not None and epoch.earliest_return <= returned and result.startswith(epoch.value):
                 break
         else:
             return False
         if result != epoch.value and not unseen.extend(epoch, result):
             return False
-        if returned < epoch.begun:
+        if returned < epoch.earliest_return:
             return False
         if returned < epoch.first_return:
             epoch.first_return = returned
@@ -114,7 +113,9 @@ class _Appends:
             if append.call > last_call:
                 last_call = append.call
             position += len(token)
-        epoch.value, epoch.first_return, epoch.last_call, epoch.begun = value, first_return, last_call, last_call
+        epoch.value = value
+        epoch.first_return = first_return
+        epoch.last_call = epoch.earliest_return = last_call
         return True
 
     def _choose(self, value: str, earliest: float) -> Operation:
@@ -125,16 +126,20 @@ class _Appends:
         rivals = self.rivals[value]
         if len(rivals) == 1:
             del self.by_value[value]
-        return rivals.pop(next((number for number, each in enumerate(rivals) if end(each) >= earliest), 0))
+        for number, append in enumerate(rivals):
+            if end(append) >= earliest:
+                return rivals.pop(number)
+        return rivals.pop(0)
 
 
 def _have_an_order(blocks: list[tuple[float, float]]) -> bool:
     """Whether these blocks have a valid order. A block is given by its first return and its last call."""
-    forward = [block for block in blocks if block[0] < block[1]]
+    forward = [block for block in blocks if block[FIRST_RETURN] < block[LAST_CALL]]
     begins = sorted(first_return for first_return, _ in forward)
     ends = sorted(last_call for _, last_call in forward)
-    if not all(map(le, ends, islice(begins, 1, None))):
-        return False  # two overlap
+    for zone_end, next_begin in zip(ends, begins[1:], strict=False):
+        if zone_end > next_begin:
+            return False  # two forward zones overlap
     for first_return, last_call in blocks:
         if last_call <= first_return:
             place = bisect_left(begins, last_call) - 1

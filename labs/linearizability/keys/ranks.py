@@ -6,8 +6,13 @@ which wrong answer came first.
 """
 
 from collections.abc import Iterable
+from typing import Final
 
 from labs.traces.history import Operation
+
+CALL: Final = 0
+RETURN: Final = 1
+"""The two kinds of events, numbered so that a call is sorted before a return with the same time."""
 
 
 class Ranked(Operation, kw_only=True, gc=False):
@@ -19,9 +24,9 @@ class Ranked(Operation, kw_only=True, gc=False):
 def ranked(history: Iterable[Operation]) -> list[Ranked]:
     """Return the history with each time replaced by its position in the order of all calls and returns."""
     operations = list(history)
-    events = [(each.call, 0, number) for number, each in enumerate(operations)]
-    events += [(each.return_, 1, number) for number, each in enumerate(operations) if each.return_ is not None]
-    places = {event[1:]: float(place) for place, event in enumerate(sorted(events))}
+    events = [(each.call, CALL, number) for number, each in enumerate(operations)]
+    events += [(each.return_, RETURN, number) for number, each in enumerate(operations) if each.return_ is not None]
+    ranks = {(kind, number): float(rank) for rank, (_, kind, number) in enumerate(sorted(events))}
     return [
         Ranked(
             each.client,
@@ -29,8 +34,8 @@ def ranked(history: Iterable[Operation]) -> list[Ranked]:
             each.key,
             each.value,
             each.result,
-            places[0, number],
-            places.get((1, number)),
+            ranks[CALL, number],
+            ranks.get((RETURN, number)),
             each.expected,
             original=each,
         )

@@ -51,7 +51,7 @@ class Budget:
 
 
 class SearchProgress(NamedTuple):
-    """How far a search came."""
+    """How far a search got."""
 
     steps: int
     time: float
@@ -108,9 +108,9 @@ class Search:
         self.shifts = [pow(256, len(argument), self.prime) for argument in encoded]
 
         kinds = [each.op for each in self.operations]
-        is_plain = set(kinds) <= {"get", "put"}
+        only_gets_and_puts = set(kinds) <= {"get", "put"}
         is_unseen = [
-            is_plain and kind == "put" and argument not in results
+            only_gets_and_puts and kind == "put" and argument not in results
             for kind, argument in zip(kinds, self.arguments, strict=True)
         ]
         numbers = range(len(self.operations))
@@ -125,19 +125,21 @@ class Search:
         """All operations that are not placed yet, except the puts in `unseen`."""
         self.gets_left = Remaining([number for number in numbers if kinds[number] == "get"])
         self.resets_left = Remaining([n for n in numbers if kinds[n] in ("put", "cas") and not is_unseen[n]])
+        """The puts and cas in `left`. They can replace the whole value."""
         self.answers_left = sum(each.op in ("get", "cas") and each.return_ is not None for each in self.operations)
         self.twins = _twins(self.operations, self.returns)
         """For each write, the number of an equal write that the search places first (see `_twins`), or -1."""
         self.is_register = not any(each.op == "append" or is_failed_cas(each) for each in self.operations)
-        """Whether each operation needs either one certain value, or none at all."""
+        """Whether there is no append and no failed cas. Then an operation needs one exact value, or works with any."""
         self.is_left = [True] * len(self.operations)
         self.end = 0
         """All operations that were taken from `left` so far have lower numbers than this."""
         self._furthest = self._steps = 0
 
     def progress(self) -> SearchProgress:
-        """Return how far `run` came."""
-        return SearchProgress(self._steps, self.calls[self._furthest - 1] if self._furthest else -math.inf)
+        """Return how far `run` got."""
+        time = self.calls[self._furthest - 1] if self._furthest else -math.inf
+        return SearchProgress(self._steps, time)
 
     def run(self, budget: Budget) -> list[Operation] | None:
         """Return an order, or None if there is none."""
@@ -167,8 +169,11 @@ class Search:
                     return None
                 choice = choices.pop()
                 self._take_back(choice)
-                cut = len(value.text) - len(self.arguments[choice.placed])
-                value = choice.before or HashedValue(value.text[:cut], choice.hash_before)
+                if choice.before is None:  # undo an append
+                    length_before = len(value.text) - len(self.arguments[choice.placed])
+                    value = HashedValue(value.text[:length_before], choice.hash_before)
+                else:
+                    value = choice.before
                 candidates = choice.others
         rest = [*self.left, *self.unseen[self.unseen_placed :]]
         answered = [number for number in rest if self.returns[number] < math.inf]
@@ -177,14 +182,14 @@ class Search:
 
     def _placed(self, choices: list[PlacedOperation]) -> Iterator[int]:
         """Yield the placed operations in order, each after the unseen puts that were placed with it."""
-        unseen_after = [*(choice.unseen_before for choice in choices[1:]), self.unseen_placed]
+        unseen_after = [choice.unseen_before for choice in choices[1:]] + [self.unseen_placed]
         for choice, after in zip(choices, unseen_after, strict=False):
             yield from self.unseen[choice.unseen_before : after]
             yield choice.placed
 
     def _candidates(self, value: HashedValue) -> list[int]:
         """Return the operations that may be placed next, the most likely one last."""
-        found: list[int] = []
+        candidates: list[int] = []
         needed: set[str | None] = set()
         first_return = math.inf
         unseen_return = self.unseen_return[self.unseen_placed]
@@ -199,7 +204,7 @@ class Search:
             if twin >= 0 and self.is_left[twin]:
                 continue
             if operation.op in ("put", "append"):
-                found.append(number)  # `_place` adds the waiting puts before a put
+                candidates.append(number)  # `_place` adds the waiting puts before a put
             elif operation.op == "get":
                 if operation.result == value.text and operation.call <= unseen_return:
                     return [number]
@@ -207,19 +212,22 @@ class Search:
                 if operation.expected != value.text:
                     return [number]
             elif operation.expected == value.text:
-                found.append(number)
+                candidates.append(number)
         if self.is_register:
-            found = [each for each in found if self.returns[each] < math.inf or self.arguments[each] in needed]
-        found.sort(key=self.returns.__getitem__, reverse=True)  # most operations take effect shortly before they return
-        return found
+            candidates = [
+                each for each in candidates if self.returns[each] < math.inf or self.arguments[each] in needed
+            ]
+        candidates.sort(
+            key=self.returns.__getitem__, reverse=True
+        )  # most operations take effect shortly before they return
+        return candidates
 
     def _apply(self, number: int, value: HashedValue) -> HashedValue:
         argument = self.arguments[number]
         operation = self.operations[number]
         if operation.op == "append":
-            return HashedValue(
-                value.text + argument, (value.hash * self.shifts[number] + self.hashes[number]) % self.prime
-            )
+            longer_hash = (value.hash * self.shifts[number] + self.hashes[number]) % self.prime
+            return HashedValue(value.text + argument, longer_hash)
         if operation.op == "get" or operation.result == "no":
             return value
         return HashedValue(argument, self.hashes[number])
@@ -249,7 +257,8 @@ class Search:
         self.is_left[number] = False
         for numbers in self._lists(number):
             numbers.remove(number)
-        self.answers_left -= operation.op in ("get", "cas") and operation.return_ is not None
+        if operation.op in ("get", "cas") and operation.return_ is not None:
+            self.answers_left -= 1
         self.end = max(self.end, number + 1)
         if operation.op == "put" and self.unseen:
             self._place_unseen(until=self.returns[number])
@@ -272,15 +281,17 @@ class Search:
         self.is_left[choice.placed] = True
         for numbers in self._lists(choice.placed):
             numbers.restore(choice.placed)
-        self.answers_left += operation.op in ("get", "cas") and operation.return_ is not None
+        if operation.op in ("get", "cas") and operation.return_ is not None:
+            self.answers_left += 1
         self.end = choice.end_before
         self.unseen_placed = choice.unseen_before
 
     def _lists(self, number: int) -> tuple["Remaining", ...]:
-        operation = self.operations[number].op
-        if operation == "append":
+        """Return the lists that contain this operation while it is not placed."""
+        kind = self.operations[number].op
+        if kind == "append":
             return (self.left,)
-        return (self.left, self.gets_left if operation == "get" else self.resets_left)
+        return (self.left, self.gets_left if kind == "get" else self.resets_left)
 
 
 class Remaining:
@@ -319,8 +330,9 @@ class Remaining:
 @functools.cache
 def _secret_prime() -> int:
     """Return a random prime. It stays the same in one process."""
+    highest_bit = 1 << (8 * PRIME_BYTES - 1)
     while True:
-        number = int.from_bytes(os.urandom(PRIME_BYTES), "big") | 1 << 8 * PRIME_BYTES - 1 | 1  # large, and odd
+        number = int.from_bytes(os.urandom(PRIME_BYTES), "big") | highest_bit | 1  # large, and odd
         if all(pow(base, number - 1, number) == 1 for base in WITNESSES):
             return number
 
@@ -338,29 +350,36 @@ def _that_matter(operations: list[Operation], results: set[str]) -> list[Operati
     because it may have succeeded. But if any cas failed, all writes are kept, because each of them may have made the
     cas fail.
     """
-    told = results | {each.expected or "" for each in operations if each.op == "cas" and each.result == "yes"}
-    anything = any(map(is_failed_cas, operations))
+    seen_values = results | {each.expected or "" for each in operations if each.op == "cas" and each.result == "yes"}
+    has_failed_cas = any(map(is_failed_cas, operations))
     pending = [each for each in operations if each.return_ is None and each.op != "get"]
     chosen = {id(each) for each in operations if each.return_ is not None}
+
+    def may_matter(write: Operation) -> bool:
+        return has_failed_cas or any((write.value or "") in text for text in seen_values)
+
     while pending:
-        more = [each for each in pending if anything or any((each.value or "") in text for text in told)]
+        more = [each for each in pending if may_matter(each)]
         if not more:
             break
         chosen.update(map(id, more))
-        told |= {each.expected or "" for each in more if each.op == "cas"}
+        seen_values |= {each.expected or "" for each in more if each.op == "cas"}
         pending = [each for each in pending if id(each) not in chosen]
     return [each for each in operations if id(each) in chosen]
 
 
 def _twins(operations: list[Operation], returns: list[float]) -> list[int]:
     """For each write, return the number of an equal write that was called earlier and returned no later, or -1."""
-    found: list[int] = []
-    classes: dict[tuple[str | None, ...], list[int]] = {}
-    for number, each in enumerate(operations):
+    twins: list[int] = []
+    equal_writes: dict[tuple[str | None, ...], list[int]] = {}
+    for number, operation in enumerate(operations):
         twin = -1
-        if each.op != "get":
-            same = classes.setdefault((each.op, each.value, each.expected, each.result), [])
-            twin = next((other for other in reversed(same) if returns[other] <= returns[number]), -1)
+        if operation.op != "get":
+            same = equal_writes.setdefault((operation.op, operation.value, operation.expected, operation.result), [])
+            for other in reversed(same):
+                if returns[other] <= returns[number]:
+                    twin = other
+                    break
             same.append(number)
-        found.append(twin)
-    return found
+        twins.append(twin)
+    return twins

@@ -1,4 +1,6 @@
-"""Check keys that transactions or swaps tie together. They count as one object, which is strict serializability.
+"""Check keys that transactions or swaps tie together.
+
+All these keys count as one object. If its history is linearizable, the transactions are strictly serializable.
 
 * `serial_steps`: Finds out which writes each value can come from.
 * `serial_graph`: Derives which operations must come before which others.

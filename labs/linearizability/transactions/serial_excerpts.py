@@ -1,4 +1,4 @@
-"""Make a history of its own from a few operations of a long one.
+"""Make an excerpt: a short history that consists of a few operations of a long one.
 
 Invariant: if a history is strictly serializable, so is each excerpt. So the operations of an excerpt without an order
 contradict each other, whatever the other operations did.
@@ -47,13 +47,13 @@ class ValuePart(NamedTuple):
 
 
 class Origin(NamedTuple):
-    """How a value was made: of a put or the empty string, and then of appends."""
+    """How a value was made. The head is a put or the empty string, and the tails were appended to it."""
 
     head: ValuePart
-    """If the value can be made in several ways, this is all of it, with all writes that may have a part in it."""
+    """If the value can be made in several ways, the head is the whole value, with all writes that may be in it."""
     tails: list[ValuePart]
     rest: str = ""
-    """If the value cannot be made at all, its end, from where no write fits."""
+    """If the value cannot be made at all, this is the end of the value, from the position where no write fits."""
     is_ambiguous: bool = False
 
     @property
@@ -71,18 +71,20 @@ class Sources:
         self.appends: defaultdict[Pool, Writes] = defaultdict(Writes)
         self.swaps: defaultdict[Pool, list[Operation]] = defaultdict(list)
         self._origins: dict[tuple[str, str], Origin] = {}
-        for each in sorted(history, key=called):
-            for key, value in ({each.key: each.value or ""} if _may_match(each) else writes_of(each)).items():
-                self.puts[self.pools[key]].writers[value].append(each)
-            for key, value in appends_of(each).items():
-                self.appends[self.pools[key]].writers[value].append(each)
-            if each.op == "swap":
-                self.swaps[self.pools[each.key]].append(each)
+        for operation in sorted(history, key=called):
+            written = {operation.key: operation.value or ""} if _may_match(operation) else writes_of(operation)
+            for key, value in written.items():
+                self.puts[self.pools[key]].writers[value].append(operation)
+            for key, value in appends_of(operation).items():
+                self.appends[self.pools[key]].writers[value].append(operation)
+            if operation.op == "swap":
+                self.swaps[self.pools[operation.key]].append(operation)
 
     def origin(self, key: str, value: str) -> Origin:
         """Return which writes may have made this value."""
         if (key, value) not in self._origins:
-            self._origins[key, value] = _origin(value, self.puts[self.pools[key]], self.appends[self.pools[key]])
+            pool = self.pools[key]
+            self._origins[key, value] = _origin(value, self.puts[pool], self.appends[pool])
         return self._origins[key, value]
 
     def all_of(self, key: str) -> Iterator[Operation]:
@@ -95,13 +97,19 @@ def _origin(value: str, puts: Writes, appends: Writes) -> Origin:
     try:
         ends = cut(value, puts, appends)
     except Ambiguous:
-        writers = [each for size in (0, *puts.lengths) for each in puts.writers.get(value[:size], ())]
-        writers += [each for text, same in appends.writers.items() if text in value for each in same]
+        writers: list[Operation] = []
+        for size in (0, *puts.lengths):
+            writers += puts.writers.get(value[:size], ())
+        for text, appenders in appends.writers.items():
+            if text in value:
+                writers += appenders
         return Origin(ValuePart(value, sorted(writers, key=called)), [], is_ambiguous=True)
     if ends[-1] < len(value):
-        return Origin(ValuePart(value, ()), [], value[ends[-1] :])
-    tails = [ValuePart(value[begin:finish], appends.writers[value[begin:finish]]) for begin, finish in pairwise(ends)]
-    return Origin(ValuePart(value[: ends[0]], puts.writers.get(value[: ends[0]], ())), tails)
+        return Origin(ValuePart(value, ()), [], rest=value[ends[-1] :])
+    put_text = value[: ends[0]]
+    appended_texts = [value[begin:finish] for begin, finish in pairwise(ends)]
+    tails = [ValuePart(text, appends.writers[text]) for text in appended_texts]
+    return Origin(ValuePart(put_text, puts.writers.get(put_text, ())), tails)
 
 
 def needs_of(operation: Operation) -> dict[str, str]:
@@ -110,6 +118,7 @@ def needs_of(operation: Operation) -> dict[str, str]:
 
 
 def _may_match(operation: Operation) -> bool:
+    """Return whether this is a cas that has succeeded, or may have."""
     return operation.op == "cas" and not is_failed_cas(operation)
 
 
@@ -124,7 +133,10 @@ def last_seen(operation: Operation) -> float:
 
 
 class Excerpt:
-    """Some operations of a history. None of them is a swap. Only the reads of the `readers` count, by their `id`."""
+    """Some operations of a history. None of them is a swap.
+
+    `readers` has the `id` of each operation whose reads count. The reads of the other operations are left out.
+    """
 
     def __init__(self, sources: Sources, operations: Sequence[Operation], readers: Container[int]) -> None:
         self.sources = sources
@@ -134,7 +146,9 @@ class Excerpt:
         first = min(map(called, operations))
         last = max(map(last_seen, operations))
         pools = dict.fromkeys(sources.pools[key] for each in operations for key in each.all_keys)
-        swaps = [each for pool in pools for each in sources.swaps[pool] if first <= end(each) and each.call <= last]
+        swaps: list[Operation] = []
+        for pool in pools:
+            swaps += [swap for swap in sources.swaps[pool] if first <= end(swap) and swap.call <= last]
         self.swaps = sorted(swaps, key=called)
         """The swaps that may have moved the values of these operations."""
 
@@ -148,7 +162,8 @@ class Excerpt:
 
     def history(self) -> list[Operation]:
         """Return the excerpt as a history."""
-        return [*filter(None, map(self._reduced, self.operations)), *self.swaps]
+        reduced = [self._reduced(each) for each in self.operations]
+        return [each for each in reduced if each is not None] + self.swaps
 
     def own_part(self, reader: Operation, key: str, value: str) -> str | None:
         """Return a value without the appends of others, or None if this read does not count."""
@@ -160,22 +175,25 @@ class Excerpt:
         text = origin.head.text
         for part in origin.tails:
             are_own = {each in self for each in part.before(reader)}
-            if len(are_own) > 1:
+            if len(are_own) > 1:  # the writer may be inside or outside of the excerpt
                 return None
             if all(are_own):
                 text += part.text
         return text
 
-    def _reduced(self, each: Operation) -> Operation | None:
-        if is_failed_cas(each):
-            writes = (write for write in self.sources.all_of(each.key) if write.call <= end(each))
-            return each if all(write in self for write in writes) else None  # any of them may have made it fail
-        needs = {key: self.own_part(each, key, value) for key, value in needs_of(each).items()}
-        if each.op == "txn":
-            return replace(each, reads=needs)
-        if each.op == "get":
-            return replace(each, result=needs.get(each.key))
-        if each.op == "cas":
-            compares = replace(each, expected=needs[each.key])
-            return replace(compares, op="put", result=None) if compares.expected is None else compares
-        return each
+    def _reduced(self, operation: Operation) -> Operation | None:
+        """Return the operation without what depends on operations outside the excerpt. None leaves it out."""
+        if is_failed_cas(operation):
+            writes = (write for write in self.sources.all_of(operation.key) if write.call <= end(operation))
+            return operation if all(write in self for write in writes) else None  # any of them may have made it fail
+        needs = {key: self.own_part(operation, key, value) for key, value in needs_of(operation).items()}
+        if operation.op == "txn":
+            return replace(operation, reads=needs)
+        if operation.op == "get":
+            return replace(operation, result=needs.get(operation.key))
+        if operation.op == "cas":
+            expected = needs[operation.key]
+            if expected is None:
+                return replace(operation, op="put", expected=None, result=None)
+            return replace(operation, expected=expected)
+        return operation

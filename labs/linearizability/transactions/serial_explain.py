@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from labs.linearizability.keys.epochs import end
 from labs.linearizability.keys.search import Budget
 from labs.linearizability.micro_operations import Transaction
-from labs.linearizability.phrases import describe, told
+from labs.linearizability.phrases import describe, describe_with_answer
 from labs.linearizability.transactions.serial_excerpts import Excerpt, Origin, Sources, has_found_something
 from labs.linearizability.transactions.serial_proof import SMALL, first_wrong_answer, small_proof
 from labs.linearizability.transactions.serial_steps import appends_of, reads_of, writes_of
@@ -17,10 +17,11 @@ from labs.support.text import counted
 from labs.traces.history import Operation
 
 FOR_PROOF: Final = 3
+"""The search for a small proof gets this many times the work of the verdict."""
 FOR_ANSWER: Final = 24
-"""The search for a small proof, and for the first wrong answer, gets this many times the work of the verdict."""
+"""The search for the first wrong answer gets this many times the work of the verdict."""
 SPARE_WORK: Final = 20_000
-"""Each of them also gets this many steps, so that a quick verdict has an explanation, too."""
+"""Each of these searches also gets this many steps, so that a quick verdict has an explanation, too."""
 NO_PROOF: Final = "No small proof was found"
 
 
@@ -35,7 +36,7 @@ class SerialAnomaly(NamedTuple):
     @property
     def text(self) -> str:
         """The whole explanation."""
-        answer = f"{told(self.operations[0])}, but " if self.operations else ""
+        answer = f"{describe_with_answer(self.operations[0])}, but " if self.operations else ""
         return f"{self.anomaly}: {answer}{self.reason}"
 
 
@@ -50,7 +51,8 @@ def misread(history: Sequence[Operation]) -> SerialAnomaly | None:
 
 def explain(history: Sequence[Operation], near: float, work: float) -> SerialAnomaly:
     """Explain a history that is not strictly serializable. `near` comes from `NoOrder`, and `work` from the verdict."""
-    sources, for_proof = Sources(history), SPARE_WORK + FOR_PROOF * work
+    sources = Sources(history)
+    for_proof = SPARE_WORK + FOR_PROOF * work
     if proof := small_proof(sources, history, near, Budget(for_proof)):
         return _named(proof)
     answer = first_wrong_answer(history, near, Budget(SPARE_WORK + FOR_ANSWER * work))
@@ -81,12 +83,16 @@ class Read(NamedTuple):
     @property
     def only_put(self) -> Operation | None:
         """The write that the value must begin with, if there is exactly one."""
-        writers = [*self.origin.head.before(self.reader)]
-        return writers[0] if self.origin.head.text and len(writers) == 1 and not self.origin.is_ambiguous else None
+        if not self.origin.head.text or self.origin.is_ambiguous:
+            return None
+        writers = list(self.origin.head.before(self.reader))
+        return writers[0] if len(writers) == 1 else None
 
     def saw(self, write: Operation) -> bool:
         """Return whether the value certainly comes from this write, at least in part."""
-        return self.only_put is write or any([*map(id, part.writers)] == [id(write)] for part in self.origin.tails)
+        if self.only_put is write:
+            return True
+        return any(len(part.writers) == 1 and part.writers[0] is write for part in self.origin.tails)
 
     def was_put_before(self, write: Operation) -> bool:
         """Return whether all puts that the value may begin with had returned when this write was called."""
@@ -95,7 +101,7 @@ class Read(NamedTuple):
     def missed(self, write: Operation) -> bool:
         """Return whether the write changes the key, and the value is certainly from before that."""
         tail = appends_of(write).get(self.key)
-        would_show = tail not in self.value if tail else self.key in writes_of(write)
+        would_show = (tail not in self.value) if tail else (self.key in writes_of(write))
         # If the write has read the same value, and nobody else writes it, then the value cannot have come back.
         is_unique = self.only_put is not None and len(self.origin.head.writers) == 1
         has_replaced = is_unique and reads_of(write).get(self.key) == self.value
@@ -116,43 +122,52 @@ def _others(reads: list[Read]) -> list[Operation]:
 
 
 def _named(proof: Excerpt) -> SerialAnomaly:
-    """Name the anomaly. The finding has all operations of the proof, whether its reason mentions them or not."""
-    readers = [*filter(has_found_something, proof.operations)]
+    """Name the anomaly. The result has all operations of the proof, whether its reason mentions them or not."""
+    readers = [each for each in proof.operations if has_found_something(each)]
+    # The readers whose reads count come first, and among them the one that returned last.
     readers.sort(key=lambda each: (id(each) in proof.readers, end(each)), reverse=True)
-    all_reads = [reads for reader in readers if (reads := _reads(proof, reader))]
+    all_reads = [_reads(proof, reader) for reader in readers]
+    all_reads = [reads for reads in all_reads if reads]
     for rule in (_impossible_values, _fractured_reads, _copied_values, _mixed_writes, _missed_updates, _stale_reads):
         for reads in all_reads:
-            for finding in rule(reads):
-                operations = {id(each): each for each in (*finding.operations, *proof.operations)}
-                return finding._replace(operations=tuple(operations.values()))
-    others = [each for each in proof.operations if each is not readers[0]]
-    swaps = proof.swaps[::-1][: SMALL - len(proof.operations)]
+            for anomaly in rule(reads):
+                operations = {id(each): each for each in (*anomaly.operations, *proof.operations)}
+                return anomaly._replace(operations=tuple(operations.values()))
+    return _broken_order(proof, readers[0])
+
+
+def _broken_order(proof: Excerpt, answer: Operation) -> SerialAnomaly:
+    """Explain a proof that fits no rule, by listing its operations."""
+    others = [each for each in proof.operations if each is not answer]
+    latest_first = proof.swaps[::-1]
+    swaps = latest_first[: SMALL - len(proof.operations)]
     named = sorted([*others, *swaps], key=lambda each: each.call)
-    texts = [*map(told, named)]
-    if more := len(proof.swaps) - len(swaps):
-        texts.append(f"This leaves out {counted(more, 'earlier swap')}. {NO_PROOF}")
+    texts = [describe_with_answer(each) for each in named]
+    if left_out := len(proof.swaps) - len(swaps):
+        texts.append(f"This leaves out {counted(left_out, 'earlier swap')}. {NO_PROOF}")
     reason = f"no order of these operations explains that: {'. '.join(texts)}" if texts else "no write explains that"
-    return SerialAnomaly("order broken", readers[0].key, (readers[0], *named), reason)
+    return SerialAnomaly("order broken", answer.key, (answer, *named), reason)
 
 
 def _impossible_values(reads: list[Read]) -> Iterator[SerialAnomaly]:
     for proof, reader, key, _, origin in reads:
         if is_list(origin.rest):
             item = origin.rest[: origin.rest.index(END_OF_ITEM) + 1]
-            for tail, (write, *_) in proof.sources.appends[proof.sources.pools[key]].writers.items():
+            appends = proof.sources.appends[proof.sources.pools[key]]
+            for tail, appenders in appends.writers.items():
+                write = appenders[0]
                 if item in tail and write is not reader:
                     reason = f"{describe(write)} appended {shown(tail)} to key {shown(key)} in one piece"
                     yield SerialAnomaly("fractured read", key, (reader, write), reason)
-            yield SerialAnomaly(
-                "value from nowhere", key, (reader,), f"nobody had committed {shown(item)} to key {shown(key)}"
-            )
+            reason = f"nobody had committed {shown(item)} to key {shown(key)}"
+            yield SerialAnomaly("value from nowhere", key, (reader,), reason)
         times = Counter(part.text for part in origin.tails)
         for part in (origin.head, *origin.tails):
             writers = [each for each in part.before(reader) if each is not reader]
             if part.text and not writers:
                 reason = f"nobody had committed {shown(part.text)} to key {shown(key)}"
                 yield SerialAnomaly("value from nowhere", key, (reader,), reason)
-            if part is not origin.head and len(writers) == 1 < times[part.text]:
+            if part is not origin.head and len(writers) == 1 and times[part.text] > 1:
                 reason = f"only {describe(writers[0])} wrote {shown(part.text)}"
                 yield SerialAnomaly("applied twice", key, (reader, writers[0]), reason)
 
@@ -170,21 +185,26 @@ def _fractured_reads(reads: list[Read]) -> Iterator[SerialAnomaly]:
 def _copied_values(reads: list[Read]) -> Iterator[SerialAnomaly]:
     for write in _others(reads):
         times = Counter(writes_of(write).values())
-        first: dict[str, Read] = {}
-        for read in (read for read in reads if read.only_put is write and times[read.value] == 1):
-            if (twin := first.setdefault(read.value, read)) is not read:
-                swaps = [each for each in read.proof.swaps if {*each.all_keys} == {read.key, twin.key}]
+        first_reads: dict[str, Read] = {}
+        for read in reads:
+            if read.only_put is not write or times[read.value] != 1:
+                continue
+            twin = first_reads.setdefault(read.value, read)
+            if twin is not read:
+                swaps = [each for each in read.proof.swaps if set(each.all_keys) == {read.key, twin.key}]
                 reason = f"{describe(write)} wrote {shown(read.value)} only once, and a swap never copies a value"
                 yield SerialAnomaly("fractured read", read.key, (read.reader, write, *swaps[-1:]), reason)
 
 
 def _mixed_writes(reads: list[Read]) -> Iterator[SerialAnomaly]:
     def kept(write: Operation, rival: Operation) -> list[str]:
+        """Return the keys that both have written, and in which the reader found the value of `write`."""
         keys = writes_of(rival)
         return [read.key for read in reads if read.only_put is write and read.key in keys and not read.may_be_moved]
 
     for write, rival in combinations(_others(reads), 2):
-        if kept(write, rival) and (keys := kept(rival, write)):
+        keys = kept(rival, write)
+        if keys and kept(write, rival):
             reason = f"that mixes {describe(write)} with {describe(rival)}. The later one overwrites both keys"
             yield SerialAnomaly("fractured read", keys[0], (reads[0].reader, write, rival), reason)
 
@@ -192,12 +212,16 @@ def _mixed_writes(reads: list[Read]) -> Iterator[SerialAnomaly]:
 def _missed_updates(reads: list[Read]) -> Iterator[SerialAnomaly]:
     proof, reader = reads[0].proof, reads[0].reader
     for other in _others(reads):
-        mine = [read.key for read in reads if read.missed(other)]
-        theirs = {read.key for read in _reads(proof, other) if read.missed(reader)}
-        if mine and theirs:
-            both = [key for key in mine if key in theirs]
-            reason = f"{told(other)}. One of them came second, and should have seen the write of the first"
-            yield SerialAnomaly("lost update" if both else "write skew", (both or mine)[0], (reader, other), reason)
+        missed_by_reader = [read.key for read in reads if read.missed(other)]
+        missed_by_other = {read.key for read in _reads(proof, other) if read.missed(reader)}
+        if missed_by_reader and missed_by_other:
+            missed_by_both = [key for key in missed_by_reader if key in missed_by_other]
+            other_answer = describe_with_answer(other)
+            reason = f"{other_answer}. One of them came second, and should have seen the write of the first"
+            if missed_by_both:
+                yield SerialAnomaly("lost update", missed_by_both[0], (reader, other), reason)
+            else:
+                yield SerialAnomaly("write skew", missed_by_reader[0], (reader, other), reason)
 
 
 def _stale_reads(reads: list[Read]) -> Iterator[SerialAnomaly]:

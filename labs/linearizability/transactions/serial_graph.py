@@ -41,9 +41,11 @@ def constrain(steps: Sequence[SerialStep], pools: Iterable[Pool]) -> None:
                 for reader in version.readers:
                     reader.follows.append(version.writers[0])
     ancestors = _propagate(steps)
-    pairs: Iterable[tuple[Write, Write]] = (pair for pool in traced if len(pool.keys) == 1 for pair in _rivals(pool))
+    unswapped = [pool for pool in traced if len(pool.keys) == 1]
+    pairs: Iterable[tuple[Write, Write]] = (pair for pool in unswapped for pair in _rivals(pool))
     for _ in range(ROUNDS):
         edges = sum(len(step.follows) for step in steps)
+        # `_order` adds edges. Only the pairs whose order is still unknown go into the next round.
         pairs = [(a, b) for a, b in pairs if not _order(a, b, ancestors) and not _order(b, a, ancestors)]
         if edges == sum(len(step.follows) for step in steps):
             return
@@ -55,32 +57,36 @@ def _propagate(steps: Sequence[SerialStep]) -> Ancestors:
     try:
         order = list(TopologicalSorter({step: step.follows for step in steps}).static_order())
     except CycleError as error:
-        raise NoOrder(max(step.call for step in error.args[1])) from None
+        cycle = error.args[1]
+        raise NoOrder(max(step.call for step in cycle)) from None
     for step in reversed(order):
         for earlier in step.follows:
             earlier.end = min(earlier.end, step.end)
     ancestors: Ancestors = {}
     for step in order:
-        found = set(step.follows)
+        before = set(step.follows)
         for earlier in step.follows:
             step.call = max(step.call, earlier.call)
-            found |= ancestors[earlier]
+            before |= ancestors[earlier]
         if step.end < step.call:
             raise NoOrder(step.end)
-        ancestors[step] = {each for each in found if each.end >= step.call}
+        ancestors[step] = {each for each in before if each.end >= step.call}
     return ancestors
 
 
 def _rivals(pool: Pool) -> Iterator[tuple[Write, Write]]:
     """Yield the pairs of writes that overlap in time, counting their readers."""
-    active: list[tuple[float, Write]] = []
-    for step in sorted((step for step in pool.writers if step.end < math.inf), key=lambda step: step.call):
+    active: list[tuple[float, Write]] = []  # earlier writes, each with the last end of its steps
+    answered = [step for step in pool.writers if step.end < math.inf]
+    for step in sorted(answered, key=lambda step: step.call):
         value = step.writes[pool.keys[0]]
         write = Write(step, [step])
         if value is not None and len(pool.versions[value].writers) == 1:
             write.steps.extend(pool.versions[value].readers)
-        active = [each for each in active if each[0] >= step.call]
-        yield from ((other, write) for _, other in active if len(other.steps) + len(write.steps) > 2)
+        active = [(last_end, other) for last_end, other in active if last_end >= step.call]
+        for _, other in active:
+            if len(other.steps) > 1 or len(write.steps) > 1:  # at least one of the two has a reader
+                yield other, write
         active.append((max(each.end for each in write.steps), write))
 
 

@@ -10,7 +10,7 @@ from labs.linearizability.keys.epochs import end
 from labs.linearizability.keys.explain import unanswered, until
 from labs.linearizability.keys.search import Budget, LimitExceeded
 from labs.linearizability.transactions.serial_excerpts import Excerpt, Sources, has_found_something, last_seen, needs_of
-from labs.linearizability.transactions.serial_search import LOOKS_A_STEP, require_order
+from labs.linearizability.transactions.serial_search import LOOKS_PER_STEP, require_order
 from labs.linearizability.transactions.serial_steps import NoOrder, appends_of, writes_of
 from labs.traces.history import Operation
 
@@ -24,11 +24,14 @@ RIVALS: Final = 3
 
 def _has_order(history: Sequence[Operation], work: Budget) -> bool | None:
     """Return whether a history is strictly serializable, or None if that takes more than half of the work left."""
-    share = Budget(allowed := work.left / 2)
+    allowed = work.left / 2
+    share = Budget(allowed)
     try:
         require_order(history, Budget(math.inf), share)
-    except (NoOrder, LimitExceeded) as outcome:
-        return False if isinstance(outcome, NoOrder) else None
+    except NoOrder:
+        return False
+    except LimitExceeded:
+        return None
     finally:
         work.left -= allowed - share.left
     return True
@@ -47,23 +50,29 @@ def small_proof(sources: Sources, history: Sequence[Operation], near: float, wor
         reading = (each for each in operations if id(each) in readers)
         if 2 * len(operations) > work.left or not _pay_for(sources, reading, work):
             return None
-        return _has_order(Excerpt(sources, operations, readers).history(), work) if operations else True
+        if not operations:
+            return True
+        return _has_order(Excerpt(sources, operations, readers).history(), work)
 
     nearest = sorted((each for each in history if each.op != "swap"), key=distance)
     chosen: list[Operation] = []
     proof: list[Operation] = []
-    found: bool | None = True
-    while found and len(chosen) < len(nearest):
-        chosen = nearest[: 2 * len(chosen) or 1]
+    is_serializable: bool | None = True
+    while is_serializable and len(chosen) < len(nearest):
+        chosen = nearest[: max(1, 2 * len(chosen))]
         readers = set(map(id, chosen))
-        found = has_order(proof := _with_writers(sources, chosen)) if _pay_for(sources, chosen, work) else None
-    if found is not False:
+        if not _pay_for(sources, chosen, work):
+            return None
+        proof = _with_writers(sources, chosen)
+        is_serializable = has_order(proof)
+    if is_serializable is not False:
         return None
     size = len(proof)
     while size > 1:
         size = (size + 1) // 2
         for start in reversed(range(0, len(proof), size)):
-            if has_order(fewer := proof[:start] + proof[start + size :]) is False:
+            fewer = proof[:start] + proof[start + size :]
+            if has_order(fewer) is False:
                 proof = fewer
         if len(proof) > SMALL * size:  # each part that is left has an operation that is needed
             return None
@@ -74,7 +83,7 @@ def _pay_for(sources: Sources, readers: Iterable[Operation], work: Budget) -> bo
     """Count the work of looking at all writers of these reads. Return False as soon as it is too much."""
     for reader in readers:
         for key, value in needs_of(reader).items():
-            work.left -= sources.origin(key, value).size / LOOKS_A_STEP
+            work.left -= sources.origin(key, value).size / LOOKS_PER_STEP
             if work.left < 0:
                 return False
     return True
@@ -82,34 +91,41 @@ def _pay_for(sources: Sources, readers: Iterable[Operation], work: Budget) -> bo
 
 def _with_writers(sources: Sources, readers: list[Operation]) -> list[Operation]:
     """Add the writers of the values that were read. Too many writers of one value cannot be in a small proof."""
-    found = {id(each): each for each in readers}
+    operations = {id(each): each for each in readers}
     for reader in readers:
         for key, value in needs_of(reader).items():
             origin = sources.origin(key, value)
             for part in (origin.head, *origin.tails):
-                if len(writers := [*islice(part.before(reader), SMALL)]) < SMALL:
-                    found.update((id(each), each) for each in writers)
-    return [*found.values()]
+                writers = list(islice(part.before(reader), SMALL))
+                if len(writers) < SMALL:
+                    operations.update((id(each), each) for each in writers)
+    return list(operations.values())
 
 
 def first_wrong_answer(history: Sequence[Operation], near: float, work: Budget) -> Operation | None:
     """Find the first time at which the history has no order. Return an answer without which it still has one.
 
-    That need not be the answer of this time. Until a transfer has returned, it may have written its values over any
-    others. So its correct answer may be what reveals an earlier wrong one. Return None if the work is used up.
+    The wrong answer may have come before that time. For example, a transfer that has not returned yet may have
+    overwritten any values. So an earlier wrong answer may only show when the transfer returns with a correct answer.
+    Return None if the work is used up.
     """
     answers = sorted(filter(has_found_something, history), key=end)
     low, high = 0, len(answers) - 1
     likely = bisect_left(answers, near, key=end)
     while low < high:
-        middle = next((each for each in (likely, likely - 1, likely + SOON) if low <= each < high), (low + high) // 2)
-        if (has_order := _has_order(until(history, end(answers[middle])), work)) is None:
+        guesses = [each for each in (likely, likely - 1, likely + SOON) if low <= each < high]
+        middle = guesses[0] if guesses else (low + high) // 2
+        has_order = _has_order(until(history, end(answers[middle])), work)
+        if has_order is None:
             return None
-        low, high = (middle + 1, high) if has_order else (low, middle)
-    last, known = answers[low], until(history, end(answers[low]))
-    readers = [
-        each for each in answers[low::-1] if end(each) >= last.call and not (writes_of(each) or appends_of(each))
-    ]
+        if has_order:
+            low = middle + 1
+        else:
+            high = middle
+    last = answers[low]
+    known = until(history, end(last))
+    overlapping = [each for each in reversed(answers[: low + 1]) if end(each) >= last.call]
+    readers = [each for each in overlapping if not writes_of(each) and not appends_of(each)]
     for suspect in (*readers[:RIVALS], last):
         if _has_order([unanswered(each) if each is suspect else each for each in known], work):
             return suspect

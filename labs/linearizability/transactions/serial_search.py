@@ -20,7 +20,7 @@ from labs.linearizability.transactions.serial_graph import constrain
 from labs.linearizability.transactions.serial_steps import NoOrder, Pool, SerialStep, Version, steps_of
 from labs.traces.history import Operation
 
-LOOKS_A_STEP: Final = 50
+LOOKS_PER_STEP: Final = 50
 """Looking at this many steps of the window takes about as long as placing one."""
 
 
@@ -34,6 +34,7 @@ class KeyValues:
         """The steps in their order, each with the values that it replaced."""
         versions = [each for pool in set(pools.values()) for each in pool.versions.values()]
         self.demand = Counter({each: len(each.readers) for each in versions})
+        """The number of steps that still have to read each value."""
         self.supply = Counter({each: len(each.writers) for each in versions})
         """The number of copies of each value that are in the store, or will still be written."""
         self.hash = 0
@@ -49,7 +50,8 @@ class KeyValues:
 
     def is_ready(self, step: SerialStep) -> bool:
         """Return whether the step could come next, and would get the values that it got."""
-        return step.reads.items() <= self.values.items() and self.awaited(step) is None
+        gets_its_values = step.reads.items() <= self.values.items()  # a test for a subset
+        return gets_its_values and self.awaited(step) is None
 
     def is_harmless(self, step: SerialStep) -> bool:
         """Return whether the step neither writes nor overwrites a value that will be read."""
@@ -79,11 +81,15 @@ class KeyValues:
         """Update demand and supply. Return the values that the step overwrites."""
         for key, value in step.reads.items():
             self.demand[self.pools[key].versions[value]] += change
+        if step.operation.op == "swap":  # it only moves values
+            return []
         lost = []
-        for key in () if step.operation.op == "swap" else step.writes:
-            if (replaced := old[key]) is not None and self.pools[key].is_traced:
-                lost.append(self.pools[key].versions[replaced])
-                self.supply[lost[-1]] += change
+        for key in step.writes:
+            replaced = old[key]
+            if replaced is not None and self.pools[key].is_traced:
+                version = self.pools[key].versions[replaced]
+                self.supply[version] += change
+                lost.append(version)
         return lost
 
     def _is_wanted(self, key: str, value: str | None) -> bool:
@@ -102,20 +108,26 @@ class KeyValues:
 def _compute(step: SerialStep, values: dict[str, str | None]) -> dict[str, str | None] | None:
     """Return the values after a swap, a cas, or a step that appends. None if the cas would get another answer."""
     if step.appends:
-        longer = {key: None if (old := values[key]) is None else old + tail for key, tail in step.appends.items()}
-        return values | step.writes | longer
+        new = values | step.writes
+        for key, tail in step.appends.items():
+            old = values[key]
+            new[key] = None if old is None else old + tail
+        return new
     operation = step.operation
-    key, argument, old = operation.key, operation.value or "", values[operation.key]
+    key = operation.key
+    argument = operation.value or ""
+    old = values[key]
     if operation.op == "swap":
         return {key: values[argument], argument: old}
     matches = old == (operation.expected or "")
-    if operation.result not in (None, "yes" if matches else "no"):
+    answer = "yes" if matches else "no"
+    if operation.result not in (None, answer):
         return None
     return {key: argument if matches else old}
 
 
 class Window(NamedTuple):
-    """The steps that may come next as far as the times go, sorted by their ends."""
+    """The steps whose times allow them to come next, sorted by their ends."""
 
     steps: tuple[SerialStep, ...]
     called: int
@@ -147,9 +159,11 @@ def require_order(operations: Sequence[Operation], budget: Budget, work: Budget)
     steps, pools = steps_of(operations)
     constrain(steps, pools.values())
     steps.sort(key=lambda step: step.call)
-    store, furthest = KeyValues(pools), -math.inf
+    store = KeyValues(pools)
+    furthest = -math.inf
     seen: set[tuple[Window, int]] = set()
-    untried = [(steps[0], Window((steps[0],), 1), 0)]
+    first_window = Window((steps[0],), called=1)
+    untried = [(steps[0], first_window, 0)]  # a step, its window, and the number of steps that are placed before it
     while untried:
         step, window, depth = untried.pop()
         while len(store.placed) > depth:
@@ -176,15 +190,15 @@ def _choices(window: Sequence[SerialStep], store: KeyValues, work: Budget) -> li
     In any legal order, take the first step that is in `chosen`. It conflicts with no step before it, because those
     would be in `chosen`, too. So it can be moved to the front.
     """
-    work.left -= len(window) / LOOKS_A_STEP
+    work.left -= len(window) / LOOKS_PER_STEP
     for step in window:
         if store.is_harmless(step) and store.is_ready(step):
             return [step]
     chosen, known = [window[0]], {window[0]}
-    for step in chosen:
+    for step in chosen:  # the list grows during the loop
         awaited = store.awaited(step)
         if awaited is None:
-            work.left -= len(window) / LOOKS_A_STEP
+            work.left -= len(window) / LOOKS_PER_STEP
             more = [other for other in window if other not in known and _conflict(step, other)]
         else:
             more = [] if awaited in known else [awaited]

@@ -70,13 +70,15 @@ def reads_of(operation: Operation) -> dict[str, str]:
     """Return the values that a get or a txn got, by key."""
     if operation.return_ is None:
         return {}
-    reads = {operation.key: operation.result} if operation.op == "get" else operation.reads or {}
+    reads = {operation.key: operation.result} if operation.op == "get" else (operation.reads or {})
     return {key: value for key, value in reads.items() if value is not None}
 
 
 def writes_of(operation: Operation) -> dict[str, str]:
     """Return the values that a put or a txn writes, by key."""
-    return {operation.key: operation.value or ""} if operation.op == "put" else operation.writes or {}
+    if operation.op == "put":
+        return {operation.key: operation.value or ""}
+    return operation.writes or {}
 
 
 def appends_of(operation: Operation) -> dict[str, str]:
@@ -99,7 +101,8 @@ def steps_of(operations: Sequence[Operation]) -> tuple[list[SerialStep], dict[st
     for pool in dict.fromkeys(pools.values()):
         compared = [step.operation.expected or "" for step in pool.writers if step.operation.op == "cas"]
         if compared or not _trace_appends(pool, pools):
-            pool.is_traced, pool.wanted = False, sorted([*pool.versions, *compared])
+            pool.is_traced = False
+            pool.wanted = sorted([*pool.versions, *compared])
     for step in steps:
         _link_writes(step, pools)
     return [step for step in steps if _matters(step)], pools
@@ -107,7 +110,8 @@ def steps_of(operations: Sequence[Operation]) -> tuple[list[SerialStep], dict[st
 
 def pools_of(operations: Sequence[Operation]) -> dict[str, Pool]:
     """Return the pool of each key, still without versions and writers."""
-    pools = {key: Pool([key]) for key in dict.fromkeys(key for each in operations for key in each.all_keys)}
+    keys = dict.fromkeys(key for each in operations for key in each.all_keys)
+    pools = {key: Pool([key]) for key in keys}
     for each in operations:
         if each.op == "swap":
             small, large = sorted((pools[key] for key in each.all_keys), key=lambda pool: len(pool.keys))
@@ -117,12 +121,14 @@ def pools_of(operations: Sequence[Operation]) -> dict[str, Pool]:
     return pools
 
 
-def _step(each: Operation) -> SerialStep:
-    if each.op == "cas" or (each.op == "swap" and each.key != each.value):
-        return SerialStep(each, each.call, end(each), {}, dict.fromkeys(each.all_keys), {}, is_computed=True)
-    appends = dict(appends_of(each))
-    writes = dict.fromkeys(appends) | writes_of(each)
-    return SerialStep(each, each.call, end(each), reads_of(each), writes, appends, is_computed=bool(appends))
+def _step(operation: Operation) -> SerialStep:
+    if operation.op == "cas" or (operation.op == "swap" and operation.key != operation.value):
+        unknown: dict[str, str | None] = dict.fromkeys(operation.all_keys)
+        return SerialStep(operation, operation.call, end(operation), {}, unknown, {}, is_computed=True)
+    appends = dict(appends_of(operation))
+    writes = dict.fromkeys(appends) | writes_of(operation)
+    reads = reads_of(operation)
+    return SerialStep(operation, operation.call, end(operation), reads, writes, appends, is_computed=bool(appends))
 
 
 def _trace_appends(pool: Pool, pools: dict[str, Pool]) -> bool:
@@ -151,18 +157,23 @@ def _origins(
     pool: Pool, appends: Mapping[str, list[tuple[SerialStep, str]]]
 ) -> dict[tuple[SerialStep, str], tuple[str, str]] | None:
     """Return the values before and after each append that was seen, or None if a value has several origins."""
-    keys = set(pool.keys)  # the first step writes all keys, and a pool may have many: `&` goes through the smaller one
-    put = {step.writes[key] for step in pool.writers for key in step.writes.keys() & keys}
+    keys = set(pool.keys)
+    # The first step writes all keys, and a pool may have many. `&` is fast anyway: it loops over the smaller set.
+    put_values = {step.writes[key] for step in pool.writers for key in step.writes.keys() & keys}
     lengths = set(map(len, appends))
 
     def cuts(value: str) -> list[tuple[str, str]]:
+        """Return each way to cut a value into a beginning and an appended text."""
         return [(value[:-size], value[-size:]) for size in lengths if size <= len(value) and value[-size:] in appends]
 
     traced: dict[tuple[SerialStep, str], tuple[str, str]] = {}
     values, known = list(pool.versions), set(pool.versions)
-    for value in values:
-        origins = [(old, each) for old, tail in cuts(value) if old in put or cuts(old) for each in appends[tail]]
-        if len(origins) + (value in put) > 1:
+    for value in values:  # the list grows during the loop
+        origins: list[tuple[str, tuple[SerialStep, str]]] = []
+        for old, tail in cuts(value):
+            if old in put_values or cuts(old):
+                origins += [(old, append) for append in appends[tail]]
+        if len(origins) > 1 or (origins and value in put_values):
             return None
         for old, append in origins:
             traced.setdefault(append, (old, value))  # a second value from the same append is left without a writer
@@ -173,6 +184,7 @@ def _origins(
 
 
 def _link_writes(step: SerialStep, pools: dict[str, Pool]) -> None:
+    """Add the step to the writers of its values. In a traced pool, replace a value that nobody reads by None."""
     for key, value in step.writes.items():
         if value is not None and value in pools[key].versions:
             pools[key].versions[value].writers.append(step)
