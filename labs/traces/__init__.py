@@ -11,7 +11,7 @@ Real processes and the simulation write the same file format, so every tool that
 * `bodies`: Converts messages to JSON for the trace, and cuts long ones.
 * `causality`: Finds which events can have influenced which others.
 * `filters`: Selects events, such as those of one server or one key.
-* `shapes`: Describes the classes of a solution's messages. `naming` gives the fields in a trace their names with them.
+* `shapes`: Describes the classes of a solution's messages. `naming` uses them to name the fields in a trace.
 * `state_table`: The base class of a lab's table. `tables` fills it from events.
 * `wording`: Describes an event in a few words.
 * `printing`: `lab trace` prints a trace, or exports it.

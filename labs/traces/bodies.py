@@ -10,6 +10,8 @@ from common.checks import LONG_ARRAY
 
 MOST: Final = 500
 """About this many characters of a body are kept. A note says how long the whole body was."""
+COST_OF_VALUE: Final = 2
+"""Each value counts as this many characters, in addition to its text."""
 LARGE: Final = 16 * 1024
 """Parts of a body with more encoded bytes than this are not decoded, because they would be cut anyway."""
 
@@ -68,7 +70,7 @@ class _Cutter:
     def cut(self, value: Any) -> Any:
         if isinstance(value, msgspec.Raw):  # decoded only now, because all parts together could fill our memory
             value = _left_out(value) if len(memoryview(value)) > LARGE else _decoded(value)
-        self._room -= 2
+        self._room -= COST_OF_VALUE
         match value:
             case None | bool() | int():
                 return value
@@ -100,21 +102,24 @@ class _Cutter:
 
     def _hex(self, data: bytes) -> dict[str, str]:
         digits = self._text(data[: MOST + 1].hex())
-        return {"hex": digits if len(data) <= MOST + 1 else f"{digits.partition('…')[0]}… ({len(data)} bytes)"}
+        if len(data) <= MOST + 1:
+            return {"hex": digits}
+        kept_digits, _, _ = digits.partition("…")
+        return {"hex": f"{kept_digits}… ({len(data)} bytes)"}
 
     def _items(self, items: Any) -> list[Any]:
-        found: list[Any] = []
+        kept: list[Any] = []
         for number, item in enumerate(items):
             if self._room <= 0:
-                return [*found, f"… ({len(items) - number} more)"]
-            found.append(self.cut(item))
-        return found
+                return [*kept, f"… ({len(items) - number} more)"]
+            kept.append(self.cut(item))
+        return kept
 
     def _fields(self, fields: dict[Any, Any]) -> dict[str, Any]:
-        found: dict[str, Any] = {}
+        kept: dict[str, Any] = {}
         for number, (key, value) in enumerate(fields.items()):
             if self._room <= 0:
-                return found | {"…": f"{len(fields) - number} more"}
+                return kept | {"…": f"{len(fields) - number} more"}
             name = self.cut(key)
-            found[name if isinstance(name, str) else str(name)] = self.cut(value)
-        return found
+            kept[name if isinstance(name, str) else str(name)] = self.cut(value)
+        return kept

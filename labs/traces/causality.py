@@ -17,6 +17,8 @@ from labs.traces.events import HARNESS, Event, Kind
 
 AT_CALLEE: Final[tuple[Kind, ...]] = ("arrive", "reply", "lose reply")
 """Those events of a call that happen at the called server. All other events of a call happen at the caller."""
+_SENT_BY: Final[dict[Kind, Kind]] = {"arrive": "request", "return": "reply"}
+"""For each kind of event that receives a message, the kind of event that has sent it."""
 
 Clock = dict[str, int]
 """A vector clock: how many events of each lane happened before an event. The event itself counts, too."""
@@ -29,7 +31,9 @@ def lane(event: Event) -> str:
     """
     if event.method and event.dst:
         return event.dst if event.kind in AT_CALLEE else event.src
-    return HARNESS if event.dst or not event.src else event.src
+    if event.src and not event.dst:
+        return event.src
+    return HARNESS
 
 
 def predecessors(events: Sequence[Event], harness_in_order: bool = False) -> list[list[int]]:
@@ -38,26 +42,23 @@ def predecessors(events: Sequence[Event], harness_in_order: bool = False) -> lis
     One is the previous event on the same lane. When a message arrives, the other is the event that sent it. If
     `harness_in_order` is true, the harness has a single lane, like a server.
     """
-    found: list[list[int]] = []
-    last: dict[str, int] = {}
+    all_before: list[list[int]] = []
+    last_on_lane: dict[str, int] = {}
     sent: dict[tuple[Kind, int], int] = {}
     for place, event in enumerate(events):
-        where = lane(event)
-        if where == HARNESS and not harness_in_order:
-            where = f"{HARNESS} #{event.id}" if event.method else f"{HARNESS} at {place}"
-        before = [last[where]] if where in last else []
-        last[where] = place
+        lane_name = lane(event)
+        if lane_name == HARNESS and not harness_in_order:
+            lane_name = f"{HARNESS} #{event.id}" if event.method else f"{HARNESS} at {place}"
+        before = [last_on_lane[lane_name]] if lane_name in last_on_lane else []
+        last_on_lane[lane_name] = place
         if event.method and event.dst:
             if event.kind in ("request", "reply"):
                 sent.setdefault((event.kind, event.id), place)
             origin = sent.get((_SENT_BY[event.kind], event.id)) if event.kind in _SENT_BY else None
             if origin is not None and origin not in before:
                 before.append(origin)
-        found.append(before)
-    return found
-
-
-_SENT_BY: Final[dict[Kind, Kind]] = {"arrive": "request", "return": "reply"}
+        all_before.append(before)
+    return all_before
 
 
 def past(events: Sequence[Event], place: int) -> set[int]:
@@ -87,14 +88,14 @@ def _reached(start: int, steps: Sequence[Iterable[int]]) -> set[int]:
 
 def clocks(events: Sequence[Event]) -> list[Clock]:
     """Return the vector clock of each event. Here all events of the harness are on one lane."""
-    found: list[Clock] = []
+    all_clocks: list[Clock] = []
     for event, before in zip(events, predecessors(events, harness_in_order=True), strict=True):
         clock: Clock = {}
         for place in before:
-            for where, count in found[place].items():
-                if count > clock.get(where, 0):
-                    clock[where] = count
-        where = lane(event)
-        clock[where] = clock.get(where, 0) + 1
-        found.append(clock)
-    return found
+            for lane_name, count in all_clocks[place].items():
+                if count > clock.get(lane_name, 0):
+                    clock[lane_name] = count
+        lane_name = lane(event)
+        clock[lane_name] = clock.get(lane_name, 0) + 1
+        all_clocks.append(clock)
+    return all_clocks

@@ -17,12 +17,14 @@ FILE: Final = "trace.jsonl"
 """The name of the trace in the folder of a test."""
 AGAIN: Final = "recorded"
 """A failed test runs again to record all messages. The files of the second run are in this subfolder."""
+TIME_DIGITS: Final = 6
+"""Times are saved with this many digits after the point, so in whole microseconds."""
 
 HARNESS: Final = "the harness"
 """The `src` of calls that the test makes itself. Faults do not affect these calls. No server can have this name."""
 
 BEGINS: Final = "the episode begins at"
-"""A note with this beginning directly follows the request or reply that a sweep has stopped."""
+"""The first words of the note that directly follows the request or reply that a sweep has stopped."""
 GO_ON: Final = "the stopped messages go on"
 """The note at the end of an episode's fault."""
 
@@ -89,9 +91,9 @@ class Subject(msgspec.Struct, frozen=True, omit_defaults=True):
     values: tuple[str, ...] = ()
     """The texts in dispute."""
     sent: float | None = None
-    """When the test has sent the failing request, if that is not its latest one to `asked`."""
+    """The time at which the test sent the failing request. None if that was its latest request to `asked`."""
     rules: tuple[str, ...] = ()
-    """If a check that watches many tests has failed: the rules of the assignment whose breach it shows."""
+    """The rules of the assignment that were broken. Only a check that watches many tests fills this in."""
 
 
 class RunVerdict(msgspec.Struct, omit_defaults=True):
@@ -106,14 +108,14 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     parting: str = ""
     """A random delay or fault without which the run passes. Empty if there is none, or if none was looked for."""
     turning: int = 0
-    """If that is the delay or the fault of a message, the id of its call."""
+    """If `parting` is the delay or the fault of a message, this is the id of its call."""
     answers: list[LastAnswer] = []
-    """What the servers have said about their state after the test."""
+    """The servers' replies to the state table's questions, which are asked after the test."""
     subject: Subject = Subject()
-    """What the failure is about, as far as the test has said so."""
+    """What the failure is about, as far as the test has stated it."""
     symptom: Symptom = ""
     catches: str | None = None
-    """The hint that fits this failure. Traces of earlier releases have none, but only that of their `Header`."""
+    """The hint that fits this failure. None in traces of earlier releases, which have only `Header.catches`."""
 
 
 class Event(msgspec.Struct, omit_defaults=True):
@@ -147,11 +149,11 @@ class Header(msgspec.Struct, omit_defaults=True, kw_only=True):
     replay: str = ""
     """The command that repeats this run."""
     catches: str = ""
-    """The mistakes that the test is there to catch."""
+    """The mistakes that the test is meant to catch."""
     complete: bool = True
     """Whether the trace has every message between servers. Real processes record them only on links with a tap."""
     go: str = ""
-    """If servers in Go were simulated, the version of Go. The seed is the same run only with this version."""
+    """If servers in Go were simulated, the version of Go. The seed repeats the run only with this version."""
 
 
 class Unreadable(ValueError):
@@ -166,7 +168,7 @@ def write(path: Path, header: Header, events: Iterable[Event]) -> None:
 
 def append(path: Path, event: Event) -> None:
     """Add the last event to a saved trace."""
-    event.t = round(event.t, 6)
+    event.t = round(event.t, TIME_DIGITS)
     with path.open("ab") as file:
         file.write(msgspec.json.encode(event) + b"\n")
 
@@ -182,9 +184,12 @@ def read(path: Path) -> tuple[Header, list[Event]]:
 def ends(path: Path) -> tuple[Header, Event | None]:
     """Return the header and the last event of a saved trace. Raises `Unreadable` and `OSError`."""
     first, _, others = path.read_bytes().partition(b"\n")
-    last = others.rstrip().rpartition(b"\n")[2]
+    header = _header(path, first)
+    _, _, last = others.rstrip().rpartition(b"\n")
+    if not last:
+        return header, None
     number = others.count(b"\n") + 1
-    return _header(path, first), _decode(path, number, last, msgspec.json.Decoder(Event)) if last else None
+    return header, _decode(path, number, last, msgspec.json.Decoder(Event))
 
 
 def _header(path: Path, line: bytes) -> Header:

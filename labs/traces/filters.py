@@ -54,9 +54,9 @@ class EventSelector:
     `learn` remembers the calls and operations whose content meets the conditions. Then `fits` selects all their events.
     """
 
-    wish: TraceFilter
-    _about: set[tuple[bool, int]] = field(default_factory=set)
-    """The calls and operations whose content meets the conditions."""
+    conditions: TraceFilter
+    _matching: set[tuple[bool, int]] = field(default_factory=set)
+    """The calls and operations whose content meets the conditions, each as its `_identity`."""
 
     def of(self, events: Iterable[Event]) -> Iterator[Event]:
         """Return the selected events of a whole trace."""
@@ -67,47 +67,56 @@ class EventSelector:
 
     def learn(self, event: Event) -> None:
         """If the event's content meets the conditions, remember the call or operation that the event belongs to."""
-        if self.wish.asks_for_content and event.id and self._is_about(event):
-            self._about.add((bool(event.dst), event.id))
+        if self.conditions.asks_for_content and event.id and self._has_wanted_content(event):
+            self._matching.add(_identity(event))
 
     def fits(self, event: Event) -> bool:
         """Whether the event meets the conditions."""
-        wish = self.wish
-        if (wish.after is not None and event.t < wish.after) or (wish.before is not None and event.t > wish.before):
+        conditions = self.conditions
+        if conditions.after is not None and event.t < conditions.after:
             return False
-        if wish.kinds and not any(event.kind in KINDS.get(each, (each,)) for each in wish.kinds):
+        if conditions.before is not None and event.t > conditions.before:
             return False
-        if wish.brief and (event.kind in PASSED_ON or (event.src == HARNESS and event.method)):
+        if conditions.kinds and not any(event.kind in KINDS.get(each, (each,)) for each in conditions.kinds):
             return False
-        if wish.servers and event.src not in wish.servers and event.dst not in wish.servers:
+        if conditions.brief and (event.kind in PASSED_ON or (event.src == HARNESS and event.method)):
             return False
-        if wish.methods and event.method.lower() not in wish.methods:
+        if conditions.servers and event.src not in conditions.servers and event.dst not in conditions.servers:
             return False
-        return not wish.asks_for_content or (bool(event.dst), event.id) in self._about or self._is_about(event)
+        if conditions.methods and event.method.lower() not in conditions.methods:
+            return False
+        if not conditions.asks_for_content:
+            return True
+        return _identity(event) in self._matching or self._has_wanted_content(event)
 
-    def _is_about(self, event: Event) -> bool:
-        wish = self.wish
-        said = list(scalars(content(event)))
+    def _has_wanted_content(self, event: Event) -> bool:
+        fields = list(scalars(content(event)))
         is_official = not event.dst or hasattr(protocol, event.method)
-        words = [*(value for _, value in said), *(each.name for each in records(content(event))), event.text]
-        return all(
-            _says(said, name, wanted, is_official)
-            for each, name in FIELDS.items()
-            if (wanted := getattr(wish, each)) is not None
-        ) and all(any(_contains(word, value) for word in words) for value in wish.values)
+        for option, name in FIELDS.items():
+            wanted = getattr(self.conditions, option)
+            if wanted is not None and not _has_field(fields, name, wanted, is_official):
+                return False
+        words = [value for _, value in fields]
+        words += [record.name for record in records(content(event))]
+        words.append(event.text)
+        return all(any(_contains(word, value) for word in words) for value in self.conditions.values)
 
 
-def _says(said: list[tuple[str | None, Any]], name: str, wanted: Any, is_official: bool) -> bool:
+def _identity(event: Event) -> tuple[bool, int]:
+    """Return whether the event is about a message, and its id. Messages and operations are numbered separately."""
+    return bool(event.dst), event.id
+
+
+def _has_field(fields: list[tuple[str | None, Any]], name: str, wanted: Any, is_official: bool) -> bool:
     """Whether a field with this name has this value.
 
     A solution may call the field otherwise. So if one of its messages has no such field, search all fields.
     """
-    named = any(field == name or (field is not None and is_official) for field, _ in said)
-    return any(
-        value == wanted and isinstance(value, type(wanted)) and not isinstance(value, bool)
-        for field, value in said
-        if field == name or not named
-    )
+    values = [value for field, value in fields if field == name]
+    names_are_fixed = is_official and any(field is not None for field, _ in fields)
+    if not values and not names_are_fixed:
+        values = [value for _, value in fields]
+    return any(value == wanted and isinstance(value, type(wanted)) and not isinstance(value, bool) for value in values)
 
 
 def _contains(word: Any, value: str) -> bool:

@@ -24,7 +24,7 @@ class Frame(NamedTuple):
 
 
 class Hint(NamedTuple):
-    """The mistakes that a test or an episode is there to catch, and the rules of the assignment that it checks."""
+    """The mistakes that a test or an episode is meant to catch, and the rules of the assignment that it checks."""
 
     catches: str = ""
     rules: tuple[str, ...] = ()
@@ -43,7 +43,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     error: str = ""
     """The type of the exception, such as "NotInTime"."""
     origin: str = ""
-    """What tells this error from others of its type. Usually it is the line of a test or a server that raised it."""
+    """Distinguishes this error from others of its type. Usually it is the line of a test or server that raised it."""
     cause: Cause = ""
     symptom: Symptom = ""
     subject: Subject = Subject()
@@ -52,7 +52,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     frames: tuple[Frame, ...] = ()
     """The lines of tests and their helpers in the traceback."""
     episode: Hint | None = None
-    """The hint of a sweep's episode, if it had arisen."""
+    """The hint of a sweep's episode, if its situation had arisen before the failure."""
 
     @property
     def signature(self) -> tuple[str, str]:

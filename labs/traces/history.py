@@ -70,6 +70,7 @@ class History:
         self.on_event: Callable[[int, Operation], None] = lambda number, operation: None
         """This function is called for each call and each answer, with the number of the operation (from 1)."""
         self._open: dict[int, tuple[int, Operation]] = {}
+        """The operations without an answer, by their `id`, each with its number."""
         self._latest = -math.inf
 
     def __iter__(self) -> Iterator[Operation]:
@@ -86,7 +87,8 @@ class History:
         self, client: str, now: float, reads: Iterable[str] = (), writes: Mapping[str, str] | None = None
     ) -> Operation:
         """Add an operation that atomically reads some keys and then writes some. Finish it with `end_transaction`."""
-        asked, written = dict.fromkeys(reads), dict(writes or {})
+        asked = dict.fromkeys(reads)
+        written = dict(writes or {})
         key = next(iter(asked or written), "")
         return self._add(
             Operation(client, "txn", key, call=self.stamp(now), reads=asked or None, writes=written or None)

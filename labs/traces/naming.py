@@ -1,7 +1,7 @@
 """Give the messages of a trace the names of their fields, and decode the MessagePack inside them."""
 
 import io
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
@@ -23,7 +23,9 @@ FEWEST_FIELDS: Final = 3
 """A record without a tag is recognised by the types of its fields only if it has this many, and one is a text."""
 _SIMPLE: Final = {"int": int, "str": str, "bool": bool, "none": type(None)}
 _ARRAYS: Final = (*range(0x90, 0xA0), 0xDC, 0xDD)
+"""The first bytes of an array in MessagePack: fixarray, array 16 and array 32."""
 _MAPS: Final = (*range(0x80, 0x90), 0xDE, 0xDF)
+"""The first bytes of a map in MessagePack: fixmap, map 16 and map 32."""
 
 
 def named(events: Iterable[Event], course: Course | None = None) -> Iterator[Event]:
@@ -37,10 +39,13 @@ def named(events: Iterable[Event], course: Course | None = None) -> Iterator[Eve
         if event.kind == "start":
             if event.body is not None and (shapes := checked(event.body)):
                 namer = _Namer(shapes)
-            clerks.update([event.src] * event.text.endswith("clerk"))
+            if event.text.endswith("clerk"):
+                clerks.add(event.src)
             yield msgspec.structs.replace(event, body=None)
         elif event.dst and event.method and not isinstance(event, NamedEvent):
-            namer = namer or _Namer(shapes_in([protocol, *(course.load_modules() if course else ())]))
+            if namer is None:
+                modules = course.load_modules() if course else ()
+                namer = _Namer(shapes_in([protocol, *modules]))
             below = event.method in namer.below and event.src not in clerks
             yield NamedEvent(**msgspec.structs.asdict(event), content=namer.content(event), below=below)
         else:
@@ -52,19 +57,22 @@ def named_run(events: Iterable[Event], course: Course | None = None) -> list[Eve
 
     There, a request belongs to that layer if servers of several roles send it, each only to others of its own role.
     """
-    found = list(named(events, course))
-    if any(map(is_below, found)):
-        return found
-    roles = {event.src: event.text for event in found if event.kind == "start"}
-    ways: dict[str, set[tuple[str | None, str | None]]] = {}
-    for event in found:
+    named_events = list(named(events, course))
+    if any(map(is_below, named_events)):
+        return named_events
+    roles = {event.src: event.text for event in named_events if event.kind == "start"}
+    role_pairs: dict[str, set[tuple[str | None, str | None]]] = {}
+    for event in named_events:
         if event.kind == "request":
-            ways.setdefault(event.method, set()).add((roles.get(event.src), roles.get(event.dst)))
-    below = {method for method, pairs in ways.items() if len(pairs) > 1 and all(src == dst for src, dst in pairs)}
-    return [
-        msgspec.structs.replace(event, below=True) if isinstance(event, NamedEvent) and event.method in below else event
-        for event in found
-    ]
+            role_pairs.setdefault(event.method, set()).add((roles.get(event.src), roles.get(event.dst)))
+    below = set()
+    for method, pairs in role_pairs.items():
+        if len(pairs) > 1 and all(src == dst for src, dst in pairs):
+            below.add(method)
+    for place, event in enumerate(named_events):
+        if isinstance(event, NamedEvent) and event.method in below:
+            named_events[place] = msgspec.structs.replace(event, below=True)
+    return named_events
 
 
 class _Misfit(Exception):
@@ -80,7 +88,11 @@ class _Namer:
         for place, shape in enumerate(shapes):
             if shape.reply is not None:
                 self._requests.setdefault(shape.name, []).append(place)
-        self.below = {name for name, places in self._requests.items() if all(shapes[at].below for at in places)}
+        self.below: set[str] = set()
+        """The names of the requests that belong to the layer below the lab."""
+        for name, places in self._requests.items():
+            if all(shapes[place].below for place in places):
+                self.below.add(name)
         self._known: dict[tuple[str, str, bytes], Any] = {}
         self._steps = 0
 
@@ -92,29 +104,31 @@ class _Namer:
         if key not in self._known:
             self._steps = 0
             places = self._requests.get(event.method, [])
-            types = places if event.kind == "request" else [self._shapes[at].reply for at in places]
-            found = self._one_of(event.body, types, 0)
-            self._known[key] = self._without_type(event) if found is None else found
+            types = places if event.kind == "request" else [self._shapes[place].reply for place in places]
+            body = self._one_of(event.body, types, depth=0)
+            self._known[key] = self._without_type(event) if body is None else body
         return self._known[key]
 
     def _without_type(self, event: Event) -> Any:
         match event.body:
-            # A `Reply` begins with its name, and so does a request with a tag.
-            case [str(name), *values] if name.isidentifier() if event.kind == "reply" else name == event.method:
-                return NamedMessage(name, {at: self._any(each, 0, False) for at, each in enumerate(values)})
+            case [str(name), *values] if _is_class_name(name, event):
+                return NamedMessage(name, {place: self._any(each, depth=0) for place, each in enumerate(values)})
             case list(values):
-                return [self._any(each, 0, False) for each in values]
-        return self._any(event.body, 0, False)
+                return [self._any(each, depth=0) for each in values]
+        return self._any(event.body, depth=0)
 
     def _one_of(self, value: Any, types: Iterable[Any], depth: int) -> Any:
         """Return the value with names. Return None if no type fits, or if several fit that have different names."""
-        found = []
+        fitting = []
         for each in types:
             with suppress(_Misfit):
-                found.append(self._as(value, each, depth))
-        return found[0] if found and all(each == found[0] for each in found) else None
+                fitting.append(self._as(value, each, depth))
+        if fitting and all(each == fitting[0] for each in fitting):
+            return fitting[0]
+        return None
 
     def _as(self, value: Any, type_: Any, depth: int) -> Any:
+        """Return the value with the names that this type gives it. Raises `_Misfit`."""
         self._steps += 1
         if depth > DEEPEST or self._steps > MOST_STEPS:
             raise _Misfit
@@ -122,7 +136,7 @@ class _Namer:
             return value
         match type_, value:
             case "any", _:
-                return self._any(value, depth + 1, False)
+                return self._any(value, depth + 1)
             case str(), _ if type(value) is _SIMPLE.get(type_):
                 return value
             case int(), list() if 0 <= type_ < len(self._shapes):
@@ -147,27 +161,45 @@ class _Namer:
         if len(values) > len(shape.fields):
             raise _Misfit
         fields: dict[str | int, Any] = {}
-        for place, ((name, type_), value) in enumerate(zip(shape.fields.items(), values, strict=False)):
+        declared = list(shape.fields.items())
+        for place, value in enumerate(values):
+            name, type_ = declared[place]
             is_the_rest = _is_cut(value) and value.endswith(" more)")  # it stands for this field and all others
             fields[place if is_the_rest else name] = self._as(value, type_, depth)
         return NamedMessage(shape.name, fields)
 
-    def _any(self, value: Any, depth: int, was_encoded: bool) -> Any:
+    def _any(self, value: Any, depth: int, was_encoded: bool = False) -> Any:
         """Name a value of unknown type. Records are recognised by their tag, or in decoded bytes by their fields."""
         match value:
             case _ if depth > DEEPEST or self._steps > MOST_STEPS:
                 return value
             case {"hex": str(digits)} if len(value) == 1:
                 decoded = decoded_bytes(digits)
-                return value if decoded is None else self._any(decoded, depth + 1, True)
+                return value if decoded is None else self._any(decoded, depth + 1, was_encoded=True)
             case dict():
                 return {key: self._any(each, depth + 1, was_encoded) for key, each in value.items()}
-            case [first, *_]:
-                places = [at for at, shape in enumerate(self._shapes) if isinstance(first, str) and shape.tag == first]
-                if not places and was_encoded and len(value) >= FEWEST_FIELDS and str in map(type, value):
-                    places = [at for at, shape in enumerate(self._shapes) if len(shape.fields) == len(value)]
-                return self._one_of(value, places, depth) or [self._any(each, depth + 1, was_encoded) for each in value]
+            case [_, *_]:
+                record = self._one_of(value, self._likely_shapes(value, was_encoded), depth)
+                return record or [self._any(each, depth + 1, was_encoded) for each in value]
         return value
+
+    def _likely_shapes(self, values: Sequence[Any], was_encoded: bool) -> list[int]:
+        """Return the indexes of the shapes that an array may have: by its tag, or else by its number of fields."""
+        tag = values[0]
+        if isinstance(tag, str):
+            tagged = [place for place, shape in enumerate(self._shapes) if shape.tag == tag]
+            if tagged:
+                return tagged
+        if was_encoded and len(values) >= FEWEST_FIELDS and any(type(each) is str for each in values):
+            return [place for place, shape in enumerate(self._shapes) if len(shape.fields) == len(values)]
+        return []
+
+
+def _is_class_name(first_item: str, event: Event) -> bool:
+    """Whether the first item of a body names its class. A `Reply` begins with its name, as does a tagged request."""
+    if event.kind == "reply":
+        return first_item.isidentifier()
+    return first_item == event.method
 
 
 def _is_cut(value: Any) -> bool:
@@ -186,12 +218,15 @@ def kept_bytes(digits: str) -> bytes:
 
 def decoded_bytes(digits: str) -> Any:
     """Decode an array or a map of MessagePack from hex digits, which may be cut at "…". None for other bytes."""
-    data, is_cut = kept_bytes(digits), "…" in digits
+    data = kept_bytes(digits)
+    is_cut = "…" in digits
     with suppress(ValueError, TypeError, msgpack.UnpackException, RecursionError):
         unpacker = msgpack.Unpacker(io.BytesIO(data), strict_map_key=False)
         if data and data[0] in (*_ARRAYS, *_MAPS):
             value, is_whole = _beginning(unpacker, data)
-            if (not is_whole) if is_cut else (is_whole and unpacker.tell() == len(data)):
+            if is_cut and not is_whole:
+                return plain(value)
+            if not is_cut and is_whole and unpacker.tell() == len(data):
                 return plain(value)
     return None
 
@@ -210,4 +245,8 @@ def _beginning(unpacker: msgpack.Unpacker, data: bytes) -> tuple[Any, bool]:
     while is_whole and len(items) < length:
         item, is_whole = _beginning(unpacker, data)
         items.append(item)
-    return items if first in _ARRAYS else dict(zip(items[::2], [*items[1::2], "… (cut)"], strict=False)), is_whole
+    if first in _ARRAYS:
+        return items, is_whole
+    keys = items[::2]
+    values = [*items[1::2], "… (cut)"]  # the note is used only if the last key has no value
+    return dict(zip(keys, values, strict=False)), is_whole

@@ -5,6 +5,9 @@ its log and its operations. The other threads show the calls that the process ma
 call. Slices on one thread must not overlap, so there are as many threads as needed. A fault is shown as an
 instant event of the network. Times are in microseconds.
 
+The field "ph" gives the type of an item: "X" is a slice, "i" an instant event, and "M" a name or other metadata. "s"
+and "f" are the start and the finish of an arrow. "b" and "e" are the beginning and the end of an operation.
+
 Perfetto's arrows connect whole slices, and leave the slice that starts first. A call starts before its answer, so a
 reply to the call's own slice would point backwards. Instead, the caller gets a tiny slice for sending the request, and
 another for receiving the reply. The arrows lead from the first to the answer, and from there to the second.
@@ -18,7 +21,7 @@ from typing import Any, Final
 import msgspec
 
 from labs.traces.events import HARNESS, Event, Header
-from labs.traces.wording import LINKS, MESSAGES, said, what
+from labs.traces.wording import LINKS, MESSAGES, said, summary
 
 LIFE: Final = 1
 """The number of the thread that shows when a process starts and ends, its log and its operations."""
@@ -63,8 +66,18 @@ class _Slots:
         return self._first + len(self._ends) - 1
 
 
-def _us(seconds: float) -> int:
+def _microseconds(seconds: float) -> int:
     return round(seconds * 1_000_000)
+
+
+def _thread_name(tid: int) -> str:
+    if tid == LIFE:
+        return "life"
+    if tid < ANSWERS:
+        return "calls"
+    if tid < ARROWS:
+        return "answers"
+    return "messages"
 
 
 class _Picture:
@@ -72,7 +85,7 @@ class _Picture:
 
     def __init__(self, events: Sequence[Event]) -> None:
         self.items: list[Item] = []
-        self._end = _us(events[-1].t) + 1 if events else 1
+        self._end = _microseconds(events[-1].t) + 1 if events else 1
         self._pids: dict[str, int] = {}
         self._slots: dict[tuple[int, int], _Slots] = {}
         self._flows = count(1)
@@ -92,8 +105,7 @@ class _Picture:
             yield {"ph": "M", "name": "process_name", "pid": pid, "tid": 0, "args": {"name": name}}
             yield {"ph": "M", "name": "process_sort_index", "pid": pid, "tid": 0, "args": {"sort_index": pid}}
         for pid, tid in sorted({(each["pid"], each["tid"]) for each in self.items}):
-            name = "life" if tid == LIFE else "calls" if tid < ANSWERS else "answers" if tid < ARROWS else "messages"
-            yield {"ph": "M", "name": "thread_name", "pid": pid, "tid": tid, "args": {"name": name}}
+            yield {"ph": "M", "name": "thread_name", "pid": pid, "tid": tid, "args": {"name": _thread_name(tid)}}
 
     # --- calls -------------------------------------------------------------------------------------------------------
 
@@ -110,43 +122,48 @@ class _Picture:
 
     def _call(self, call: list[Event]) -> None:
         request = call[0]
-        over = next((_us(event.t) for event in call if event.kind in ("return", "fail")), self._end)
-        asked = self._slice(request.src, CALLS, request, over, {"request": what(request)})
+        ended = self._first_time([event for event in call if event.kind in ("return", "fail")])
+        call_slice = self._slice(request.src, CALLS, request, ended, {"request": summary(request)})
         answers: list[Item] = []
         for event in call[1:]:
             match event.kind:
                 case "arrive":
-                    done = (_us(each.t) for each in call if each.kind == "reply" and each.t >= event.t)
-                    answers.append(self._slice(event.dst, ANSWERS, event, next(done, self._end), {}))
+                    replies = [each for each in call if each.kind == "reply" and each.t >= event.t]
+                    answers.append(self._slice(event.dst, ANSWERS, event, self._first_time(replies), {}))
                     self._arrow("request", self._moment(request), answers[-1])
                 case "reply":
-                    asked["args"]["reply"] = what(event)
+                    call_slice["args"]["reply"] = summary(event)
                 case "return" if answers:
                     self._arrow("reply", answers[0], self._moment(event))
                 case "fail" | "lose request" | "lose reply":
-                    where = answers[0] if event.kind == "lose reply" and answers else asked
-                    self._instant(f"{event.kind} {event.method}", event.t, where["pid"], where["tid"], event.text)
+                    target = answers[0] if event.kind == "lose reply" and answers else call_slice
+                    self._instant(f"{event.kind} {event.method}", event.t, target["pid"], target["tid"], event.text)
 
-    def _slice(self, name: str, first: int, event: Event, end: int, args: Item) -> Item:
-        start, pid = _us(event.t), self._pid(name)
-        slots = self._slots.setdefault((pid, first), _Slots(first))
-        other = event.dst if first == CALLS else event.src
+    def _first_time(self, events: list[Event]) -> int:
+        """Return the time of the first of these events, or the end of the trace if there is none."""
+        return _microseconds(events[0].t) if events else self._end
+
+    def _slice(self, name: str, first_thread: int, event: Event, end: int, args: Item) -> Item:
+        """Add the slice of a call to a process. `first_thread` is `CALLS` for the caller, or else `ANSWERS`."""
+        start, pid = _microseconds(event.t), self._pid(name)
+        slots = self._slots.setdefault((pid, first_thread), _Slots(first_thread))
+        peer = {"to": event.dst} if first_thread == CALLS else {"from": event.src}
         item = {
             "ph": "X",
             "name": event.method,
-            "cat": "call" if first == CALLS else "answer",
+            "cat": "call" if first_thread == CALLS else "answer",
             "ts": start,
             "dur": max(1, end - start),
             "pid": pid,
             "tid": slots.take(start, max(start + 1, end)),
-            "args": {"id": event.id, "to" if first == CALLS else "from": other, **args},
+            "args": {"id": event.id, **peer, **args},
         }
         self.items.append(item)
         return item
 
     def _moment(self, event: Event) -> Item:
         """Add a slice of one microsecond to the caller, as one end of an arrow."""
-        ts, pid = _us(event.t), self._pid(event.src)
+        ts, pid = _microseconds(event.t), self._pid(event.src)
         tid = self._slots.setdefault((pid, ARROWS), _Slots(ARROWS)).take(ts, ts + 1)
         item = {"ph": "X", "name": f"{event.kind} {event.method}", "cat": "message", "ts": ts, "dur": 1}
         self.items.append(item | {"pid": pid, "tid": tid, "args": {"id": event.id}})
@@ -154,10 +171,10 @@ class _Picture:
 
     def _arrow(self, kind: str, begin: Item, end: Item) -> None:
         """Add an arrow from the last microsecond of one slice to the first of another."""
-        both = {"name": kind, "cat": "message", "id": next(self._flows)}
+        shared = {"name": kind, "cat": "message", "id": next(self._flows)}
         sent = min(begin["ts"] + begin["dur"] - 1, end["ts"])
-        self.items.append({"ph": "s", "ts": sent, "pid": begin["pid"], "tid": begin["tid"], **both})
-        self.items.append({"ph": "f", "ts": end["ts"], "pid": end["pid"], "tid": end["tid"], "bp": "e", **both})
+        self.items.append({"ph": "s", "ts": sent, "pid": begin["pid"], "tid": begin["tid"], **shared})
+        self.items.append({"ph": "f", "ts": end["ts"], "pid": end["pid"], "tid": end["tid"], "bp": "e", **shared})
 
     # --- everything else ---------------------------------------------------------------------------------------------
 
@@ -181,11 +198,12 @@ class _Picture:
                 name = f"{event.kind} {event.src} > {event.dst}"
                 self._instant(name, event.t, self._pid(NETWORK), LIFE, event.text)
             case _:
-                self._instant(f"{event.kind} {what(event)}", event.t, self._pid(HARNESS), LIFE, event.text, scope="g")
+                name = f"{event.kind} {summary(event)}"
+                self._instant(name, event.t, self._pid(HARNESS), LIFE, event.text, scope="g")
 
     def _span(self, event: Event, name: str) -> Item:
         """Add a slice that lasts until `_close` ends it."""
-        ts = _us(event.t)
+        ts = _microseconds(event.t)
         item = {"ph": "X", "name": name, "cat": "process", "ts": ts, "dur": self._end - ts, "tid": LIFE}
         self.items.append(item | {"pid": self._pid(event.src), "args": {}})
         return self.items[-1]
@@ -193,14 +211,27 @@ class _Picture:
     def _close(self, spans: dict[str, Item], event: Event) -> None:
         span = spans.pop(event.src, None)
         if span is not None:
-            span["dur"] = max(1, _us(event.t) - span["ts"])
+            span["dur"] = max(1, _microseconds(event.t) - span["ts"])
 
     def _operation(self, event: Event) -> None:
-        said_ = {"asked": said(event.body)} if event.kind == "call" else {"answer": said(event.body)}
-        item = {"ph": "b" if event.kind == "call" else "e", "name": event.method, "cat": "operation"}
-        where = {"pid": self._pid(event.src), "tid": LIFE}
-        self.items.append({**item, "id": f"o{event.id}", "ts": _us(event.t), **where, "args": said_})
+        if event.kind == "call":
+            phase, args = "b", {"asked": said(event.body)}
+        else:
+            phase, args = "e", {"answer": said(event.body)}
+        item = {
+            "ph": phase,
+            "name": event.method,
+            "cat": "operation",
+            "id": f"o{event.id}",
+            "ts": _microseconds(event.t),
+            "pid": self._pid(event.src),
+            "tid": LIFE,
+            "args": args,
+        }
+        self.items.append(item)
 
     def _instant(self, name: str, t: float, pid: int, tid: int, text: str, scope: str = "t") -> None:
+        """Add an instant event. Its scope is "t" for one thread, or "g" for the whole picture."""
         args = {"text": text} if text else {}
-        self.items.append({"ph": "i", "s": scope, "name": name, "ts": _us(t), "pid": pid, "tid": tid, "args": args})
+        ts = _microseconds(t)
+        self.items.append({"ph": "i", "s": scope, "name": name, "ts": ts, "pid": pid, "tid": tid, "args": args})

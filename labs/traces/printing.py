@@ -18,10 +18,10 @@ from labs.support.text import visible
 from labs.support.usage import PASSED, BadUsage, discard
 from labs.traces import perfetto, shiviz
 from labs.traces.causality import future, past
-from labs.traces.events import FILE, Event, Header, Kind, Unreadable, read, read_lines
+from labs.traces.events import FILE, HARNESS, Event, Header, Kind, Unreadable, read, read_lines
 from labs.traces.filters import KINDS, EventSelector, TraceFilter
 from labs.traces.naming import named
-from labs.traces.wording import BACK, what
+from labs.traces.wording import BACK, summary
 
 LOOK_EVERY: Final = 0.2
 """Seconds between two checks for new events, when following a trace."""
@@ -35,6 +35,8 @@ STYLES: Final = {
 }
 LONGEST_NAME: Final = 24
 """The column of names is as wide as the longest name, but at most this wide."""
+NUMBER_WIDTH: Final = 5
+"""The width of the column of numbers, if the events are not known in advance."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,14 +44,14 @@ class TraceOptions:
     """The arguments of `lab trace`."""
 
     place: str
-    wish: TraceFilter = field(default_factory=TraceFilter)
+    conditions: TraceFilter = field(default_factory=TraceFilter)
     follow: bool = False
     causes: int | None = None
     effects: int | None = None
     shiviz: Path | None = None
     perfetto: Path | None = None
     course: Course | None = None
-    """Its messages give the names to a trace of an earlier release."""
+    """A trace of an earlier release has no shapes. The fields of its messages get their names from this course."""
 
 
 def run(options: TraceOptions) -> int:
@@ -62,10 +64,11 @@ def run(options: TraceOptions) -> int:
 
 
 def _run(options: TraceOptions) -> int:
-    if options.follow and (options.causes, options.effects, options.shiviz, options.perfetto) != (None,) * 4:
+    need_whole_trace = (options.causes, options.effects, options.shiviz, options.perfetto)
+    if options.follow and any(option is not None for option in need_whole_trace):
         raise BadUsage("--follow cannot be used with --causes, --effects, --shiviz or --perfetto")
     known = {*KINDS, *get_args(Kind)}
-    for kind in options.wish.kinds:
+    for kind in options.conditions.kinds:
         if kind not in known:
             raise BadUsage(f"there is no kind of event {kind!r}. Choose one of {', '.join(sorted(known))}.")
     console = Console(highlight=False, markup=False, soft_wrap=True)
@@ -79,11 +82,11 @@ def _run(options: TraceOptions) -> int:
         return PASSED
     header, events = _read(files[0])
     chosen = _related(options, list(named(events, options.course)))
-    selected = list(EventSelector(options.wish).of(chosen))
-    for export, file in ((options.shiviz, "shiviz"), (options.perfetto, "perfetto")):
-        if export is not None:
-            _export(file, header, selected, export)
-            console.print(f"{len(selected)} events in {short(export)}")
+    selected = list(EventSelector(options.conditions).of(chosen))
+    for format_, file in (("shiviz", options.shiviz), ("perfetto", options.perfetto)):
+        if file is not None:
+            _export(format_, header, selected, file)
+            console.print(f"{len(selected)} events in {short(file)}")
     if options.shiviz is None and options.perfetto is None:
         _print(console, selected, selected)
     return PASSED
@@ -91,12 +94,14 @@ def _run(options: TraceOptions) -> int:
 
 def _files(place: str) -> list[Path]:
     """Return the traces in `place`: a file, a folder, or the name of a run."""
-    found = next((each for each in (Path(place), runs_folder() / place) if each.exists()), None)
-    if found is None:
+    path = Path(place)
+    if not path.exists():
+        path = runs_folder() / place
+    if not path.exists():
         raise BadUsage(f"there is no {place}. Name a trace, a folder, or a run in {short(runs_folder())}.")
-    files = sorted(found.resolve().rglob(FILE)) if found.is_dir() else [found]
+    files = sorted(path.resolve().rglob(FILE)) if path.is_dir() else [path]
     if not files:
-        raise BadUsage(f"there is no {FILE} in {short(found)}")
+        raise BadUsage(f"there is no {FILE} in {short(path)}")
     return files
 
 
@@ -112,13 +117,19 @@ def _read(file: Path) -> tuple[Header, list[Event]]:
 def _related(options: TraceOptions, events: list[Event]) -> list[Event]:
     """Return the events. `--causes` keeps only the causes of a message, and `--effects` only the effects of one."""
     wanted = set(range(len(events)))
-    for number, related, origin in ((options.causes, past, "causes"), (options.effects, future, "effects")):
-        if number is not None:
-            place = next((at for at, each in enumerate(events) if each.dst and each.id == number), None)
-            if place is None:
-                raise BadUsage(f"--{origin}: there is no message #{number} in this trace")
-            wanted &= related(events, place)
+    if options.causes is not None:
+        wanted &= past(events, _find_message(events, options.causes, "--causes"))
+    if options.effects is not None:
+        wanted &= future(events, _find_message(events, options.effects, "--effects"))
     return [events[place] for place in sorted(wanted)]
+
+
+def _find_message(events: list[Event], number: int, option: str) -> int:
+    """Return the index of the first event of the message with this number. Raises `BadUsage`."""
+    for place, event in enumerate(events):
+        if event.dst and event.id == number:
+            return place
+    raise BadUsage(f"{option}: there is no message #{number} in this trace")
 
 
 def _export(format_: str, header: Header, events: list[Event], file: Path) -> None:
@@ -137,13 +148,14 @@ def _export(format_: str, header: Header, events: list[Event], file: Path) -> No
 def _list(console: Console, files: list[Path]) -> None:
     """Print one line for each trace: its path and how the run ended."""
     names = [short(file) for file in files]
+    width = max(map(len, names))
     for name, file in zip(names, files, strict=True):
-        console.print(f"{name:{max(map(len, names))}}  {_verdict(file)}")
+        console.print(f"{name:{width}}  {_verdict(file)}")
     console.print(f"{len(files)} traces. Name one of them to see it.")
 
 
 def _verdict(file: Path) -> str:
-    last = file.read_bytes().rstrip(b"\n").rpartition(b"\n")[2]
+    _, _, last = file.read_bytes().rstrip(b"\n").rpartition(b"\n")
     with suppress(msgspec.DecodeError):
         event = msgspec.json.decode(last, type=Event)
         if event.kind == "verdict":
@@ -159,11 +171,11 @@ def _print(console: Console, events: Iterable[Event], known: list[Event]) -> Non
 
     The `known` events determine the width of the columns. If the trace still grows, `known` is empty.
     """
-    names = [len(name) for event in known for name in (event.src, event.dst)]
-    width = min(LONGEST_NAME, max(names, default=len("the harness")))
-    number = max((len(_number(event)) for event in known), default=5)
+    name_lengths = [len(name) for event in known for name in (event.src, event.dst)]
+    width = min(LONGEST_NAME, max(name_lengths, default=len(HARNESS)))
+    number_width = max((len(_number(event)) for event in known), default=NUMBER_WIDTH)
     for event in events:
-        text = line(event, width, number)
+        text = line(event, width, number_width)
         if console.is_terminal:
             console.print(Text(text, STYLES.get(event.kind, "")))
         else:  # 15 times faster
@@ -172,32 +184,39 @@ def _print(console: Console, events: Iterable[Event], known: list[Event]) -> Non
             console.file.flush()
 
 
-def line(event: Event, width: int, number: int) -> str:
+def line(event: Event, width: int, number_width: int) -> str:
     """Return the line for one event: time, number, source, destination, kind and details."""
-    arrow = " " if not event.dst else "←" if event.kind in BACK else "→"
-    who = f"{visible(event.src):{width}} {arrow} {visible(event.dst):{width}}"
-    return f"{event.t:11.6f}  {_number(event):>{number}}  {who}  {event.kind:12} {what(event)}".rstrip()
+    if not event.dst:
+        arrow = " "
+    elif event.kind in BACK:
+        arrow = "←"
+    else:
+        arrow = "→"
+    link = f"{visible(event.src):{width}} {arrow} {visible(event.dst):{width}}"
+    return f"{event.t:11.6f}  {_number(event):>{number_width}}  {link}  {event.kind:12} {summary(event)}".rstrip()
 
 
 def _number(event: Event) -> str:
     """Return the number of a message as #7, and that of an operation as o7."""
-    return f"{'#' if event.dst else 'o'}{event.id}" if event.id else ""
+    if not event.id:
+        return ""
+    return f"#{event.id}" if event.dst else f"o{event.id}"
 
 
 def _followed(file: Path, options: TraceOptions) -> Iterator[Event]:
     """Yield the events of a trace as they are written, until its verdict."""
-    selection = EventSelector(options.wish)
+    selector = EventSelector(options.conditions)
     with file.open("rb") as lines:
-        _ = next(_grown(lines))
-        for each in named(read_lines(file, _grown(lines)), options.course):
-            selection.learn(each)
-            if selection.fits(each):
-                yield each
-            if each.kind == "verdict":
+        next(_growing_lines(lines))  # skip the header
+        for event in named(read_lines(file, _growing_lines(lines)), options.course):
+            selector.learn(event)
+            if selector.fits(event):
+                yield event
+            if event.kind == "verdict":
                 return
 
 
-def _grown(lines: IO[bytes]) -> Iterator[bytes]:
+def _growing_lines(lines: IO[bytes]) -> Iterator[bytes]:
     """Yield the lines of a file, and wait for new ones at its end."""
     rest = b""
     while True:

@@ -14,7 +14,7 @@ from typing import IO, Final, NamedTuple
 
 import msgspec
 
-from labs.traces.events import Event, Header
+from labs.traces.events import TIME_DIGITS, Event, Header
 
 
 class Limit(NamedTuple):
@@ -53,6 +53,7 @@ class Recorder:
         self._start_limit = start
         self._end_limit = end
         self._start = Limit(0, 0)
+        """The size of the beginning that is written so far."""
         self._end: deque[bytes] = deque()
         self._end_bytes = 0
         self._left_out = 0
@@ -88,7 +89,8 @@ class Recorder:
         self._pending.sort(key=_time)
         ready = bisect_right(self._pending, until, key=_time)
         for event in self._pending[:ready]:
-            event.t = self._latest = round(max(self._latest, event.t), 6)
+            self._latest = round(max(self._latest, event.t), TIME_DIGITS)
+            event.t = self._latest
             self._keep(self._encode(event) + b"\n")
         del self._pending[:ready]
         self._out.flush()
@@ -100,7 +102,8 @@ class Recorder:
         lines are kept in memory, because they may belong to the end.
         """
         assert self._out is not None
-        events, size = self._start.events + 1, self._start.bytes + len(line)
+        events = self._start.events + 1
+        size = self._start.bytes + len(line)
         if not self._end and events <= self._start_limit.events and size <= self._start_limit.bytes:
             self._start = Limit(events, size)
             self._out.write(line)
@@ -122,4 +125,5 @@ class Recorder:
             self._out.write(self._encode(Event(time, "note", text=text)) + b"\n")
         self._out.writelines(self._end)
         self._out.close()
-        self._out, self.file = None, None
+        self._out = None
+        self.file = None

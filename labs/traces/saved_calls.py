@@ -35,14 +35,17 @@ class _SavedCall(msgspec.Struct, rename={"return_": "return"}):
 
 def as_text(package: str, history: History) -> str:
     """Return the content of the file."""
-    lines = msgspec.json.Encoder().encode_lines(
-        _SavedCall(
-            each.address, type(each.request).__name__, encode(each.request), each.call, encode(each.reply), each.return_
-        )
-        for each in history.calls
-    )
+    lines = msgspec.json.Encoder().encode_lines(_saved(call) for call in history.calls)
     fits = len(lines) <= LONGEST
-    return (msgspec.json.encode(_Head(package, fits)) + b"\n" + lines * fits).decode()
+    text = msgspec.json.encode(_Head(package, complete=fits)) + b"\n"
+    if fits:
+        text += lines
+    return text.decode()
+
+
+def _saved(call: HarnessCall) -> _SavedCall:
+    method = type(call.request).__name__
+    return _SavedCall(call.address, method, encode(call.request), call.call, encode(call.reply), call.return_)
 
 
 def check_again(course: Course, history_file: Path) -> str:
@@ -57,8 +60,7 @@ def check_again(course: Course, history_file: Path) -> str:
         if not head.complete:
             raise BadUsage(f"{file} has no calls, because the test sent too much")
         history = History.read(history_file)
-        modules = [protocol, *(lab.load(lab.messages) for lab in reversed(course.used_labs(head.package)))]
-        known = {name: each for module in modules for name, each in vars(module).items()}
+        known = _message_classes(course, head.package)
         history.calls = [_typed(each, known) for each in msgspec.json.Decoder(_SavedCall).decode_lines(rest)]
     except BadUsage:
         raise
@@ -73,7 +75,17 @@ def check_again(course: Course, history_file: Path) -> str:
     return ""
 
 
+def _message_classes(course: Course, package: str) -> dict[str, object]:
+    """Return everything that the protocol and the message modules of a lab define, by name."""
+    modules = [lab.load(lab.messages) for lab in reversed(course.used_labs(package))]
+    known: dict[str, object] = {}
+    for module in (protocol, *modules):
+        known.update(vars(module))
+    return known
+
+
 def _typed(call: _SavedCall, known: dict[str, object]) -> HarnessCall:
+    """Decode the request and the reply of a saved call."""
     kind = known.get(call.method)
     if not (isinstance(kind, type) and issubclass(kind, Request)):
         stand_in = msgspec.defstruct(call.method, [])()  # a test has defined this request, so its fields are unknown

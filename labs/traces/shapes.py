@@ -64,27 +64,32 @@ def loaded_shapes() -> list[Shape]:
 def checked(description: Any) -> list[Shape]:
     """Return the shapes in a description that came from another process or a file. Empty if it is invalid."""
     with suppress(msgspec.MsgspecError, RecursionError, ValueError):
-        if len(encoded := msgspec.json.encode(description)) <= MOST:
+        encoded = msgspec.json.encode(description)
+        if len(encoded) <= MOST:
             return msgspec.json.decode(encoded, type=list[Shape])
     return []
 
 
 def is_of_layer_below(request: type, package: str) -> bool:
-    """Whether a request is defined in another package than this one. Official messages are in `common`, or in none."""
+    """Whether a request is defined in another lab's package than `package`.
+
+    Official messages do not count. They are defined in `common`, or in a module outside of any package.
+    """
     return "." in request.__module__ and not request.__module__.startswith((f"{package}.", "common."))
 
 
 def _records(modules: Iterable[ModuleType]) -> Iterator[type]:
-    found = list(dict.fromkeys(modules))
-    for module in found:
+    """Yield the structs of these modules, and of all modules from which they import something, except libraries."""
+    reached = list(dict.fromkeys(modules))
+    for module in reached:  # the list grows during the loop
         for value in list(vars(module).values()):
             if not issubclass(type(value), type | FunctionType | ModuleType):
                 continue
             home = value if isinstance(value, ModuleType) else sys.modules.get(value.__module__)
             if home is None or home.__name__.partition(".")[0] in _LIBRARIES:
                 continue
-            if home not in found:
-                found.append(home)
+            if home not in reached:
+                reached.append(home)
             if isinstance(value, type) and issubclass(value, msgspec.Struct) and value.__module__ != Request.__module__:
                 yield value
 
@@ -100,7 +105,10 @@ class _Describer:
     def add(self, record: type) -> None:
         """Add a class, and the classes of its fields and replies."""
         place = self._places[record] if record in self._places else self._type(inspect.type_info(record))
-        if issubclass(record, Request) and (shape := self.shapes[place]).reply is None:
+        if not issubclass(record, Request):
+            return
+        shape = self.shapes[place]
+        if shape.reply is None:
             shape.below = bool(self._package) and is_of_layer_below(record, self._package)
             shape.reply = self._type(inspect.type_info(reply_type(record)))
 

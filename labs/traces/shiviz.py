@@ -8,7 +8,7 @@ import msgspec
 
 from labs.traces.causality import clocks, lane
 from labs.traces.events import Event
-from labs.traces.wording import what
+from labs.traces.wording import summary
 
 PATTERN: Final = r"(?<host>\S*) (?<clock>{.*})\n(?<event>.*)"
 """Each event has two lines: first its lane and vector clock, then its description."""
@@ -25,9 +25,9 @@ def lines(events: Sequence[Event]) -> Iterator[str]:
     yield PATTERN
     yield ""
     for event, clock in zip(events, clocks(events), strict=True):
-        counted = {_host(name): count for name, count in clock.items()}
-        yield f"{_host(lane(event))} {msgspec.json.encode(counted).decode()}"
-        yield f"{event.t:.6f} {_who(event)}{event.kind} {what(event)}".rstrip()
+        counts = {_host(name): count for name, count in clock.items()}
+        yield f"{_host(lane(event))} {msgspec.json.encode(counts).decode()}"
+        yield f"{event.t:.6f} {_link(event)}{event.kind} {summary(event)}".rstrip()
 
 
 def _host(name: str) -> str:
@@ -35,5 +35,5 @@ def _host(name: str) -> str:
     return name.replace(" ", "-")
 
 
-def _who(event: Event) -> str:
+def _link(event: Event) -> str:
     return f"{event.src} > {event.dst} " if event.dst else ""

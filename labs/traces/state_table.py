@@ -65,7 +65,8 @@ def records_in(value: Any) -> Iterator[dict[Any, Any]]:
     if isinstance(value, dict):
         yield value
     if isinstance(value, dict | list):
-        for each in value.values() if isinstance(value, dict) else value:
+        children = value.values() if isinstance(value, dict) else value
+        for each in children:
             yield from records_in(each)
 
 
@@ -118,7 +119,9 @@ class StateTable:
     def shows_row(self, server: str, story: Collection[str]) -> bool:
         """Whether a server has a row below a failure. By default, the story's servers and their groups have."""
         group = self.row_group(server)
-        return server in story or (bool(group) and group in map(self.row_group, story))
+        if server in story:
+            return True
+        return bool(group) and any(self.row_group(other) == group for other in story)
 
     def legend_for(self, shown: Collection[tuple[str | int, Cell]]) -> str:
         """Return a legend that explains only these cells. Each comes with its column."""
@@ -162,7 +165,7 @@ class StateTable:
 
 
 def printable(cell: Cell | None) -> Cell | None:
-    """Return a cell with short texts and without control characters. A solution has chosen them."""
+    """Return a cell with short texts and without control characters. The texts come from a solution."""
     if cell is None:
         return None
     colour = None if cell.colour is None else abs(cell.colour)

@@ -33,8 +33,9 @@ from labs.traces.state_table import (
 from labs.traces.wording import NamedEvent, NamedMessage, content
 
 REMEMBERED: Final = 10_000
-"""The number of calls that are kept while their replies may still come, and of bodies whose names are kept."""
+"""At most this many calls wait for their replies. The cache of named bodies is emptied after as many events."""
 _STATES: Final = {"kill": "dead", "crash": "dead", "pause": "paused", "resume": None, "start": None}
+"""For each kind of event about a process, the new text in the column `PROCESS`."""
 
 
 class CellChange(NamedTuple):
@@ -87,7 +88,7 @@ def fields_of(value: Any) -> Any:
         case dict():
             return {key.lower() if isinstance(key, str) else key: fields_of(each) for key, each in value.items()}
         case list() | tuple():
-            return [*map(fields_of, value)]
+            return list(map(fields_of, value))
     return plain(value)
 
 
@@ -117,13 +118,18 @@ class TableFeed:
         try:
             yield
         except Exception as error:
-            places = traceback.extract_tb(error.__traceback__)
-            place = max(reversed(places), key=lambda each: Path(each.filename).parent != Path(__file__).parent)
+            frames = traceback.extract_tb(error.__traceback__)
+            foreign = [frame for frame in frames if Path(frame.filename).parent != Path(__file__).parent]
+            place = foreign[-1] if foreign else frames[-1]
             self.problem = f"The lab's table has failed at {Path(place.filename).name}:{place.lineno}: {error!r}"
             self.table = StateTable()
 
     def _name_all(self) -> Iterator[Event]:
-        """Name each event that is put into `_unnamed`. Begin anew now and then, because `named` keeps all bodies."""
+        """Name each event that is put into `_unnamed`.
+
+        `named` caches all bodies that it has seen. So it is started again after `REMEMBERED` events, and then first
+        gets the `start` event with the shapes.
+        """
         while True:
             self._unnamed += self._shapes
             events = (self._unnamed.pop() for _ in range(REMEMBERED))
@@ -133,10 +139,10 @@ class TableFeed:
         if not isinstance(event, NamedEvent):
             self._unnamed.append(event)
             event = next(self._named)
-        found = fields_of(content(event))
-        if event.kind == "request" and isinstance(found, list):  # Go sends one struct as its only parameter
-            return found[0] if len(found) == 1 and isinstance(found[0], dict) else dict(enumerate(found))
-        return found
+        fields = fields_of(content(event))
+        if event.kind == "request" and isinstance(fields, list):  # Go sends one struct as its only parameter
+            return fields[0] if len(fields) == 1 and isinstance(fields[0], dict) else dict(enumerate(fields))
+        return fields
 
     def see(self, event: Event) -> None:
         """Take note of the next event."""
@@ -153,7 +159,7 @@ class TableFeed:
                     self.table.put(server, PROCESS, None)
             elif event.kind == "verdict":
                 for server in self.table.roles:
-                    next(self.questions(server), None)  # only to show a mistake in them
+                    next(self.questions(server), None)  # the result is not needed: this only reveals an exception
                 with suppress(msgspec.ValidationError):
                     for answer in msgspec.convert(event.body, RunVerdict).answers:
                         self.hear(answer)
@@ -162,11 +168,15 @@ class TableFeed:
         if _STATES[event.kind] == "dead":
             self._deaths[event.src] += 1
         if event.kind == "start":
-            self._shapes = [event] if event.body else self._shapes
+            if event.body:
+                self._shapes = [event]
             self.table.roles[event.src] = event.text
             self.table.forget(event.src)
-        if not self.table.roles.get(event.src, "").endswith("clerk") or self.table.row(event.src):
+        if not self._is_clerk(event.src) or self.table.row(event.src):
             self.table.put(event.src, PROCESS, _STATES[event.kind])
+
+    def _is_clerk(self, name: str) -> bool:
+        return self.table.roles.get(name, "").endswith("clerk")
 
     def _see_message(self, event: Event) -> None:
         if event.kind == "request":
@@ -175,15 +185,17 @@ class TableFeed:
             if len(self._calls) > REMEMBERED:
                 self._calls.popitem(last=False)
             self.table.sent(sent)
-        elif (pending := self._calls.pop(event.id, None)) is None:
             return
-        elif event.kind == "return":
+        pending = self._calls.pop(event.id, None)
+        if pending is None:
+            return
+        if event.kind == "return":
             if not pending.has_failed and pending.deaths == self._deaths[event.src]:
                 self.table.returned(pending.call)
         elif event.kind == "fail":
             pending.has_failed = True
             self._calls[event.id] = pending  # the request may still arrive, and the reply shows its receiver's state
-        elif not event.text:
+        elif not event.text:  # a reply that is not an error
             call = pending.call
             pending.call = SeenCall(call.src, call.dst, call.method, lambda: call.request, partial(self._fields, event))
             self._calls[event.id] = pending
@@ -206,28 +218,38 @@ class TableFeed:
 
     def take_changes(self, event: int) -> list[CellChange]:
         """Return the cells that have changed since the last call."""
-        before, self.table._before = self.table._before, {}
-        cells = ((row, column, self.table.row(row).get(column)) for row, column in before)
-        return [CellChange(event, row, at, printable(cell)) for row, at, cell in cells if cell != before[row, at]]
+        before = self.table._before
+        self.table._before = {}
+        changes = []
+        for (row, column), old_cell in before.items():
+            cell = self.table.row(row).get(column)
+            if cell != old_cell:
+                changes.append(CellChange(event, row, column, printable(cell)))
+        return changes
 
     def take_roles(self, event: int) -> list[Role]:
         """Return the labels that have changed since the last call."""
-        labels, self.table._labels = self.table._labels, {}
+        labels = self.table._labels
+        self.table._labels = {}
         new = {name: label for name, label in labels.items() if label != self._labels.get(name, ("", ""))}
         self._labels |= new
-        known = self.table.roles
-        return [
-            Role(event, name, kind, cut(text, LONGEST_DETAIL)) for name, (kind, text) in new.items() if name in known
-        ]
+        roles = []
+        for name, (kind, text) in new.items():
+            if name in self.table.roles:
+                roles.append(Role(event, name, kind, cut(text, LONGEST_DETAIL)))
+        return roles
 
     def ordered(self, places: Iterable[tuple[str, Column]]) -> tuple[list[str], list[Column]]:
         """Return the rows and the columns of these cells. Servers are in the order of their starts, before clerks."""
-        places, roles = list(places), self.table.roles
-        rows, columns = dict.fromkeys(row for row, _ in places), dict.fromkeys(column for _, column in places)
-        names = sorted(dict.fromkeys([*roles, *rows]), key=lambda name: roles.get(name, "").endswith("clerk"))
-        facts = dict.fromkeys([PROCESS, *self.table.facts, *(each for each in columns if isinstance(each, str))])
+        places = list(places)
+        rows = dict.fromkeys(row for row, _ in places)
+        columns = dict.fromkeys(column for _, column in places)
+        row_order = sorted(dict.fromkeys([*self.table.roles, *rows]), key=self._is_clerk)
+        named_columns = [each for each in columns if isinstance(each, str)]
+        fact_order = dict.fromkeys([PROCESS, *self.table.facts, *named_columns])
+        facts = [fact for fact in fact_order if fact in columns]
         numbers = sorted(each for each in columns if isinstance(each, int))
-        return [name for name in names if name in rows], [*(each for each in facts if each in columns), *numbers]
+        return [name for name in row_order if name in rows], [*facts, *numbers]
 
     @property
     def subject_column(self) -> int | None:
@@ -239,7 +261,9 @@ class TableFeed:
         """Return the rows without those of bystanders. If `story` names no servers, there are no bystanders."""
         table = self.table
         with self._guard():
-            return [name for name in rows if not story or name not in table.roles or table.shows_row(name, story)]
+            if not story:
+                return list(rows)
+            return [name for name in rows if name not in table.roles or table.shows_row(name, story)]
         return []
 
     def group(self, row: str) -> str:
@@ -251,8 +275,12 @@ class TableFeed:
     def legend(self, shown: Collection[tuple[Column, Cell]]) -> str:
         """Return the text below a table with these cells."""
         with self._guard():
-            legend = (self.table.legend or self.table.legend_for(shown)) if shown else ""
-            return self.problem or " ".join(filter(None, [legend, self.table.why_incomplete()]))
+            legend = ""
+            if shown:
+                legend = self.table.legend or self.table.legend_for(shown)
+            if not self.problem:
+                sentences = [legend, self.table.why_incomplete()]
+                return " ".join(sentence for sentence in sentences if sentence)
         return self.problem
 
     def grid(self, most: int, story: Collection[str] = ()) -> Grid | None:
@@ -263,10 +291,15 @@ class TableFeed:
         if columns in ([], [PROCESS]):
             rows, columns = [], []
         else:
-            numbers = self.by_importance(rows, [each for each in columns if isinstance(each, int)])[:most]
-            columns = [*(each for each in columns if isinstance(each, str)), *sorted(numbers)]
+            facts = [each for each in columns if isinstance(each, str)]
+            numbers = [each for each in columns if isinstance(each, int)]
+            most_important = self.by_importance(rows, numbers)[:most]
+            columns = [*facts, *sorted(most_important)]
         cells = [[printable(table.row(name).get(column)) for column in columns] for name in rows]
-        legend = self.legend([(at, cell) for row in cells for at, cell in zip(columns, row, strict=True) if cell])
+        shown: list[tuple[Column, Cell]] = []
+        for row in cells:
+            shown += [(column, cell) for column, cell in zip(columns, row, strict=True) if cell]
+        legend = self.legend(shown)
         if self.problem:
             return Grid(table.title, self.problem, [], [], [])
         return Grid(table.title, legend, rows, columns, cells) if rows or legend else None
@@ -277,13 +310,22 @@ class TableFeed:
         If the failure is about one column, that one comes first, even if it is empty. Only a column in which final
         cells differ can follow. Otherwise the order is: disagreements, the values in dispute, the newest columns.
         """
-        cells = {at: [row[at] for row in map(self.table.row, rows) if at in row] for at in columns}
-        conflict = _first_disputed(cells, ["strong"])
+        cells: dict[int, list[Cell]] = {}
+        for column in columns:
+            cells[column] = [row[column] for row in map(self.table.row, rows) if column in row]
+        final_conflict = _first_disputed(cells, ["strong"])
         if self.subject_column is not None:
-            return [*dict.fromkeys([self.subject_column, *conflict])]
+            return list(dict.fromkeys([self.subject_column, *final_conflict]))
         values = [value for value in self.table.failure_subject.values if value]
-        named = [at for at in reversed(columns) if any(value in cell.text for cell in cells[at] for value in values)]
-        return [*dict.fromkeys([*conflict, *named, *_first_disputed(cells, ["strong", ""]), *reversed(columns)])]
+        newest_first = columns[::-1]
+        with_values = [column for column in newest_first if _shows_any(cells[column], values)]
+        other_conflict = _first_disputed(cells, ["strong", ""])
+        return list(dict.fromkeys([*final_conflict, *with_values, *other_conflict, *newest_first]))
+
+
+def _shows_any(cells: list[Cell], values: list[str]) -> bool:
+    """Whether the text of one of these cells contains one of these values."""
+    return any(value in cell.text for cell in cells for value in values)
 
 
 def _first_disputed(columns: dict[int, list[Cell]], marks: list[str]) -> list[int]:
@@ -302,13 +344,6 @@ class TableHistory:
     changes: list[CellChange] = field(default_factory=list)
     roles: list[Role] = field(default_factory=list)
 
-    def changed_by(self) -> dict[int, list[CellChange]]:
-        """Return the changes by the index of their event."""
-        found: dict[int, list[CellChange]] = {}
-        for change in self.changes:
-            found.setdefault(change.event, []).append(change)
-        return found
-
     def for_page(self, story: Collection[str] = ()) -> dict[str, Any] | None:
         """Return the data from which the report draws the table. None if it was always empty.
 
@@ -318,20 +353,26 @@ class TableHistory:
         changes = self._about_the_subject(story)
         rows, columns = feed.ordered((each.row, each.column) for each in changes)
         is_empty = columns in ([], [PROCESS])
-        legend = feed.legend([] if is_empty else {(each.column, each.cell) for each in changes if each.cell})
+        shown = {(each.column, each.cell) for each in changes if each.cell}
+        legend = feed.legend([] if is_empty else shown)
         if is_empty and not self.roles and not legend:
             return None
-        words = {"title": feed.table.title, "legend": legend}
-        return {**words, "rows": rows, "columns": columns, "changes": changes, "roles": self.roles}
+        return {
+            "title": feed.table.title,
+            "legend": legend,
+            "rows": rows,
+            "columns": columns,
+            "changes": changes,
+            "roles": self.roles,
+        }
 
     def _about_the_subject(self, story: Collection[str]) -> list[CellChange]:
         rows = self.feed.involved({each.row for each in self.changes}, story)
         changes = [each for each in self.changes if each.row in rows]
         if self.feed.subject_column is None:
             return changes
-        numbers = self.feed.by_importance(
-            rows, sorted({each.column for each in changes if isinstance(each.column, int)})
-        )
+        all_numbers = sorted({each.column for each in changes if isinstance(each.column, int)})
+        numbers = self.feed.by_importance(rows, all_numbers)
         return [each for each in changes if isinstance(each.column, str) or each.column in numbers]
 
 
@@ -346,7 +387,8 @@ def follow(
         return None
     if make is None:
         return None
-    history = TableHistory(feed := TableFeed(make, course, subject))
+    feed = TableFeed(make, course, subject)
+    history = TableHistory(feed)
     for place, event in enumerate(events):
         feed.see(event)
         if feed.table._before:

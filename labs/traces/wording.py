@@ -45,7 +45,7 @@ def is_below(event: Event) -> bool:
 
 
 def scalars(value: Any, name: str | None = None) -> Iterator[tuple[str | None, Any]]:
-    """Yield each single value in a body, after the name of its field.
+    """Yield a pair for each single value in a body: the name of its field, and the value.
 
     The name is None for a value without a named field.
     """
@@ -66,19 +66,20 @@ def records(value: Any) -> Iterator[NamedMessage]:
         yield value
         value = value.fields
     if isinstance(value, list | dict):
-        for each in value.values() if isinstance(value, dict) else value:
+        children = value.values() if isinstance(value, dict) else value
+        for each in children:
             yield from records(each)
 
 
 # --- lines -----------------------------------------------------------------------------------------------------------
 
 
-def what(event: Event) -> str:
+def summary(event: Event) -> str:
     """Describe an event in a few words, without its kind, source and destination."""
-    return _shortened(visible(_what(event)))
+    return _shortened(visible(_full_summary(event)))
 
 
-def _what(event: Event) -> str:
+def _full_summary(event: Event) -> str:
     match event.kind:
         case "request":
             return said(content(event), event.method)
@@ -96,22 +97,27 @@ def _what(event: Event) -> str:
             body = event.body if isinstance(event.body, dict) else {}
             parts = [str(body.get("status", "")), event.text, body.get("where", "")]
             proof = ", ".join(f"o{number}" for number in body.get("proof", ()))
-            return "; ".join(filter(None, [*parts, proof and f"shown by {proof}"]))
+            if proof:
+                parts.append(f"shown by {proof}")
+            return "; ".join(part for part in parts if part)
     return event.method or event.text
 
 
 def said(value: Any, name: str = "") -> str:
-    """Write a message or a value as in Python or JSON."""
+    """Format a message or a value as in Python or JSON. With a `name`, format it like a call: `name(value)`."""
     match value:
-        case NamedMessage(own, fields):
-            named = (f"{field}=" * isinstance(field, str) + said(each) for field, each in fields.items())
-            return f"{own}({', '.join(named)})"
+        case NamedMessage(class_name, fields):
+            arguments = []
+            for field, each in fields.items():
+                arguments.append(f"{field}={said(each)}" if isinstance(field, str) else said(each))
+            return f"{class_name}({', '.join(arguments)})"
         case list():
-            said_ = ", ".join(map(said, value))
-            return f"{name}({said_})" if name else f"[{said_}]"
+            items = ", ".join(map(said, value))
+            return f"{name}({items})" if name else f"[{items}]"
         case dict():
-            said_ = ",".join(f"{said(key)}:{said(each)}" for key, each in value.items())
-            return f"{name}({{{said_}}})" if name else f"{{{said_}}}"
+            pairs = ",".join(f"{said(key)}:{said(each)}" for key, each in value.items())
+            text = "{" + pairs + "}"
+            return f"{name}({text})" if name else text
         case None if name:
             return name
     text = msgspec.json.encode(value).decode()

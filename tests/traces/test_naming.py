@@ -51,13 +51,14 @@ def call(request: Request[Any], reply: Any = None, number: int = 1) -> list[Even
 
 
 def words(events: list[Event], shapes: Any = SHAPES) -> list[str]:
-    _, *found = named([Event(0.0, "start", "a", body=shapes), *events])
-    return [said(content(each), each.method * (each.kind == "request")) for each in found if each.body is not None]
+    _, *messages = named([Event(0.0, "start", "a", body=shapes), *events])
+    with_body = [each for each in messages if each.body is not None]
+    return [said(content(each), each.method if each.kind == "request" else "") for each in with_body]
 
 
 def test_nested_records_and_replies_have_names() -> None:
-    told = words(call(Order(Change("k", "v", 1)), Value("x")))
-    assert told == ['Order(change=Change(key="k", value="v", number=1))', 'Value(value="x")']
+    texts = words(call(Order(Change("k", "v", 1)), Value("x")))
+    assert texts == ['Order(change=Change(key="k", value="v", number=1))', 'Value(value="x")']
 
 
 def test_a_list_of_texts_is_not_taken_for_a_reply_with_a_name() -> None:

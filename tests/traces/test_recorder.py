@@ -36,11 +36,11 @@ def test_recorded_events_can_be_read(file: Path) -> None:
 
 def test_subscribers_get_events_at_once_even_without_a_file() -> None:
     recorder = Recorder(HEADER)
-    told: list[Event] = []
+    received: list[Event] = []
     recorder.add(Event(0.0, "note"))
-    recorder.subscribe(told.append)
+    recorder.subscribe(received.append)
     recorder.add(Event(1.0, "note"))
-    assert told == [Event(1.0, "note")]
+    assert received == [Event(1.0, "note")]
 
 
 def test_a_late_event_is_written_in_the_order_of_time(file: Path) -> None:

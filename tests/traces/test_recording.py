@@ -147,16 +147,18 @@ def test_both_worlds_record_the_same_events(tmp_path: Path) -> None:
     def is_message(event: Event) -> bool:
         return bool(event.dst and event.id)
 
-    def told(event: Event) -> tuple[object, ...]:
+    def essentials(event: Event) -> tuple[object, ...]:
         text = "" if event.kind in ("fail", "crash") else event.text.rpartition(" was refused: ")[2]
         return event.kind, event.src, event.dst, event.method, repr(event.body), text
 
     def calls(events: list[Event]) -> list[Counter[tuple[object, ...]]]:
         ids = dict.fromkeys(event.id for event in events if is_message(event))
-        return [Counter(told(event) for event in events if is_message(event) and event.id == each) for each in ids]
+        return [
+            Counter(essentials(event) for event in events if is_message(event) and event.id == each) for each in ids
+        ]
 
-    assert [told(event) for event in simulated if not is_message(event)] == [
-        told(event) for event in real if not is_message(event)
+    assert [essentials(event) for event in simulated if not is_message(event)] == [
+        essentials(event) for event in real if not is_message(event)
     ]
     assert calls(simulated) == calls(real)
 
