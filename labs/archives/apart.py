@@ -16,10 +16,12 @@ from labs.support.usage import BadUsage
 
 T = TypeVar("T")
 
-SECONDS, MEMORY = 30, 2**30
-"""The limits of the process: its processor time, and the bytes that it may add to the memory that it inherits."""
-PATIENCE: Final = 600
-"""The time limit in seconds. It is high, because the machine may be busy."""
+PROCESSOR_SECONDS: Final = 30
+"""The limit on the processor time of the process."""
+MEMORY: Final = 2**30
+"""The bytes that the process may add to the memory that it inherits."""
+WALL_CLOCK_SECONDS: Final = 600
+"""The limit on the real time of the process. It is high, because the machine may be busy."""
 MACHINE_ERRORS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO, errno.ENFILE)
 
 
@@ -65,15 +67,15 @@ def _run(sender: Connection, work: Callable[..., object], arguments: tuple[Any, 
     try:
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C, the grader ends this process itself
         system.die_with_parent(os.getppid())
-        signal.alarm(PATIENCE)
-        system.lower_limits({resource.RLIMIT_CPU: SECONDS, **platforms.memory_limits(MEMORY)})
+        signal.alarm(WALL_CLOCK_SECONDS)
+        system.lower_limits({resource.RLIMIT_CPU: PROCESSOR_SECONDS, **platforms.memory_limits(MEMORY)})
     except Exception as error:
         sender.send((None, _machine_failed(error)))
         return
     try:
         sender.send((work(*arguments), None))
     except MemoryError:
-        return
+        return  # `apart` sees that the pipe is closed, and refuses the submission
     except SubmissionRefused as error:
         sender.send((None, error))
     except Exception as error:  # damaged archives can cause many kinds of errors
@@ -89,5 +91,6 @@ def _machine_failed(error: Exception) -> MachineFailed:
 
 
 def _why(error: Exception) -> str:
+    """Describe an error in one short line: by the system's text, or else by its message, or else by its type."""
     why = getattr(error, "strerror", None) or str(error) or type(error).__name__
     return visible(shortened(why.partition("\n")[0]))

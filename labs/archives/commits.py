@@ -7,7 +7,6 @@ its references and objects.
 import os
 import re
 import shutil
-import stat
 import subprocess
 import tempfile
 from datetime import UTC, datetime
@@ -29,15 +28,16 @@ def last_commit(source: Path, only: tuple[str, ...] = (), trusted: Path | None =
 
     The arguments are as for `unpacking.take`. With several repositories, the latest time counts.
     """
-    if not only and (clone := _clone_around(source, trusted or source.parent)):
+    trusted = trusted or source.parent
+    if not only and (clone := _clone_around(source, trusted)):
         source = clone
     with (
         tempfile.TemporaryDirectory(prefix="lab-commit-") as folder,
-        unpacking.opened(source, source if only else trusted or source.parent) as opened,
+        unpacking.opened(source, source if only else trusted) as opened,
     ):
         copies = _Copies(Path(folder))
         copies.add(opened, only, unpacking.MOST_NESTED)
-        times = [_time(each) for each in copies.repositories.values() if (each / "objects").is_dir()]
+        times = [_time(copy) for copy in copies.repositories.values() if (copy / "objects").is_dir()]
     if copies.has_pointer and not times:
         raise SubmissionRefused(".git is only a file that names another folder")
     return max(times, default="")
@@ -45,8 +45,10 @@ def last_commit(source: Path, only: tuple[str, ...] = (), trusted: Path | None =
 
 def _clone_around(source: Path, trusted: Path) -> Path | None:
     """Return `repos/ann` for a submission such as `repos/ann/mine`. The staff's own repository does not count."""
-    above = (folder for folder in Path(os.path.abspath(source)).parents if trusted in folder.parents)
-    return next((folder for folder in above if os.path.lexists(folder / ".git")), None)
+    for folder in Path(os.path.abspath(source)).parents:
+        if trusted in folder.parents and os.path.lexists(folder / ".git"):
+            return folder
+    return None
 
 
 class _Copies:
@@ -54,30 +56,35 @@ class _Copies:
 
     def __init__(self, folder: Path) -> None:
         self.repositories: dict[tuple[Path, str], Path] = {}
+        """The folder of each copy, by the source of the repository and its path in this source."""
         self.has_pointer = False
         """Whether there is a file `.git`, as in a submodule or a worktree."""
         self._folder = folder
-        self._archives = self._bytes = 0
+        self._archive_count = 0
+        self._bytes = 0
 
     def add(self, source: Path, only: tuple[str, ...], depth: int) -> None:
         """Copy the repositories in a folder or an archive. Open inner archives only if it has no code itself."""
-        inner, has_code = [], False
+        inner_archives = []
+        has_code = False
         for item in unpacking.entries(source, only, _SKIPPED):
-            if stat.S_IFMT(item.mode) not in (0, stat.S_IFREG):
+            if not item.is_regular_file:
                 continue
             has_code = has_code or item.name.endswith((".py", ".go", FILE))
             if item.name.rpartition("/")[2] == ".git":
                 self.has_pointer = True
-            elif found := _NEEDED.fullmatch(item.name):
-                place = self._folder / f"repository-{len(self.repositories)}"
-                self._copy(item, self.repositories.setdefault((source, found["repository"]), place) / found["file"])
+            elif needed := _NEEDED.fullmatch(item.name):
+                new_folder = self._folder / f"repository-{len(self.repositories)}"
+                repository = self.repositories.setdefault((source, needed["repository"]), new_folder)
+                self._copy(item, repository / needed["file"])
             elif depth and item.name.lower().endswith(unpacking.ENDINGS):
-                inner.append(item.name)
-        if inner and not has_code:
+                inner_archives.append(item.name)
+        if inner_archives and not has_code:
             for item in unpacking.items(source, only):
-                if item.name in inner:
-                    self._archives += 1
-                    self._copy(item, archive := self._folder / f"archive-{self._archives}")
+                if item.name in inner_archives:
+                    self._archive_count += 1
+                    archive = self._folder / f"archive-{self._archive_count}"
+                    self._copy(item, archive)
                     self.add(archive, (), depth - 1)
 
     def _copy(self, item: unpacking.Item, target: Path) -> None:
@@ -92,12 +99,13 @@ class _Copies:
 
 
 def _time(repository: Path) -> str:
+    """Return the later of the author's and the committer's time of HEAD, or "" if there is no commit."""
     if not (git := shutil.which("git")):
         raise SubmissionRefused("git is not installed")
     (repository / "refs").mkdir(exist_ok=True)
     command = [git, f"--git-dir={repository}", "cat-file", "commit", "HEAD"]
-    done = subprocess.run(command, capture_output=True, env={"GIT_CONFIG_NOSYSTEM": "1"}, check=False)
-    header = done.stdout.partition(b"\n\n")[0]
+    result = subprocess.run(command, capture_output=True, env={"GIT_CONFIG_NOSYSTEM": "1"}, check=False)
+    header = result.stdout.partition(b"\n\n")[0]
     times = re.findall(rb"(?m)^(?:author|committer) .*> (\d{1,10}) [-+]\d+$", header)
     if len(times) == 2:
         return datetime.fromtimestamp(max(map(int, times)), UTC).isoformat(" ")

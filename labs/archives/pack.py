@@ -30,35 +30,43 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
     if out.suffix.lower() != ".zip":
         raise BadUsage(f"the name of the archive must end in .zip, and {out} does not")
     check_offered(course, submission, suite.package, "process")
-    named, unused_work = submission, unused_changes(course, submission, suite.package)
-    submission = code_of(course, submission, suite.package) or submission
-    names = {
+    original = submission
+    unused_work = unused_changes(course, original, suite.package)
+    submission = code_of(course, original, suite.package) or original
+    top_names = {
         path.name for path in submission.iterdir() if not LEFT_OUT.search(path.name) and path.resolve() != out.resolve()
     }
     command = commands(course, submission).get(suite.package)
-    parts, warnings = _parts(command, suite.package, names) if command else _needed(course, submission, suite.package)
-    warnings += [unused_work] * bool(unused_work)
+    if command:
+        parts, warnings = _parts_for_command(command, suite.package, top_names)
+    else:
+        parts, warnings = _parts_for_python(course, submission, suite.package)
+    if unused_work:
+        warnings.append(unused_work)
+    has_own_command = command is not None and not command.kit
     has_own_build = bool(command and command.build and not command.kit)
     with TemporaryDirectory() as scratch:
         archive = Path(scratch, out.name)
-        found = (
-            (item for item in unpacking.entries(submission) if item.name in parts)
-            if has_own_build
-            else _files(submission, parts)
-        )
-        files = (item for item in found if (submission / item.name).resolve() != out.resolve())
+        if has_own_build:
+            items: Iterable[unpacking.Item] = (item for item in unpacking.entries(submission) if item.name in parts)
+        else:
+            items = _files(submission, parts)
+        files = (item for item in items if (submission / item.name).resolve() != out.resolve())
         warnings += _write(files, archive)
         try:
             warnings += _check(course, archive, suite.package)
         except (SubmissionRefused, BadUsage) as error:
             raise BadUsage(" ".join([*warnings, f"Nothing was packed. The grader would say: {error}"])) from None
-        if command and not command.kit and not warnings:
-            warnings += rehearsal.in_sandbox(course, suite, archive.with_name("unpacked"), named)
+        if has_own_command and not warnings:
+            warnings += rehearsal.in_sandbox(course, suite, archive.with_name("unpacked"), original)
         out.parent.mkdir(parents=True, exist_ok=True)
-        Path(shutil.copyfile(archive, out.with_name(f".{out.name}.new"))).replace(out)
-    shown = {part.partition("/")[0] if has_own_build else os.path.dirname(part) or part for part in parts}
-    print(f"Packed from {named}: {', '.join(sorted(shown))}")
-    unused = names - {part.partition("/")[0] for part in parts}
+        unfinished = out.with_name(f".{out.name}.new")
+        shutil.copyfile(archive, unfinished)
+        unfinished.replace(out)
+    packed_tops = {part.partition("/")[0] for part in parts}
+    shown = packed_tops if has_own_build else {os.path.dirname(part) or part for part in parts}
+    print(f"Packed from {original}: {', '.join(sorted(shown))}")
+    unused = top_names - packed_tops
     if go.is_root(submission):  # the grader has its own kit, and the package's folder has only the assignment
         unused -= {"kit", *course.packages}
     if others := sorted(name for name in unused if not name.startswith(".")):
@@ -66,50 +74,57 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
         print(f"Not packed, because {why}: {', '.join(others)}")
     for warning in warnings:
         print(f"Warning: {warning}")
-    tested = "Only lab test shows your points." if command and not command.kit else "No tests were run."
+    tested = "Only lab test shows your points." if has_own_command else "No tests were run."
     advice = "Check the warnings before you hand it in." if warnings else "Hand in this file."
     print(f"The grader can read {out} ({out.stat().st_size:,} bytes). {tested} {advice}")
     return FAILED if warnings else PASSED
 
 
-def _parts(command: SubmissionCommand, package: str, names: set[str]) -> tuple[set[str], list[str]]:
-    """Return the files and folders to pack, and warnings. `names` is all that the submission has at its top."""
+def _parts_for_command(command: SubmissionCommand, package: str, top_names: set[str]) -> tuple[set[str], list[str]]:
+    """Return the files and folders to pack, and warnings. `top_names` are those at the top of the submission."""
     try:
         program = built(command, announce=print)
-        code, warning = program.folder, "" if command.kit else diagnosis.warning(program)
+        code = program.folder
+        warning = "" if command.kit else diagnosis.warning(program)
     except BuildFailed as error:
-        code, warning = None, f"{package} would get no points, because {error}"
+        code = None
+        warning = f"{package} would get no points, because {error}"
     if command.kit:
-        names = {*map(str, go.own_files(command.kit, command.folder))}
-    elif command.build:  # otherwise, we cannot know which files a program in another language needs
+        parts = {str(file) for file in go.own_files(command.kit, command.folder)}
+    elif command.build:
         copy = rehearsal.without_products(command, code) if code else sources.read(command)
-        names = {readable(str(name)) for name in (*copy.files, *copy.empty_folders)}
-    return names, [warning] * bool(warning)
+        parts = {readable(str(name)) for name in (*copy.files, *copy.empty_folders)}
+    else:  # we cannot know which files a program in another language needs
+        parts = top_names
+    warnings = [warning] if warning else []
+    return parts, warnings
 
 
 def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.Item]:
     """Return the files in these parts. A part is a file or a folder, at any depth."""
     wanted = tuple(f"{part}/" for part in parts)
-    tops = tuple({f"{part.partition('/')[0]}/" for part in wanted})
-    return (item for item in unpacking.items(submission, tops) if f"{item.name}/".startswith(wanted))
+    tops = {part.partition("/")[0] + "/" for part in wanted}
+    return (item for item in unpacking.items(submission, tuple(tops)) if f"{item.name}/".startswith(wanted))
 
 
-def _needed(course: Course, submission: Path, package: str) -> tuple[set[str], list[str]]:
+def _parts_for_python(course: Course, submission: Path, package: str) -> tuple[set[str], list[str]]:
     """Return the files and folders at the top of a submission that a package needs, and their syntax errors."""
     parts: set[str] = set()
-    errors = []
+    errors: list[str] = []
     modules = {package, *course.borrows(package)}
-    there = {path.name for path in submission.iterdir()} - {"common", "labs"}  # the grader has its own
-    while new := {name for name in there - parts if name.removesuffix(".py") in modules}:
-        parts |= new
-        for item in _files(submission, new):
+    available = {path.name for path in submission.iterdir()} - {"common", "labs"}  # the grader has its own
+    while True:
+        new_parts = {name for name in available - parts if name.removesuffix(".py") in modules}
+        if not new_parts:
+            return parts, errors
+        parts |= new_parts
+        for item in _files(submission, new_parts):
             file = submission / item.name
             if file.suffix == ".py" and file.is_file():
                 try:
                     modules.update(name.partition(".")[0] for name in _imports(file))
                 except (SyntaxError, ValueError) as error:
                     errors.append(f"Python cannot read {short(file)}: {error}. Files that it imports may be missing.")
-    return parts, errors
 
 
 def _imports(file: Path) -> Iterator[str]:
@@ -132,8 +147,9 @@ def _write(files: Iterable[unpacking.Item], archive: Path) -> list[str]:
             if content is None:
                 warnings.append(f"{item.name} is left out, because it is a link or a device. Replace it by a copy.")
                 continue
-            info = zipfile.ZipInfo(item.name, time.localtime(min(max(item.time, sources.EPOCH), time.time()))[:6])
-            info.external_attr = item.mode << 16
+            changed_at = min(max(item.time, sources.EPOCH), time.time())  # neither very old nor in the future
+            info = zipfile.ZipInfo(item.name, time.localtime(changed_at)[:6])
+            info.external_attr = item.mode << unpacking.ZIP_MODE_SHIFT
             with content:  # one byte too many is enough for `_check` to refuse the archive
                 zipped.writestr(info, content.read(unpacking.MOST_BYTES + 1), zipfile.ZIP_DEFLATED)
     return warnings

@@ -1,8 +1,9 @@
-"""Find out by trying what `lab pack` cannot know about a program in another language."""
+"""Trial runs for `lab pack`: which files a build makes, and whether a program works in the grader's sandbox."""
 
 import os
 import subprocess
 import sys
+from collections.abc import Iterable
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -25,35 +26,49 @@ def without_products(command: SubmissionCommand, code: Path) -> sources.SourceFi
     """
     copy = sources.read(command)
     times = copy.times()
-    files = (file for file in code.rglob("*") if file.is_file())
-    written = {name for file in files if file.stat().st_mtime != times.get(name := file.relative_to(code))}
+    written = set()
+    for file in code.rglob("*"):
+        name = file.relative_to(code)
+        if file.is_file() and file.stat().st_mtime != times.get(name):
+            written.add(name)
     compiled = {name for name, file in copy.files.items() if sources.is_compiled(name, file.content)}
     suspects = compiled | _ignored(copy)
-    for products in (suspects, suspects & written):
-        if not products & {each for name in written for each in (name, *name.parents)}:
+    # First build without all suspects. If that fails, leave out only those that the build has written.
+    for left_out in (suspects, suspects & written):
+        if left_out.isdisjoint(_with_parents(written)):
             break
-        if (made := _made_from(command, copy.without(products))) is not None:
-            needed = {each for name in copy.files.keys() - (products & made) for each in (name, *name.parents)}
-            return copy.without((products & made) - needed)
+        after_build = _made_from(command, copy.without(left_out))
+        if after_build is not None:
+            products = left_out & after_build
+            needed = _with_parents(copy.files.keys() - products)
+            return copy.without(products - needed)
     return copy
 
 
+def _with_parents(names: Iterable[Path]) -> set[Path]:
+    """Return these paths and all folders above them."""
+    return {path for name in names for path in (name, *name.parents)}
+
+
 def _ignored(copy: sources.SourceFiles) -> set[Path]:
-    rules = copy.files.get(Path(".gitignore"))
+    """Return the files and folders that the submission's `.gitignore` matches."""
+    gitignore = copy.files.get(Path(".gitignore"))
     try:
-        spec = GitIgnoreSpec.from_lines(rules.content.decode("utf-8-sig").splitlines() if rules else [])
+        lines = gitignore.content.decode("utf-8-sig").splitlines() if gitignore else []
+        spec = GitIgnoreSpec.from_lines(lines)
     except ValueError:
         return set()
-    return {
-        name for name in (*copy.files, *copy.folders) if spec.match_file(str(name) + "/" * (name not in copy.files))
-    }
+    files = {name for name in copy.files if spec.match_file(str(name))}
+    folders = {name for name in copy.folders if name not in copy.files and spec.match_file(f"{name}/")}
+    return files | folders
 
 
 def _made_from(command: SubmissionCommand, copy: sources.SourceFiles) -> set[Path] | None:
     """Build a copy. Return all files and folders that are there afterwards, or None if the build fails."""
     print("Building once more, without old build products")
     with TemporaryDirectory() as scratch:
-        copy.write(source := Path(scratch, "source"))
+        source = Path(scratch, "source")
+        copy.write(source)
         try:
             code = built(command._replace(folder=source), Path(scratch, "builds")).folder
         except (BuildFailed, NotBuilt):
@@ -74,8 +89,12 @@ def in_sandbox(course: Course, suite: Suite, unpacked: Path, original: Path) -> 
     if confined is None or confined.failure is None:
         return []
     is_built = confined.failure.cause not in ("not loaded", "not built")
-    if is_built and (confined.status == "inconclusive" or not (plain := _attempt(name, original)) or plain.failure):
-        return []
+    if is_built:
+        if confined.status == "inconclusive":
+            return []
+        unconfined = _attempt(name, original)
+        if not unconfined or unconfined.failure:  # the sandbox may not be the cause
+            return []
     message = confined.failure.message.replace(f"{unpacked}/", "")
     return [
         f"your code works here, but not in the sandbox: {message}\nTo try again, add --sandbox to {lab_command()} test."
@@ -83,9 +102,12 @@ def in_sandbox(course: Course, suite: Suite, unpacked: Path, original: Path) -> 
 
 
 def _attempt(test: str, submission: Path, *options: str) -> Attempt | None:
+    """Run one test with `lab test`. Return its first attempt, or None if there was none."""
     with TemporaryDirectory() as scratch:
         out = Path(scratch, "run")
         words = ["test", test, "--submission", str(submission), "--no-trace", "--out", str(out), *options]
         environment = dict(os.environ, PYTHONPATH=python_path())
         subprocess.run([sys.executable, "-P", "-m", "labs", *words], env=environment, capture_output=True, check=False)
-        return next(iter(read_attempts(out / ATTEMPTS)), None) if (out / ATTEMPTS).is_file() else None
+        if not (out / ATTEMPTS).is_file():
+            return None
+        return next(iter(read_attempts(out / ATTEMPTS)), None)

@@ -45,6 +45,13 @@ OTHER_ENDINGS: Final = (".rar", ".7z", ".tar.zst")
 """Archives that cannot be unpacked here. They are recognised so that students get a clear message."""
 EVERY_PART: Final = ("",)
 """With this value for `only`, `items` returns the files of all students in the download of a class."""
+ZIP_MODE_SHIFT: Final = 16
+"""A zip archive keeps the mode of a file in the upper half of its 32-bit `external_attr`."""
+_ZIP_ENCRYPTED: Final = 0x1
+"""The bit in `flag_bits` that marks a file with a password."""
+_ZIP_SIGNATURE: Final = b"PK\3\4"
+_LAST_CHARACTER: Final = "\U0010ffff"
+"""The character that sorts after all others."""
 _IMPORT: Final = re.compile(r"^[ \t]*(?:from|import) (\w+)", re.MULTILINE)
 
 
@@ -59,6 +66,11 @@ class Item(NamedTuple):
     time: float = 0.0
     """When it was last changed. Builds depend on the order of these times."""
 
+    @property
+    def is_regular_file(self) -> bool:
+        """Whether this is no folder, link or device. Some zip archives give their files no type."""
+        return stat.S_IFMT(self.mode) in (0, stat.S_IFREG)
+
 
 def is_archive(file: Path) -> bool:
     """Whether the file has the name of an archive."""
@@ -67,8 +79,11 @@ def is_archive(file: Path) -> bool:
 
 def stem(file: Path) -> str:
     """Return the name of a file. For an archive, leave out its ending."""
-    endings = [each for each in ENDINGS + OTHER_ENDINGS if file.name.lower().endswith(each)]
-    return file.name[: -len(max(endings, key=len))] if is_archive(file) else file.name
+    if not is_archive(file):
+        return file.name
+    endings = [ending for ending in ENDINGS + OTHER_ENDINGS if file.name.lower().endswith(ending)]
+    longest = max(endings, key=len)
+    return file.name[: -len(longest)]
 
 
 def take(course: Course, source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
@@ -78,7 +93,8 @@ def take(course: Course, source: Path, target: Path, only: tuple[str, ...] = (),
 
     Return a text about files that were left out and other copies of a lab, or "". Raises `SubmissionRefused`.
     """
-    with opened(source, source if only else trusted or source.parent) as place:
+    trusted = trusted or source.parent
+    with opened(source, source if only else trusted) as place:
         tree = _Tree(target.with_name(f"{target.name}.tree"))
         tree.add(entries(place, only))
     for _ in range(MOST_NESTED):
@@ -89,12 +105,13 @@ def take(course: Course, source: Path, target: Path, only: tuple[str, ...] = (),
             tree.unpack(archive)
     labs = _labs_in(course, tree.folder)
     _check_unused(course, tree, only, [folder for folder, _ in labs])
-    copies = _other_copies(course, tree.folder, labs)
-    for folder, name in labs or [(tree.folder, "")]:
+    about_copies = _other_copies(course, tree.folder, labs)
+    moves = labs or [(tree.folder, "")]  # if there is no lab, keep everything as it is
+    for folder, name in moves:
         (target / name).parent.mkdir(parents=True, exist_ok=True)
         folder.rename(target / name)
     discard(tree.folder)
-    return "; ".join(filter(None, (tree.remark(), copies)))
+    return "; ".join(remark for remark in (tree.remark(), about_copies) if remark)
 
 
 def read_file(source: Path, name: str) -> bytes:
@@ -116,13 +133,15 @@ def extract(archive: Path, target: Path) -> None:
 
 def digest(folder: Path) -> str:
     """Return the SHA-256 of the names, contents and executable bits of all files."""
-    found = hashlib.sha256()
+    checksum = hashlib.sha256()
     for file in sorted(path for path in folder.rglob("*") if path.is_file()):
-        name, status = os.fsencode(file.relative_to(folder)), file.stat()
-        found.update(b"%d %d %d " % (len(name), status.st_size, bool(status.st_mode & stat.S_IXUSR)) + name)
+        name = os.fsencode(file.relative_to(folder))
+        status = file.stat()
+        is_executable = bool(status.st_mode & stat.S_IXUSR)
+        checksum.update(b"%d %d %d " % (len(name), status.st_size, is_executable) + name)
         with file.open("rb") as content:  # in pieces, so that large files do not make the grader grow
-            hashlib.file_digest(content, lambda: found)
-    return found.hexdigest()
+            hashlib.file_digest(content, lambda: checksum)
+    return checksum.hexdigest()
 
 
 def discard(folder: Path) -> None:
@@ -139,9 +158,10 @@ def opened(source: Path, trusted: Path) -> Iterator[Path]:
 
     A student could replace a part of the path by a link to the work of another student, even while we read.
     """
+    parts_below = Path(os.path.relpath(source, trusted)).parts
     with ExitStack() as stack:
         descriptor = None
-        for part in (str(trusted), *Path(os.path.relpath(source, trusted)).parts):
+        for part in (str(trusted), *parts_below):
             flags = platforms.ONLY_THE_PLACE | (0 if descriptor is None else os.O_NOFOLLOW)
             descriptor = os.open(part, flags, dir_fd=descriptor)
             stack.callback(os.close, descriptor)
@@ -169,8 +189,8 @@ def entries(source: Path, only: tuple[str, ...] = (), skipped: re.Pattern[str] =
     if not is_tar and not zipfile.is_zipfile(source):
         raise SubmissionRefused("the archive is damaged, or of a kind that cannot be unpacked: hand in a new .zip")
     separator = "/" if only else "\\"
-    found = _in_tar(source, separator) if is_tar else _in_zip(source, separator, only)
-    return (item for item in found if _is_wanted(item.name, only, skipped))
+    members = _in_tar(source, separator) if is_tar else _in_zip(source, separator, only)
+    return (item for item in members if _is_wanted(item.name, only, skipped))
 
 
 def _begins_like_zip(file: Path) -> bool:
@@ -180,7 +200,7 @@ def _begins_like_zip(file: Path) -> bool:
     use this trick. The tar archive would then decide which files everybody has handed in.
     """
     with file.open("rb") as content:
-        return content.read(4) == b"PK\3\4"
+        return content.read(len(_ZIP_SIGNATURE)) == _ZIP_SIGNATURE
 
 
 def _is_wanted(name: str, only: tuple[str, ...], skipped: re.Pattern[str]) -> bool:
@@ -198,7 +218,9 @@ def _safe_name(name: str) -> str:
 def _in_folder(
     path: str, only: tuple[str, ...], skipped: re.Pattern[str], above: str = "", parent: int | None = None
 ) -> Iterator[Item]:
-    """Yield the files below a folder. `parent` is the open folder that contains it, or None for the first one.
+    """Yield the files and folders below a folder. Their names begin with `above`.
+
+    `parent` is the descriptor of the folder that contains `path`, or None for the top folder.
 
     The student may still be able to replace any file or folder by a link, for example to the hidden tests. So each is
     opened through its parent, and without following links.
@@ -228,8 +250,9 @@ def _in_folder(
 def _names_in(folder: int, only: tuple[str, ...]) -> list[str]:
     """Return the names in an open folder. Avoid listing a whole class to find the parts of one student."""
     wanted = {part.partition("/")[0] for part in only}
-    are_there = wanted and all(os.access(name, os.F_OK, dir_fd=folder) for name in wanted)
-    return sorted(wanted if are_there else os.listdir(folder))  # `readable` may have changed a name
+    if wanted and all(os.access(name, os.F_OK, dir_fd=folder) for name in wanted):
+        return sorted(wanted)
+    return sorted(os.listdir(folder))  # a wanted name may seem to be missing because `readable` has changed it
 
 
 def _read(name: str, folder: int) -> IO[bytes]:
@@ -248,9 +271,15 @@ def _in_tar(file: Path, separator: str) -> Iterator[Item]:
                 files.add(member.name)
             # A hard link to a file counts as a file. One to a symbolic link could lead to another student's work.
             is_file = member.isfile() or (member.islnk() and member.linkname in files)
-            kind = stat.S_IFREG if is_file else stat.S_IFDIR if member.isdir() else stat.S_IFLNK
+            if is_file:
+                kind = stat.S_IFREG
+            elif member.isdir():
+                kind = stat.S_IFDIR
+            else:
+                kind = stat.S_IFLNK
+            mode = kind | (member.mode & 0o777)
             name = _safe_name(member.name.replace(separator, "/"))
-            yield Item(name, kind | member.mode & 0o777, partial(archive.extractfile, member), member.mtime)
+            yield Item(name, mode, partial(archive.extractfile, member), member.mtime)
         while archive.fileobj and archive.fileobj.read(2**20):  # the checksum is only checked at the end
             pass
 
@@ -270,7 +299,8 @@ class _ZipIndex:
     def below(self, parts: Iterable[str]) -> Iterator[zipfile.ZipInfo]:
         """Yield the members in these parts."""
         for part in parts:
-            start, end = (bisect_left(self._infos, each, key=self._key) for each in (part, part + "\U0010ffff"))
+            start = bisect_left(self._infos, part, key=self._key)
+            end = bisect_left(self._infos, part + _LAST_CHARACTER, key=self._key)
             yield from self._infos[start:end]
 
 
@@ -280,7 +310,7 @@ _indexes: Final[dict[tuple[int, ...], _ZipIndex]] = {}
 def remember(download: Path) -> None:
     """Keep the table of contents of a zip file, so that `take` does not read it again for each student.
 
-    The processes of `apart` inherit it. Call this only after one of them has read the file within its limits.
+    The processes of `apart` inherit it. Call this only after such a process has read the file within its limits.
     """
     _indexes.clear()
     if _begins_like_zip(download):
@@ -293,19 +323,22 @@ def _identity(file: Path) -> tuple[int, ...]:
 
 
 def _in_zip(file: Path, separator: str, only: tuple[str, ...]) -> Iterator[Item]:
-    index = _indexes.get(_identity(file)) if only and only != EVERY_PART else None
+    is_for_one_student = bool(only) and only != EVERY_PART
+    index = _indexes.get(_identity(file)) if is_for_one_student else None
     with file.open("rb") as content:
         archive = index.archive if index else zipfile.ZipFile(content)
         archive.fp = content  # processes must not share a position in the file
-        for info in index.below(only) if index else archive.infolist():
-            if info.flag_bits & 1:
+        members = index.below(only) if index else archive.infolist()
+        for info in members:
+            if info.flag_bits & _ZIP_ENCRYPTED:
                 raise SubmissionRefused("the archive needs a password: hand in one without")
             name = _name_of(info).replace(separator, "/")
-            mode = info.external_attr >> 16 or 0o755  # archives made on Windows have no mode
-            time = calendar.timegm(info.date_time) if 1 <= info.date_time[1] <= 12 else 0
-            yield Item(
-                _safe_name(name), stat.S_IFDIR if name.endswith("/") else mode, partial(archive.open, info), time
-            )
+            mode = (info.external_attr >> ZIP_MODE_SHIFT) or 0o755  # archives made on Windows have no mode
+            if name.endswith("/"):
+                mode = stat.S_IFDIR
+            month = info.date_time[1]
+            time = calendar.timegm(info.date_time) if 1 <= month <= 12 else 0
+            yield Item(_safe_name(name), mode, partial(archive.open, info), time)
 
 
 def _name_of(info: zipfile.ZipInfo) -> str:
@@ -330,17 +363,18 @@ class _Tree:
         self.folder = folder
         self._left_out: list[str] = []
         self._folders: list[str] = []
-        self._files = self._empty = 0
+        self._file_count = 0
+        self._empty_folder_count = 0
         self._bytes = 0
         discard(folder)
         folder.mkdir(parents=True)
 
-    def add(self, found: Iterable[Item], below: str = "") -> None:
+    def add(self, new_items: Iterable[Item], below: str = "") -> None:
         """Write these files, and note those that are left out.
 
         Raises `SubmissionRefused` if there are too many, or if they are too large.
         """
-        for item in found:
+        for item in new_items:
             name = f"{below}{item.name}"
             try:
                 reason = self._write(name, item)
@@ -353,18 +387,25 @@ class _Tree:
         self._add_empty_folders()
 
     def _add_empty_folders(self) -> None:
-        """A build may need them. They come last, so that they never take the place or the room of a file."""
+        """Make the empty folders, which a build may need.
+
+        They come last, so that they never take the name of a file, or count towards the limit on files.
+        """
         while self._folders:
             path = self.folder / self._folders.pop()
             with suppress(OSError):
                 missing = sum(not folder.exists() for folder in (path, *path.parents))
-                if self._empty + missing <= MOST_FILES:
+                if self._empty_folder_count + missing <= MOST_FILES:
                     path.mkdir(parents=True)
-                    self._empty += missing
+                    self._empty_folder_count += missing
 
     def leave_out(self, name: str, reason: str, first: bool = False) -> None:
         """Note that a file is not used. Only the first few notes are shown."""
-        self._left_out.insert(0 if first else len(self._left_out), f"{shown_part(name)} ({reason})")
+        note = f"{shown_part(name)} ({reason})"
+        if first:
+            self._left_out.insert(0, note)
+        else:
+            self._left_out.append(note)
 
     def _write(self, name: str, item: Item) -> str | None:
         """Write a file, or return the reason why it is left out."""
@@ -373,18 +414,19 @@ class _Tree:
         if name.startswith("/") or ".." in name.split("/"):  # `_safe_name` prevents this, but a mistake would be fatal
             return "its name leads out of the submission"
         if stat.S_ISDIR(item.mode):
-            self._folders += [name] * (len(self._folders) < MOST_FILES)
+            if len(self._folders) < MOST_FILES:
+                self._folders.append(name)
             return None
-        content = item.open() if stat.S_IFMT(item.mode) in (0, stat.S_IFREG) else None
+        content = item.open() if item.is_regular_file else None
         if content is None:
             return "a link or a device"
         with content:
             data = content.read(MOST_BYTES - self._bytes + 1)
         path = self.folder / name
         new_folders = itertools.takewhile(lambda folder: not folder.exists(), path.parents)
-        self._files += 1 + sum(1 for _ in new_folders)  # an empty folder also takes space
+        self._file_count += 1 + len(list(new_folders))  # a folder also takes space
         self._bytes += len(data)
-        if self._files > MOST_FILES or self._bytes > MOST_BYTES:
+        if self._file_count > MOST_FILES or self._bytes > MOST_BYTES:
             most = f"{MOST_FILES:,} files and folders or {MOST_BYTES // 2**20} MiB"
             raise SubmissionRefused(f"it has more than {most}: hand in only the lab's folder")
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -403,9 +445,14 @@ class _Tree:
 
     def remark(self) -> str:
         """Describe the files that were left out, or return "" if there are none."""
-        more = len(self._left_out) - MOST_SHOWN
-        told = ", ".join(self._left_out[:MOST_SHOWN]) + (f" and {more} more" if more > 0 else "")
-        return f"left out: {told}" if told else ""
+        return f"left out: {first_few(self._left_out)}" if self._left_out else ""
+
+
+def first_few(names: list[str]) -> str:
+    """Return a list for a message, such as "a, b, c and 4 more"."""
+    shown = ", ".join(names[:MOST_SHOWN])
+    more = len(names) - MOST_SHOWN
+    return f"{shown} and {more} more" if more > 0 else shown
 
 
 def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
@@ -415,52 +462,86 @@ def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
     gets the empty name. But some students hand in the content of a lab's folder, or rename that folder. Then this
     folder gets the name of the lab's package. Raises `SubmissionRefused` if it is not clear which folders are meant.
     """
-    roles = [file for file in tree.rglob("roles.py") if file.is_file()]
-    found = {file.parent: name for file in roles if (name := _own_package(course, file))}
-    found |= {file.parents[1]: "" for file in roles if file.parent.name in course.packages}
-    found |= {file.parent: "" for file in tree.rglob(FILE) if file.is_file()}
-    above = {folder for file in tree.rglob("*.go") for folder in file.parents if folder.is_relative_to(tree)}
-    found |= {folder: "" for folder in above if go.is_root(folder)}
-    found = {folder: name for folder, name in found.items() if not (folder / LIST).is_file()}  # official solutions
-    ranked = sorted((len(folder.parts), name != "", folder, name) for folder, name in found.items())
-    nearest = [each[2:] for each in ranked if each[:2] == ranked[0][:2]]
-    if not any(name for _, name in nearest) and (tops := _with_given_labs(course, tree)):
-        return [(Path(os.path.commonpath([*tops, *(folder for folder, _ in nearest)])), "")]
-    if len({name for _, name in nearest}) < len(nearest):
-        told = ", ".join(shown_part(str(folder.relative_to(tree))) for folder, _ in nearest[:MOST_SHOWN])
-        raise SubmissionRefused(f"it has labs in several folders ({told}): hand in one of them")
+    candidates = _candidates(course, tree)
+
+    def rank(folder: Path) -> tuple[int, bool]:
+        """Prefer the folders nearest to the top, and among these the ones that need no new name."""
+        return len(folder.parts), candidates[folder] != ""
+
+    best = min(map(rank, candidates), default=None)
+    nearest = sorted((folder, name) for folder, name in candidates.items() if rank(folder) == best)
+    folders = [folder for folder, _ in nearest]
+    new_names = {name for _, name in nearest}
+    if not any(new_names) and (tops := _with_given_labs(course, tree)):
+        return [(Path(os.path.commonpath([*tops, *folders])), "")]
+    if len(new_names) < len(nearest):
+        raise SubmissionRefused(f"it has labs in several folders ({_listed(folders, tree)}): hand in one of them")
     return nearest
+
+
+def _candidates(course: Course, tree: Path) -> dict[Path, str]:
+    """Return each folder that is a lab or contains labs, with its new name as in `_labs_in`."""
+    roles = [file for file in tree.rglob("roles.py") if file.is_file()]
+    candidates = {}
+    for file in roles:
+        if package := _own_package(course, file):
+            candidates[file.parent] = package
+    candidates |= {file.parent.parent: "" for file in roles if file.parent.name in course.packages}
+    candidates |= {file.parent: "" for file in tree.rglob(FILE) if file.is_file()}
+    above_go_files: set[Path] = set()
+    for file in tree.rglob("*.go"):
+        above_go_files.update(folder for folder in file.parents if folder.is_relative_to(tree))
+    candidates |= {folder: "" for folder in above_go_files if go.is_root(folder)}
+    # The top of a handout does not count. The labs there are official solutions.
+    return {folder: name for folder, name in candidates.items() if not (folder / LIST).is_file()}
+
+
+def _listed(folders: list[Path], tree: Path) -> str:
+    """Return the first few of these folders for a message, with their paths in the submission."""
+    return ", ".join(shown_part(str(folder.relative_to(tree))) for folder in folders[:MOST_SHOWN])
 
 
 def _with_given_labs(course: Course, tree: Path) -> set[Path]:
     """Return the folders in which `lab test` would find the labs that have given files. Raises `SubmissionRefused`."""
     try:
-        found = given.own_files(course.given, tree)
+        files_by_package = given.own_files(course.given, tree)
     except BadUsage as error:
         raise SubmissionRefused(str(error)) from None
-    tops = {file.parents[len(name.parts) - 1] for files in found.values() for name, file in files.items()}
-    return {top if top.is_relative_to(tree) else tree for top in tops}  # a loose file lacks its folders
+    tops = set()
+    for files in files_by_package.values():
+        for name, file in files.items():
+            top = file.parents[len(name.parts) - 1]  # `file` is `top / name`, unless it came without its folders
+            tops.add(top if top.is_relative_to(tree) else tree)
+    return tops
 
 
 def _other_copies(course: Course, tree: Path, labs: list[tuple[Path, str]]) -> str:
     """Name the folders that have a lab but are not graded, or return "". The student may have meant one of them."""
     used = {folder for folder, _ in labs}
-    found = sorted(file.parent for file in tree.rglob("roles.py") if file.is_file())
+    with_roles = sorted(file.parent for file in tree.rglob("roles.py") if file.is_file())
     graded = [
-        folder for folder in found if folder in used or (folder.parent in used and folder.name in course.packages)
+        folder for folder in with_roles if folder in used or (folder.parent in used and folder.name in course.packages)
     ]
     packages = {folder.name for folder in graded} | {name for _, name in labs if name}
-    handouts = [folder for file in tree.rglob(str(LIST)) for folder in file.parents if folder / LIST == file]
-    official = [handout / name for handout in handouts for name in (*HARNESS, *course.packages, "examples", "runs")]
-    others = [
-        folder
-        for folder in found
-        if folder not in graded
-        and (folder.name in packages or _own_package(course, folder / "roles.py") in packages)
-        and not any(map(folder.is_relative_to, official))
-    ]
-    told = ", ".join(shown_part(str(folder.relative_to(tree))) for folder in others[:MOST_SHOWN])
-    return told and f"a second copy of a lab was not graded: {told}"
+    official = _official_folders(course, tree)
+    copies = []
+    for folder in with_roles:
+        if folder in graded:
+            continue
+        is_same_lab = folder.name in packages or _own_package(course, folder / "roles.py") in packages
+        if is_same_lab and not any(folder.is_relative_to(top) for top in official):
+            copies.append(folder)
+    names = _listed(copies, tree)
+    return f"a second copy of a lab was not graded: {names}" if names else ""
+
+
+def _official_folders(course: Course, tree: Path) -> list[Path]:
+    """Return the parts of each handout in a submission that do not contain the student's work."""
+    handouts: list[Path] = []
+    for file in tree.rglob(str(LIST)):
+        handouts += [folder for folder in file.parents if folder / LIST == file]
+    names = (*HARNESS, *course.packages, "examples", "runs")
+    return [handout / name for handout in handouts for name in names]
 
 
 def _check_unused(course: Course, tree: _Tree, parts: Iterable[str], used: list[Path]) -> None:
@@ -468,19 +549,23 @@ def _check_unused(course: Course, tree: _Tree, parts: Iterable[str], used: list[
 
     Somebody could have put a file with the name of this student beside the real one. Staff have to notice that.
     """
-    for part in (tree.folder / each for each in parts if used):
+    if not used:
+        return
+    for part_name in parts:
+        part = tree.folder / part_name
         if any(folder.is_relative_to(part) for folder in used):
             continue
         name = str(part.relative_to(tree.folder))
         if part.is_dir() and _labs_in(course, part):
-            told = f"{shown_part(name)}, {shown_part(str(used[0].relative_to(tree.folder)))}"
-            raise SubmissionRefused(f"it has labs in several files ({told}): hand in one of them")
-        if any(map(is_archive, (part, *part.rglob("*")))):
+            names = _listed([part, used[0]], tree.folder)
+            raise SubmissionRefused(f"it has labs in several files ({names}): hand in one of them")
+        if any(is_archive(path) for path in (part, *part.rglob("*"))):
             tree.leave_out(name, "another file of this student has a lab", first=True)
 
 
 def _own_package(course: Course, roles: Path) -> str:
     """Return the package that a `roles.py` belongs to, judging by its imports, or "" if they do not show it."""
-    named = _IMPORT.findall(roles.read_text(errors="replace"))
-    ours = set(named).intersection(course.packages)
-    return max(ours.difference(*map(course.borrows, ours)), default="")
+    imported = _IMPORT.findall(roles.read_text(errors="replace"))
+    packages = set(imported).intersection(course.packages)
+    borrowed = {other for package in packages for other in course.borrows(package)}
+    return max(packages - borrowed, default="")
