@@ -1,7 +1,7 @@
 """Explain a failed build, and warn of programs that cannot run in grading.
 
-A submission controls the output of its build. So that text never gives points. It can only turn a zero into a question
-for staff.
+A submission controls the output of its build. So this output never earns points. At most, it makes the grader ask staff
+to look at a submission that would otherwise get zero.
 """
 
 import os
@@ -20,10 +20,21 @@ NOT_FOUND: Final = 127
 """The exit status of a shell that cannot find a program."""
 MOST_LINES: Final = 40
 LONGEST_LINE: Final = 400
+_LINES_BEFORE_ERROR: Final = 1
+_LINES_AFTER_ERROR: Final = 6
+_LAST_LINES: Final = 3
+"""An excerpt with errors also shows this many lines from the end of the output."""
+_MOST_MISSING_FILES: Final = 3
+_SCRIPT_BYTES: Final = 4096
+"""How much of a script is searched for the names of programs."""
+_PROGRAM_BYTES: Final = 64 * 2**20
+"""How much of a program is searched for a sanitizer."""
 _COLOURS: Final = re.compile(r"\x1b\[[\d;]*[mK]")
 _ERROR: Final = re.compile(
     r"(?i)(^|: |\[|^CMake )(fatal )?error\b|undefined (reference|symbol)|multiple definition|\*\*\* |^\S+\.go:\d+"
 )
+_PATH_OF_PLACE: Final = re.compile(r"(?<![\w./+-])[\w./+-]++(?=:\[?\d|: In )")
+"""Matches the path in "main.c:12", "Main.java:[12,5]" and "main.c: In function"."""
 _QUOTED_SOURCE: Final = re.compile(r"\s*\d* \|")
 _LACK: Final = re.compile(
     # a program
@@ -42,6 +53,7 @@ _LACK: Final = re.compile(
     r"|Permission denied|Operation not permitted|Read-only file system|Network is unreachable|cannot find name for"
     r"|No space left on device|Function not implemented|Cannot allocate memory"
 )
+"""Matches a line of a build's output that shows that the machine lacks something."""
 _BUILD_TOOLS: Final = ("cargo", "go", "make", "mvn", "gradle", "npm", "npx")
 _SANITIZER: Final = re.compile(rb"__(?:a|t|m|l|hwa)san_init\b")
 
@@ -54,17 +66,25 @@ def with_own_paths(output: str, code: Path, copy: SourceFiles, submission: Path)
         for skipped in range(len(name.parts)):
             endings.setdefault("/".join(name.parts[skipped:]), []).append(name)
 
-    def replaced(found: re.Match[str]) -> str:
-        path = re.sub(r"^(\.\.?/)+", "", found[0])
-        while path.endswith(".go") and path not in own and re.match(r"[^/]+/[^/]+/", path) and path[:4] != "kit/":
-            path = path.partition("/")[2]  # Go may add the folder of an overlay, or that of the package once more
+    def own_path(match: re.Match[str]) -> str:
+        path = re.sub(r"^(\.\.?/)+", "", match[0])
+        # Go may put the folder of an overlay before the path, or repeat the folder of the package.
+        while path.endswith(".go") and path not in own and not path.startswith("kit/"):
+            if not re.match(r"[^/]+/[^/]+/", path):
+                break
+            path = path.partition("/")[2]
         names = [own[path]] if path in own else endings.get(path, [])
-        return short(submission / names[0]) if len(names) == 1 else found[0]
+        return short(submission / names[0]) if len(names) == 1 else match[0]
 
-    text = _COLOURS.sub("", output).replace(f"{code}/", "").replace(str(code), ".").replace("\r\n", "\n")
-    text = given.original_paths(re.sub(r"(?<![\w./+-])[\w./+-]++(?=:\[?\d|: In )", replaced, text))
-    lines = (line[:LONGEST_LINE] + "…" * (len(line) > LONGEST_LINE) for line in text.strip().split("\n"))
+    text = _COLOURS.sub("", output)
+    text = text.replace(f"{code}/", "").replace(str(code), ".").replace("\r\n", "\n")
+    text = given.original_paths(_PATH_OF_PLACE.sub(own_path, text))
+    lines = [_cut(line) for line in text.strip().split("\n")]
     return printable("\n".join(line for line in lines if not re.fullmatch(r"# labs/\S+", line)))
+
+
+def _cut(line: str) -> str:
+    return line[:LONGEST_LINE] + "…" if len(line) > LONGEST_LINE else line
 
 
 def excerpt(output: str) -> str:
@@ -72,14 +92,29 @@ def excerpt(output: str) -> str:
     lines = output.split("\n")
     if len(lines) <= MOST_LINES:
         return shortened(output)
-    errors = [number for number, line in enumerate(lines) if _ERROR.search(line) and not _QUOTED_SOURCE.match(line)]
-    around = sorted({each for number in errors for each in range(max(0, number - 1), min(number + 7, len(lines)))})
-    first = around[: MOST_LINES - 3] or range(MOST_LINES // 2)
-    shown, expected = [], 0
-    for number in sorted({*first, *range(len(lines) - (3 if errors else MOST_LINES // 2), len(lines))}):
-        shown += [f"… {counted(number - expected, 'line')} left out"] * (number > expected) + [lines[number]]
+    shown = []
+    expected = 0
+    for number in _numbers_to_show(lines):
+        if number > expected:
+            shown.append(f"… {counted(number - expected, 'line')} left out")
+        shown.append(lines[number])
         expected = number + 1
     return shortened("\n".join(shown))
+
+
+def _numbers_to_show(lines: list[str]) -> list[int]:
+    """Choose the lines for the excerpt of a long output. Without errors, these are its beginning and its end."""
+    numbers = range(len(lines))
+    near_errors: set[int] = set()
+    for number, line in enumerate(lines):
+        if _ERROR.search(line) and not _QUOTED_SOURCE.match(line):
+            start = max(0, number - _LINES_BEFORE_ERROR)
+            near_errors.update(numbers[start : number + _LINES_AFTER_ERROR + 1])
+    if not near_errors:
+        half = MOST_LINES // 2
+        return [*numbers[:half], *numbers[-half:]]
+    first = sorted(near_errors)[: MOST_LINES - _LAST_LINES]
+    return sorted({*first, *numbers[-_LAST_LINES:]})
 
 
 def lack_of_machine(status: int, output: str) -> str:
@@ -88,7 +123,9 @@ def lack_of_machine(status: int, output: str) -> str:
     for number, line in enumerate(lines):
         if _LACK.search(line):
             return lines[number - 1] if line.endswith("Error 127") else line  # make names the program a line earlier
-    return (lines[-1] or "a program was not found") if status == NOT_FOUND and lines else ""
+    if status == NOT_FOUND and lines:
+        return lines[-1] or "a program was not found"
+    return ""
 
 
 def misfit_of_roles(output: str) -> str:
@@ -97,16 +134,19 @@ def misfit_of_roles(output: str) -> str:
     if not errors or not all(file.startswith("kit/main/") for file, _ in errors):
         return ""
     reasons = dict.fromkeys(f"  {reason}" for _, reason in errors if reason != "too many errors")
-    first = "your code lacks a name or a type that the tests use (docs/students/go.md lists them). The compiler says:"
-    return shortened("\n".join([first, *reasons]))
+    heading = "your code lacks a name or a type that the tests use (docs/students/go.md lists them). The compiler says:"
+    return shortened("\n".join([heading, *reasons]))
 
 
 def windows_script(copy: SourceFiles, words: Sequence[str], output: str) -> str:
     """Name a script of this failed build that has Windows line ends, or return ""."""
     mentioned = " ".join([*words, output])
     for name, content in copy.scripts(words).items():
-        is_fatal = content.startswith(b"#!") or name.suffix == ".sh"
-        if b"\r\n" in content and ((is_fatal and name.name in mentioned) or re.search(r"\w\\r\W", output)):
+        if b"\r\n" not in content:
+            continue
+        needs_unix_line_ends = content.startswith(b"#!") or name.suffix == ".sh"
+        shows_carriage_return = re.search(r"\w\\r\W", output)
+        if (needs_unix_line_ends and name.name in mentioned) or shows_carriage_return:
             return about_line_ends(name)
     return ""
 
@@ -118,10 +158,11 @@ def about_line_ends(script: Path) -> str:
 
 def about_copy(copy: SourceFiles, output: str) -> str:
     """Name the files in the output that the student has but the copy lacks, or return ""."""
-    missed = " ".join(line for line in output.split("\n") if re.search(r"(?i)no such|no rule|can.?t|cannot", line))
-    words = set(re.findall(r"[\w.+-]+", missed))
-    names = visible(", ".join([str(name) for name in copy.left_out if name.name in words][:3]))
-    return names and f"The build runs in a copy without links and old products. So it lacks {names}."
+    complaints = [line for line in output.split("\n") if re.search(r"(?i)no such|no rule|can.?t|cannot", line)]
+    words = set(re.findall(r"[\w.+-]+", " ".join(complaints)))
+    missing = [str(name) for name in copy.left_out if name.name in words]
+    names = visible(", ".join(missing[:_MOST_MISSING_FILES]))
+    return f"The build runs in a copy without links and old products. So it lacks {names}." if names else ""
 
 
 def warning(program: SubmissionCommand) -> str:
@@ -137,7 +178,8 @@ def warning(program: SubmissionCommand) -> str:
         if name == program.words[0] and re.match(rb"#![^\n]*\r\n", content):
             return about_line_ends(Path(name))
         if content.startswith(b"#!") and name in program.words:
-            names += {*re.findall(r"\w[\w./-]*", content[:4096].decode("latin-1"))} - {*names}
+            mentioned = set(re.findall(r"\w[\w./-]*", content[:_SCRIPT_BYTES].decode("latin-1")))
+            names.extend(mentioned - set(names))
         elif b"san_init" in content and _SANITIZER.search(content):
             return (
                 f"{visible(str(Path(name)))} is built with a sanitizer. It cannot start in the sandbox of the grader, "
@@ -151,4 +193,4 @@ def _content(folder: Path, name: str) -> bytes:
     if not os.path.isfile(file) or not file.resolve().is_relative_to(folder):
         return b""
     with file.open("rb") as opened:
-        return opened.read(64 * 2**20)
+        return opened.read(_PROGRAM_BYTES)

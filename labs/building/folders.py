@@ -25,7 +25,7 @@ def claimed(place: Path) -> Iterator[None]:
         place.mkdir(exist_ok=True)
         marker = os.open(place / _MARKER, os.O_RDWR | os.O_CREAT, 0o666)
         fcntl.flock(marker, fcntl.LOCK_SH)
-        (place / "lock").touch()  # its time is that of the last use
+        (place / "lock").touch()  # `_prune` reads the time of the last use from this file
     try:
         yield
     except BaseException:
@@ -50,9 +50,10 @@ def exclusive(lock: Path) -> Iterator[None]:
 
 
 def _prune(builds: Path) -> None:
-    """Delete all but the builds that were used last. The gate keeps others from claiming a build meanwhile."""
+    """Delete all but the builds that were used last. The lock `gate` keeps others from claiming one meanwhile."""
     with exclusive(builds / "gate"):
-        for lock in sorted(builds.glob("*/lock"), key=lambda file: -file.stat().st_mtime_ns)[KEPT:]:
+        newest_first = sorted(builds.glob("*/lock"), key=lambda file: -file.stat().st_mtime_ns)
+        for lock in newest_first[KEPT:]:
             with suppress(BlockingIOError), (lock.parent / _MARKER).open("wb") as marker:
                 fcntl.flock(marker, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 remove_tree(lock.parent)

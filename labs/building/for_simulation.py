@@ -1,12 +1,11 @@
 """Build a Go submission for the simulation. There are two builds, and both change Go's library (`go.overlay`).
 
 The first has no code of the submission. It fills Go's cache, which all submissions share, and makes the helper
-`kit/prepare`. If it fails, or if the helper's check does, then this version of Go does not fit. The second build makes
-the servers. In it, the helper has added hooks to the submission's loops and locks.
+`kit/prepare`. If this build or the helper's check fails, then this version of Go does not fit. The second build makes
+the servers, after the helper has added hooks to the submission's loops and locks.
 """
 
 import json
-import os
 import re
 import subprocess
 from collections.abc import Iterable
@@ -14,7 +13,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from labs.building import LOCALE, Announce, Build, BuildFailed, NotBuilt, made, sources
+from labs.building import LOCALE, Announce, Build, BuildFailed, NotBuilt, announce_nothing, made, sources
 from labs.course import go
 from labs.course.go import overlay
 from labs.course.go.simulated import GoProgram, environment
@@ -22,7 +21,7 @@ from labs.course.submission import SubmissionCommand
 from labs.support.environment import for_servers
 
 CHECK_WITHIN: Final = 60.0
-"""Seconds for the helper's check. It usually needs a hundredth."""
+"""The time limit in seconds for one run of the helper. Its check usually needs a hundredth of a second."""
 
 _CHANGED: Final = Path("_changed")
 """The folder with the files of the overlay. Go ignores a folder whose name begins with an underscore."""
@@ -42,10 +41,10 @@ class Toolchain(NamedTuple):
     helper: Path
 
 
-def toolchain(builds: Path | None = None, announce: Announce = str) -> Toolchain:
+def toolchain(builds: Path | None = None, announce: Announce = announce_nothing) -> Toolchain:
     """Prepare the installed Go, and check that a seed decides its runs. Raises `NotBuilt`."""
     root, name, system, processor = _ask_go("GOROOT", "GOVERSION", "GOOS", "GOARCH")
-    name = re.sub(r" X:\S+", "", name)  # the experiments of some distributions
+    name = re.sub(r" X:\S+", "", name)  # some distributions add the experiments that they have turned on
     try:
         changed = overlay.changed_files(Path(root, "src"), go.installed_version())
         library = {Path(root, "src", file): text for file, text in changed.items()}
@@ -62,12 +61,16 @@ def toolchain(builds: Path | None = None, announce: Announce = str) -> Toolchain
     return Toolchain(f"{name} {system}/{processor}", library, helper)
 
 
-def built_for_simulation(command: SubmissionCommand, builds: Path | None = None, announce: Announce = str) -> GoProgram:
+def built_for_simulation(
+    command: SubmissionCommand, builds: Path | None = None, announce: Announce = announce_nothing
+) -> GoProgram:
     """Build a submission for the Go kit, once for each version. Raises `BuildFailed` and `NotBuilt`."""
     files = {name: file.content for name, file in Build.of(command).copy.files.items()}
     tools = toolchain(builds, announce)
     own = {name: text for name, text in files.items() if name.suffix == ".go" and name.parts[0] != "kit"}
-    copy = _copy(go.kit_for_simulation() | files, tools.library | _with_hooks(tools.helper, own))
+    files = go.kit_for_simulation() | files
+    replaced = tools.library | _with_hooks(tools.helper, own)
+    copy = _copy(files, replaced)
     words = (*_BUILD, "-o", go.COMMAND[0], "./kit/main")
     folder = made(Build(command, words, _ENVIRONMENT, copy, "Building for the simulation"), builds, announce)
     return GoProgram(str(folder), tools.version, command.parameters())
@@ -75,8 +78,8 @@ def built_for_simulation(command: SubmissionCommand, builds: Path | None = None,
 
 def _ask_go(*names: str) -> list[str]:
     try:
-        said = subprocess.check_output(["go", "env", "-json", *names], cwd="/", env=for_servers() | _ENVIRONMENT)
-        return [json.loads(said)[name] for name in names]
+        output = subprocess.check_output(["go", "env", "-json", *names], cwd="/", env=for_servers() | _ENVIRONMENT)
+        return [json.loads(output)[name] for name in names]
     except (OSError, subprocess.CalledProcessError, ValueError, KeyError) as error:
         raise NotBuilt(f"`go env` does not work on this machine: {error}") from None
 
@@ -100,7 +103,9 @@ def _copy(files: dict[Path, bytes], replaced: dict[Path, bytes]) -> sources.Sour
 def _check(helper: Path) -> None:
     """Raise `DoesNotFit` unless equal seeds give the same run, and different seeds give different runs."""
     try:
-        first, again, other = (_run(helper, ["check"], seed) for seed in (1, 1, 2))
+        first = _run(helper, ["check"], seed=1)
+        again = _run(helper, ["check"], seed=1)
+        other = _run(helper, ["check"], seed=2)
     except (OSError, subprocess.SubprocessError):
         raise overlay.DoesNotFit("a small test program does not run") from None
     if first != again or first == other:
@@ -108,17 +113,18 @@ def _check(helper: Path) -> None:
 
 
 def _with_hooks(helper: Path, files: dict[Path, bytes]) -> dict[Path, bytes]:
+    """Return these files with the hooks that the helper adds to their loops and locks. Raises `NotBuilt`."""
     try:
         with TemporaryDirectory() as scratch:
             copies = {name: Path(scratch, f"{number}.go") for number, name in enumerate(files)}
             for name, copy in copies.items():
                 copy.write_bytes(files[name])
-            _run(helper, map(os.fspath, copies.values()), seed=0)
+            _run(helper, [str(copy) for copy in copies.values()], seed=0)
             return {name: copy.read_bytes() for name, copy in copies.items()}
     except (OSError, subprocess.SubprocessError) as error:
         raise NotBuilt(f"cannot prepare the source for the simulation: {error}") from None
 
 
 def _run(helper: Path, arguments: Iterable[str], seed: int) -> bytes:
-    words, settings = [str(helper), *arguments], environment(seed)
-    return subprocess.run(words, env=settings, capture_output=True, timeout=CHECK_WITHIN, check=True).stdout
+    words = [str(helper), *arguments]
+    return subprocess.run(words, env=environment(seed), capture_output=True, timeout=CHECK_WITHIN, check=True).stdout

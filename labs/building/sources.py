@@ -20,7 +20,10 @@ from labs.support.files import LEFT_OUT, remove_tree
 from labs.support.usage import BadUsage
 
 EPOCH: Final = 1_000_000_000
-"""The time of the oldest file in a copy. Each newer one has a few seconds more."""
+"""The time of the oldest file in a copy. Each newer file is `_TIME_STEP` seconds later than the one before."""
+_TIME_STEP: Final = 10
+_BEFORE_ALL_SOURCE: Final = -1
+"""The time that `read` gives to compiled files."""
 _MARKS: Final = frozenset({"CACHEDIR.TAG", "CMakeCache.txt", "meson-private", "maven-status"})
 """Build tools put one of these into the folder of their products. See https://bford.info/cachedir."""
 _CMAKE_STATE: Final = frozenset({"CMakeCache.txt", "CMakeFiles"})
@@ -59,9 +62,8 @@ class SourceFiles:
     def without(self, paths: set[Path]) -> "SourceFiles":
         """Return a copy that lacks these files and folders."""
         files = {name: file for name, file in self.files.items() if paths.isdisjoint((name, *name.parents))}
-        return SourceFiles(
-            files, [name for name in self.folders if paths.isdisjoint((name, *name.parents))], self.left_out
-        )
+        folders = [name for name in self.folders if paths.isdisjoint((name, *name.parents))]
+        return SourceFiles(files, folders, self.left_out)
 
     def digest(self) -> str:
         """Return a hash of everything that `write` writes."""
@@ -73,14 +75,16 @@ class SourceFiles:
         return hashlib.sha256(ascii([sorted(facts), sorted(self.folders)]).encode()).hexdigest()
 
     def times(self) -> dict[Path, int]:
-        """Return the time of each file in the copy. None is in the future, whatever the student's clock said."""
-        ranks = {time: rank for rank, time in enumerate(sorted({file.time for file in self.files.values()}))}
-        return {name: EPOCH + 10 * ranks[file.time] for name, file in self.files.items()}
+        """Return the time of each file in the copy. All are in the past, even if the student's clock was wrong."""
+        original_times = sorted({file.time for file in self.files.values()})
+        ranks = {time: rank for rank, time in enumerate(original_times)}
+        return {name: EPOCH + _TIME_STEP * ranks[file.time] for name, file in self.files.items()}
 
     def write(self, target: Path) -> None:
         """Replace the folder `target` by this copy."""
         remove_tree(target)
-        for folder in {Path(), *self.folders, *(name.parent for name in self.files)}:
+        parents = {name.parent for name in self.files}
+        for folder in {Path(), *self.folders, *parents}:
             (target / folder).mkdir(parents=True, exist_ok=True)
         for name, time in self.times().items():
             (target / name).write_bytes(self.files[name].content)
@@ -89,7 +93,7 @@ class SourceFiles:
 
     def scripts(self, words: Collection[str]) -> dict[Path, bytes]:
         """Return the files with commands that a build may run: scripts, makefiles, and those named in `words`."""
-        named = {Path(each) for word in words for each in word.split()}
+        named = {Path(name) for name in " ".join(words).split()}
         return {
             name: file.content
             for name, file in self.files.items()
@@ -102,9 +106,8 @@ class SourceFiles:
 def read(command: SubmissionCommand) -> SourceFiles:
     """Return the copy for the build of this command. Raises `BadUsage`."""
     if command.kit:
-        return SourceFiles(
-            {name: SourceFile(content) for name, content in go.sources(command.kit, command.folder).items()}
-        )
+        contents = go.sources(command.kit, command.folder)
+        return SourceFiles({name: SourceFile(content) for name, content in contents.items()})
     copy = SourceFiles()
     try:
         _add_folder(copy, command.folder, Path())
@@ -113,9 +116,13 @@ def read(command: SubmissionCommand) -> SourceFiles:
     for name in _products(copy.files, command.words[0]):
         del copy.files[name]
         copy.left_out.append(name)
-    commands = b" ".join([*map(str.encode, command.build), *copy.scripts(command.build).values()]).decode("latin-1")
-    entered, made = ({*map(Path, re.findall(rf"\b{verb} +([\w./-]+)", commands))} for verb in ("cd", "mkdir(?: -p)?"))
-    copy.folders += sorted((entered - made).intersection(copy.left_out))  # as in `cd build && cmake ..`
+    words = [word.encode() for word in command.build]
+    scripts = copy.scripts(command.build).values()
+    commands = b" ".join([*words, *scripts]).decode("latin-1")
+    entered = {Path(name) for name in re.findall(r"\bcd +([\w./-]+)", commands)}
+    created = {Path(name) for name in re.findall(r"\bmkdir(?: -p)? +([\w./-]+)", commands)}
+    # A command such as `cd build && cmake ..` needs its folder, although the old products in it are left out.
+    copy.folders += sorted((entered - created).intersection(copy.left_out))
     return copy
 
 
@@ -126,11 +133,14 @@ def is_compiled(name: Path, content: bytes) -> bool:
 
 def _add_folder(copy: SourceFiles, top: Path, folder: Path) -> None:
     entries = set(os.listdir(top / folder))
-    if folder.parts and entries & _MARKS and "CMakeLists.txt" not in entries:
-        copy.left_out.append(folder)
-        return
-    copy.folders += [folder] * bool(folder.parts)
-    for name in (folder / entry for entry in sorted(entries - _CMAKE_STATE)):
+    is_top = not folder.parts
+    if not is_top:
+        if entries & _MARKS and "CMakeLists.txt" not in entries:
+            copy.left_out.append(folder)
+            return
+        copy.folders.append(folder)
+    for entry in sorted(entries - _CMAKE_STATE):
+        name = folder / entry
         if LEFT_OUT.search(name.as_posix()):
             continue
         status = (top / name).lstat()
@@ -140,27 +150,32 @@ def _add_folder(copy: SourceFiles, top: Path, folder: Path) -> None:
             copy.left_out.append(name)
         elif stat.S_ISREG(status.st_mode):
             content = (top / name).read_bytes()
-            runs = bool(status.st_mode & stat.S_IXUSR) or content.startswith(b"#!")  # uploads lose the mode
-            copy.files[name] = SourceFile(content, runs, -1 if is_compiled(name, content) else int(status.st_mtime))
+            is_executable = bool(status.st_mode & stat.S_IXUSR) or content.startswith(b"#!")  # uploads lose the mode
+            time = _BEFORE_ALL_SOURCE if is_compiled(name, content) else int(status.st_mtime)
+            copy.files[name] = SourceFile(content, is_executable, time)
 
 
 def _products(files: dict[Path, SourceFile], program: str) -> set[Path]:
     """Return the servers' program, and the objects whose source is there, with their lists of headers."""
-    sealed = {name.parent for name in files if name.name == ".cargo-checksum.json"}  # Cargo would miss each file
-    stems = {_stem(name) for name in files if name.suffix in _SOURCES}
-    found = {
-        name
-        for name, file in files.items()
-        if is_compiled(name, file.content)
-        and (name.suffix in (".gch", ".pch") or (name.suffix in ("", ".o", ".obj", ".class") and _stem(name) in stems))
-        and sealed.isdisjoint(name.parents)
-    }
-    found |= {name for name, file in files.items() if name.suffix == ".d" and re.match(rb"\S+\.o\b.*:", file.content)}
+    # Cargo checks the files in these folders against a list, so none of them may be missing.
+    sealed = {name.parent for name in files if name.name == ".cargo-checksum.json"}
+    source_stems = {_stem(name) for name in files if name.suffix in _SOURCES}
+    products = set()
+    for name, file in files.items():
+        if is_compiled(name, file.content) and sealed.isdisjoint(name.parents):
+            is_compiled_header = name.suffix in (".gch", ".pch")
+            has_source = name.suffix in ("", ".o", ".obj", ".class") and _stem(name) in source_stems
+            if is_compiled_header or has_source:
+                products.add(name)
+        if name.suffix == ".d" and re.match(rb"\S+\.o\b.*:", file.content):
+            products.add(name)
     if "/" in program and Path(program) in files and not files[Path(program)].is_script:
-        found.add(Path(program))
-    return found
+        products.add(Path(program))
+    return products
 
 
 def _stem(name: Path) -> str:
     """Return "main" for main.c, main.c.o and main$1.class."""
-    return (Path(name.stem) if Path(name.stem).suffix in _SOURCES else name).stem.partition("$")[0]
+    if Path(name.stem).suffix in _SOURCES:
+        name = Path(name.stem)
+    return name.stem.partition("$")[0]
