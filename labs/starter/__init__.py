@@ -1,6 +1,6 @@
 """Make the starting point of a lab: `lab new`.
 
-It consists of what the lab's manifest names: the skeleton, the assignment, and the given files of the solution.
+The lab's manifest names its parts: the skeleton, the assignment, and the given files of the solution.
 `pages.py` adapts the assignment to the course, and `passages.py` changes its text.
 `update.py` brings a newer handout into a student's repository.
 """
@@ -31,25 +31,27 @@ def new(course: Course, lab: str, folder: Path, language: Language | None = None
     An unchanged skeleton in the other language is replaced. No other file is overwritten or removed. Raises `BadUsage`.
     """
     packages = {each.name: each.package for each in course.labs}
-    found = course.lab_of(packages.get(lab, lab))
-    if found is None:
+    chosen = course.lab_of(packages.get(lab, lab))
+    if chosen is None:
         raise BadUsage(f"there is no lab {lab!r}. Choose one of {', '.join(packages)}")
-    if found.package in course.given:
-        return _new_given(course, found, folder)
-    language = language or (usual_language(course, folder) if has_go(found) else "python")
-    files = files_for(course, found, language)
-    _check_not_begun(course, found, folder, language)
-    replaced = _replaced_with(course, found, folder, _OTHER[language])
+    if chosen.package in course.given:
+        return _new_given(course, chosen, folder)
+    if not language:
+        language = usual_language(course, folder) if has_go(chosen) else "python"
+    old_language = _OTHER[language]
+    files = files_for(course, chosen, language)
+    _check_not_begun(course, chosen, folder, language)
+    replaced = _replaced_with(course, chosen, folder, old_language)
     for each in replaced:
         if not _is_begun(course, each, folder, language):
             files |= files_for(course, each, language)
     _add_missing(course, files, folder)
     for each in replaced:
-        _remove(_code(each, folder, _OTHER[language]), folder)
-        print(f"Replaced the unchanged {_OTHER[language].title()} skeleton of {each.name}.")
+        _remove(_code(each, folder, old_language), folder)
+        print(f"Replaced the unchanged {old_language.title()} skeleton of {each.name}.")
     if replaced and language == "python":
         _remove_unused_kit(folder)
-    return folder / found.package
+    return folder / chosen.package
 
 
 def _add_missing(course: Course, files: dict[Path, Path], folder: Path) -> None:
@@ -65,8 +67,12 @@ def _new_given(course: Course, lab: Lab, folder: Path) -> Path:
 
 
 def _place_of_given(course: Course, lab: Lab) -> Path:
-    """Return the folder of a skeleton in a submission. Several of them could each have a `go.mod` or a `Makefile`."""
-    return Path(lab.name if len({each.skeleton for each in course.given.values()}) > 1 else "")
+    """Return the folder of a staff's skeleton in a submission.
+
+    If there are several skeletons, each gets its own folder, because each could have a `go.mod` or a `Makefile`.
+    """
+    skeletons = {each.skeleton for each in course.given.values()}
+    return Path(lab.name) if len(skeletons) > 1 else Path()
 
 
 def _check_not_begun(course: Course, lab: Lab, folder: Path, language: Language) -> None:
@@ -82,26 +88,30 @@ def _check_not_begun(course: Course, lab: Lab, folder: Path, language: Language)
 
 
 def _replaced_with(course: Course, lab: Lab, folder: Path, old: Language) -> list[Lab]:
-    """Return the unchanged skeletons that leave the language `old` together with a lab. Raises `BadUsage`.
+    """Return the labs whose unchanged skeletons in the language `old` are replaced along with `lab`. Raises `BadUsage`.
 
     Lab 3 imports lab 2, so they change their language together. A skeleton stays if the student's code builds on it,
     or if it builds on such code.
     """
-    there = [each for each in map(course.lab_of, course.packages) if each and _code(each, folder, old)]
-    begun = [each for each in there if _is_begun(course, each, folder, old)]
-    needed_by = {used: each for each in begun for used in course.used_labs(each.package)}
+    labs = [course.lab_of(package) for package in course.packages]
+    present = [each for each in labs if each and _code(each, folder, old)]
+    begun = [each for each in present if _is_begun(course, each, folder, old)]
+    needed_by = {used: begun_lab for begun_lab in begun for used in course.used_labs(begun_lab.package)}
     if lab in needed_by:
         raise BadUsage(
             f"your {needed_by[lab].name} in {folder} needs {lab.name} in {old.title()}, so nothing was written. "
             "Choose another folder"
         )
-    return [
-        each
-        for each in there
-        if has_go(each) and each not in needed_by
-        if each == lab or not any(used in begun for used in course.used_labs(each.package))
-        if each in course.used_labs(lab.package) or lab in course.used_labs(each.package)
-    ]
+    replaced = []
+    for other in present:
+        if not has_go(other) or other in needed_by:
+            continue
+        used_by_other = course.used_labs(other.package)
+        if other != lab and any(used in begun for used in used_by_other):
+            continue
+        if other in course.used_labs(lab.package) or lab in used_by_other:
+            replaced.append(other)
+    return replaced
 
 
 def _code(lab: Lab, folder: Path, language: Language) -> dict[Path, Path]:
@@ -121,15 +131,18 @@ def is_skeleton(course: Course, package: str, folder: Path) -> bool:
     """Whether a submission has a lab exactly as it was handed out."""
     if (lab := course.lab_of(package)) is None:
         return False
-    if staffs := course.given.get(package):
+    if staff_skeleton := course.given.get(package):
         own = own_files(course.given, folder).get(package, {})
-        return _are_copies({name: file for name, file in own.items() if staffs.is_editable(name)}, staffs.files)
+        editable = {name: file for name, file in own.items() if staff_skeleton.is_editable(name)}
+        return _are_copies(editable, staff_skeleton.files)
     language: Language = "python" if (folder / package / "roles.py").is_file() else "go"
     if language == "python":
-        start = {package / name: file for name, file in (given(lab) | matching(lab.skeleton / package)).items()}
+        in_package = given(lab) | matching(lab.skeleton / package)
+        start = {package / name: file for name, file in in_package.items()}
     else:
         start = go.skeleton([lab])
-    return bool(code := _code(lab, folder, language)) and _are_copies(code, start)
+    code = _code(lab, folder, language)
+    return bool(code) and _are_copies(code, start)
 
 
 def _are_copies(files: dict[Path, Path], sources: dict[Path, Path]) -> bool:
@@ -155,11 +168,13 @@ def _remove(names: Iterable[Path], folder: Path) -> None:
 
 def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:
     """Return the source of each file from which a student starts, by its path in the submission. Raises `BadUsage`."""
-    if own := course.given.get(lab.package):
+    if staff_skeleton := course.given.get(lab.package):
         if not lab.tutorial:
-            _check_no_solution(lab, (own.skeleton / name for name in own.stubs))
-        files = {_place_of_given(course, lab) / name: file for name, file in own.files.items()}
-        return (_texts(course, lab) if lab.edition else {}) | files  # the added tests name the edition's rules
+            _check_no_solution(lab, (staff_skeleton.skeleton / name for name in staff_skeleton.stubs))
+        files = {_place_of_given(course, lab) / name: file for name, file in staff_skeleton.files.items()}
+        if lab.edition:  # its tests name its rules, so students need the assignment
+            return _texts(course, lab) | files
+        return files
     if language == "python":
         return {lab.package / name: file for name, file in starting_files(course, lab).items()}
     if not has_go(lab):
@@ -180,14 +195,19 @@ def _texts(course: Course, lab: Lab) -> dict[Path, Path]:
 
 def usual_language(course: Course, folder: Path) -> Language:
     """Return the language for a new skeleton in a submission, which need not exist yet."""
-    folders = folder, *(each.skeleton for each in course.given.values())
-    return "go" if any(map(go.is_root, folders)) else course.settings.language
+    skeletons = [each.skeleton for each in course.given.values()]
+    if go.is_root(folder) or any(go.is_root(skeleton) for skeleton in skeletons):
+        return "go"
+    return course.settings.language
 
 
-def language_of(lab: Lab, wish: Language) -> Language | None:
-    """Return the language of a lab in a course. Without Go, it stays in Python, or is not offered if it is optional."""
-    if wish == "python" or has_go(lab):
-        return wish
+def language_of(lab: Lab, preferred: Language) -> Language | None:
+    """Return the language of a lab in a course that prefers this one, or None if the lab is not offered.
+
+    In a course in Go, a lab without a Go skeleton stays in Python. But an optional part without one is not offered.
+    """
+    if preferred == "python" or has_go(lab):
+        return preferred
     return None if lab.optional and not lab.tutorial else "python"
 
 
@@ -198,9 +218,11 @@ def has_go(lab: Lab) -> bool:
 
 def starting_files(course: Course, lab: Lab) -> dict[Path, Path]:
     """Return the source of each file of a student's new package. Raises `BadUsage` rather than reveal a solution."""
-    start, manifest = lab.skeleton / lab.package, lab.folder / MANIFEST
+    start = lab.skeleton / lab.package
+    manifest = lab.folder / MANIFEST
     skeleton = matching(start)
-    if start.resolve() == (lab.solution / lab.package).resolve() or not any(map(has_code, skeleton.values())):
+    is_solution = start.resolve() == (lab.solution / lab.package).resolve()
+    if is_solution or not any(has_code(file) for file in skeleton.values()):
         raise BadUsage(
             f"{lab.name} has no skeleton, so nothing was written. Put the code from which students start into "
             f"{start}, or correct `skeleton` in {manifest}. It must not be the folder of the solution"
@@ -211,7 +233,9 @@ def starting_files(course: Course, lab: Lab) -> dict[Path, Path]:
             raise BadUsage(f"students would get no {name}. Add one to {start}, or name it under `given` in {manifest}")
     if not lab.tutorial:
         _check_no_solution(lab, files.values())
-    for file in (file for file in files.values() if file.suffix == ".py"):
+    for file in files.values():
+        if file.suffix != ".py":
+            continue
         try:
             ast.parse(file.read_bytes(), file)
         except (SyntaxError, ValueError) as error:
@@ -226,19 +250,20 @@ def given(lab: Lab) -> dict[Path, Path]:
 
 def assignment(course: Course, lab: Lab) -> dict[Path, Path]:
     """Return the texts of a lab and its optional parts. The README.md of a part `extra` becomes EXTRA.md."""
-    texts = {
-        Path(f"{part.name.upper()}.md") if name == Path("README.md") else name: file
-        for part in course.labs
-        if part.package == lab.package and part != lab
-        for name, file in matching(part.folder, part.assignment).items()
-    }
+    texts = {}
+    parts = [part for part in course.labs if part.package == lab.package and part != lab]
+    for part in parts:
+        for name, file in matching(part.folder, part.assignment).items():
+            target = Path(f"{part.name.upper()}.md") if name == Path("README.md") else name
+            texts[target] = file
     return editions.texts(lab) | texts | matching(lab.folder, lab.assignment)
 
 
 def _check_no_solution(lab: Lab, files: Iterable[Path]) -> None:
     """Raise `BadUsage` if one of the files is a part of the solution that is not given, or a copy of such code."""
     solution = lab.solution / lab.package
-    secret = {file.resolve() for file in {*matching(solution).values()} - {*given(lab).values()}}
+    not_given = set(matching(solution).values()) - set(given(lab).values())
+    secret = {file.resolve() for file in not_given}
     code = {file.read_bytes() for file in secret if has_code(file)}
     for file in files:
         if file.resolve() in secret or file.read_bytes() in code:
@@ -250,7 +275,10 @@ def _check_no_solution(lab: Lab, files: Iterable[Path]) -> None:
 
 def has_code(file: Path) -> bool:
     """Whether this is a Python file with more than docstrings and comments."""
+    if file.suffix != ".py":
+        return False
     try:
-        return file.suffix == ".py" and any(type(node) is not ast.Expr for node in ast.parse(file.read_bytes()).body)
+        statements = ast.parse(file.read_bytes()).body
     except (SyntaxError, ValueError):
         return True
+    return any(not isinstance(statement, ast.Expr) for statement in statements)

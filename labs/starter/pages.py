@@ -1,4 +1,4 @@
-"""Copy files for students, and give each assignment the rules, test titles and pages of the course, and no others."""
+"""Copy files for students, and adapt each assignment so that it has only the rules, tests and pages of the course."""
 
 import re
 from pathlib import Path
@@ -36,7 +36,8 @@ class Passage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """`$name` is the value of a parameter."""
 
     def __post_init__(self) -> None:
-        if sum(map(bool, (self.old, self.after, self.rule))) != 1:
+        anchors = [text for text in (self.old, self.after, self.rule) if text]
+        if len(anchors) != 1:
             raise ValueError("A passage needs exactly one of `old`, `after` and `rule`")
 
 
@@ -63,7 +64,8 @@ def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str
             continue
         lab, name = owners[source]
         try:
-            if not _holds(_read(lab).files.get(name.as_posix(), ""), course, lab):
+            condition = _read(lab).files.get(name.as_posix(), "")
+            if not _holds(condition, course, lab):
                 continue
             copy(source, folder / target)
             if name.suffix == ".md":
@@ -75,7 +77,10 @@ def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str
 
 
 def _adapted_labs(course: Course) -> list[Lab]:
-    return [lab for lab in course.labs if course.file and lab == course.lab_of(lab.package)]
+    """Return the labs whose texts may need changes. Optional parts belong to their labs."""
+    if not course.file:
+        return []
+    return [lab for lab in course.labs if lab == course.lab_of(lab.package)]
 
 
 def _texts(lab: Lab) -> dict[Path, Path]:
@@ -94,23 +99,27 @@ def _holds(condition: str, course: Course, lab: Lab) -> bool:
 
 
 def _facts(course: Course, lab: Lab) -> dict[str, Any]:
-    """Return the names that only the conditions of an assignment have."""
+    """Return the names that a condition can use in an assignment, besides those that every condition can use."""
     tests = course_tests(course)
     items = [item for suite in lab.suites for item in graded_items(course, suite).values()]
     kept = [item for item in items if not tests.is_left_out(item)]
-    return {
-        **{suite.name: suite in course.suites for each in course.known.values() for suite in each.suites},
-        **{suite.name: any(item.suite == suite for item in kept) for suite in lab.suites},
-        "essential": any(tests.grade(item).essential for item in kept),
-        "usual_points": all(tests.grade(item).points == item.grade.points for item in kept),
-    }
+    facts = {}
+    for known_lab in course.known.values():
+        for suite in known_lab.suites:
+            facts[suite.name] = suite in course.suites
+    for suite in lab.suites:
+        facts[suite.name] = any(item.suite == suite for item in kept)
+    facts["essential"] = any(tests.grade(item).essential for item in kept)
+    facts["usual_points"] = all(tests.grade(item).points == item.grade.points for item in kept)
+    return facts
 
 
 def _adapt(course: Course, lab: Lab, name: Path, page: Path, command: str) -> None:
     """Rewrite the copy of a page. README.md belongs to the lab itself, and all other pages to its optional parts."""
-    parts = [lab] if name == README else [each for each in course.labs if each.package == lab.package and each != lab]
+    optional_parts = [part for part in course.labs if part.package == lab.package and part != lab]
+    parts = [lab] if name == README else optional_parts
     dropped = sorted({rule for part in parts for rule in course.dropped_rules(part)})
-    chosen = [each for each in _read(lab).passages if name == README and _holds(each.when, course, lab)]
+    chosen = [passage for passage in _read(lab).passages if name == README and _holds(passage.when, course, lab)]
     before = page.read_text(encoding="utf-8-sig", errors="surrogateescape")
     changes = _changes(before, chosen, dropped, course, lab)
     if course_tests(course).leaves_out_tests:  # otherwise `lab new` need not import the tests
@@ -131,14 +140,18 @@ def _changes(
     instead: dict[str, str] = {}
     for passage in chosen:
         new = _filled(passage.new, course.parameters(lab.package))
-        if passage.rule and f"**{passage.rule}.**" in text:
+        words = passage.old or passage.after or f"**{passage.rule}.**"  # a passage has exactly one of the three
+        place = None if passage.rule else passages.find(text, words)
+        if passage.rule and words in text:
             instead.setdefault(passage.rule, new.strip())
-        elif not passage.rule and (found := passages.find(text, passage.old or passage.after)):
-            changes.append(found._replace(new=new) if passage.old else passages.Replacement(found.end, found.end, new))
+        elif place and passage.old:
+            changes.append(passages.Replacement(place.start, place.end, new))
+        elif place:
+            changes.append(passages.Replacement(place.end, place.end, new))
         else:  # staff may have edited the assignment, and must still be able to hand it out
             remark(
                 f"The assignment of {lab.name} may not fit your course: {short(lab.folder / PASSAGES)} expects these"
-                f" words exactly once: {passage.old or passage.after or f'**{passage.rule}.**'!r}"
+                f" words exactly once: {words!r}"
             )
     for rule in dropped:
         changes += passages.without_rule(text, rule, instead.get(rule, ""))
@@ -154,7 +167,10 @@ def _filled(text: str, parameters: dict[str, Any]) -> str:
 
 
 def _left_out_titles(course: Course, labs: list[Lab]) -> set[str]:
-    """Return the titles that only tests have which the course leaves out."""
+    """Return the titles of the tests that the course leaves out, unless a remaining test has the same title."""
     tests = course_tests(course)
-    items = [item for lab in labs for suite in lab.suites for item in graded_items(course, suite).values()]
-    return {item.grade.title for item in items} - {item.grade.title for item in items if not tests.is_left_out(item)}
+    suites = [suite for lab in labs for suite in lab.suites]
+    items = [item for suite in suites for item in graded_items(course, suite).values()]
+    all_titles = {item.grade.title for item in items}
+    kept_titles = {item.grade.title for item in items if not tests.is_left_out(item)}
+    return all_titles - kept_titles

@@ -27,15 +27,20 @@ class Replacement(NamedTuple):
 
 
 def find(text: str, words: str) -> Replacement | None:
-    """Return the removal of these words, or None unless they occur exactly once.
+    """Return a change that removes these words. Return None if they do not occur exactly once.
 
     Line breaks count as spaces, and " … " stands for any text.
     """
-    first, *others = (r"\s+".join(map(re.escape, part.split())) for part in words.split(" … "))
-    found = re.search(".*?".join([first, *others]), text, re.DOTALL)
-    if found is None or len(re.findall(first, text)) > 1:
+    patterns = [_with_any_spaces(part) for part in words.split(" … ")]
+    match = re.search(".*?".join(patterns), text, re.DOTALL)
+    if match is None or len(re.findall(patterns[0], text)) > 1:
         return None
-    return Replacement(found.start(), found.end(), "")
+    return Replacement(match.start(), match.end(), "")
+
+
+def _with_any_spaces(words: str) -> str:
+    """Return a pattern for these words with any white space between them."""
+    return r"\s+".join(re.escape(word) for word in words.split())
 
 
 def without_rule(text: str, rule: str, instead: str = "") -> list[Replacement]:
@@ -45,10 +50,10 @@ def without_rule(text: str, rule: str, instead: str = "") -> list[Replacement]:
     """
     items = re.finditer(rf"^[-*] \*\*{rule}\.\*\*.*(?:\n+ +\S.*)*", text, re.MULTILINE)
     references = re.finditer(rf"\s\(rule\s{rule}\)", text)
-    return [
-        *(Replacement(item.start(), item.end(), f"- {instead}" if instead else "") for item in items),
-        *(Replacement(reference.start(), reference.end(), "") for reference in references),
-    ]
+    new_item = f"- {instead}" if instead else ""
+    changes = [Replacement(item.start(), item.end(), new_item) for item in items]
+    changes += [Replacement(reference.start(), reference.end(), "") for reference in references]
+    return changes
 
 
 def without_tests(text: str, titles: Collection[str]) -> list[Replacement]:
@@ -60,7 +65,8 @@ def without_tests(text: str, titles: Collection[str]) -> list[Replacement]:
 
 def apply(text: str, changes: Iterable[Replacement]) -> str:
     """Return the text with these changes. Of two changes of the same place, the first one counts."""
-    parts, position = [], 0
+    parts = []
+    position = 0
     for change in sorted(changes, key=lambda change: (change.start, -change.end)):
         if change.start >= position:
             parts += [text[position : change.start], _marked(change.new)]
@@ -68,21 +74,27 @@ def apply(text: str, changes: Iterable[Replacement]) -> str:
     if not parts:
         return text
     changed = "".join(parts) + text[position:]
+    # Remove the lines that a change has emptied.
     changed = re.sub(rf"^[ {_CHANGED}]*{_CHANGED}[ {_CHANGED}]*(\n|\Z)", "", changed, flags=re.MULTILINE)
     pieces = _CODE.split(changed)  # text and code in turn
-    pieces[::2] = [re.sub(r"\n{3,}(?=\S|\Z)", "\n\n", _PARAGRAPH.sub(_wrapped, text)) for text in pieces[::2]]
+    for number in range(0, len(pieces), 2):
+        wrapped = _PARAGRAPH.sub(_wrapped, pieces[number])
+        pieces[number] = re.sub(r"\n{3,}(?=\S|\Z)", "\n\n", wrapped)  # at most one empty line in a row
     return "".join(pieces).replace(_CHANGED, "")
 
 
 def _marked(new: str) -> str:
     """Put the mark at the end of each line, where it hides no bullet."""
-    return "\n".join(line + _CHANGED if line else line for line in new.split("\n")) or _CHANGED
+    if not new:
+        return _CHANGED
+    return "\n".join(line + _CHANGED if line else line for line in new.split("\n"))
 
 
 def _wrapped(paragraph: re.Match[str]) -> str:
-    bullet, words = paragraph[1], " ".join(paragraph[2].replace(_CHANGED, "").split())
     if _CHANGED not in paragraph[0]:
         return paragraph[0]
+    bullet = paragraph[1]
+    words = " ".join(paragraph[2].replace(_CHANGED, "").split())
     if words.startswith(("|", "#")):
         return bullet + words
     indent = " " * len(bullet)

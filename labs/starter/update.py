@@ -22,9 +22,8 @@ from labs.support.usage import PASSED, BadUsage
 LIST: Final = HANDOUT_LIST
 """The list of a handout's files, in the format of `sha256sum`."""
 HARNESS: Final = (
-    *("common", "labs", "tests", "lab", "requirements.txt", "setup.cfg", "setup.py", "pyproject.toml"),
-    "course.toml",
-)
+    "common", "labs", "tests", "lab", "requirements.txt", "setup.cfg", "setup.py", "pyproject.toml", "course.toml",
+)  # fmt: skip
 """Files and folders that are always replaced. All other files are replaced only if the student has not changed them."""
 BEFORE: Final = "runs/before-update"
 """The folder with the files from before the last update. To undo the update, pass this folder to `lab update`."""
@@ -44,10 +43,15 @@ class Changes(NamedTuple):
 
     def show(self) -> None:
         """Print the names of the files."""
-        for title, names in (("changed", self.changed), ("left alone, because you have changed it", self.kept)):
-            shown = names if len(names) <= MOST_SHOWN else [*names[:MOST_SHOWN], f"{len(names) - MOST_SHOWN} more"]
-            for name in shown:
-                print(f"  {title}: {name}")
+        _print_names("changed", self.changed)
+        _print_names("left alone, because you have changed it", self.kept)
+
+
+def _print_names(title: str, names: list[str]) -> None:
+    for name in names[:MOST_SHOWN]:
+        print(f"  {title}: {name}")
+    if len(names) > MOST_SHOWN:
+        print(f"  {title}: {len(names) - MOST_SHOWN} more")
 
 
 def update(source: str) -> int:
@@ -68,11 +72,16 @@ def update(source: str) -> int:
     changes.show()
     warn_of_outdated_assignments(repository)
     now = version_of(repository)
-    print(f"This repository has version {now}" + f" (before: {before})" * (now != before))
-    shutil.rmtree(repository / BEFORE if changes.changed else saved, ignore_errors=True)
+    if now == before:
+        print(f"This repository has version {now}")
+    else:
+        print(f"This repository has version {now} (before: {before})")
     if changes.changed:
+        shutil.rmtree(repository / BEFORE, ignore_errors=True)
         saved.rename(repository / BEFORE)
         print(f"To undo this: {command()} update {short(repository / BEFORE)}")
+    else:
+        shutil.rmtree(saved, ignore_errors=True)
     return PASSED
 
 
@@ -103,8 +112,9 @@ def apply(handout: Path, repository: Path) -> Changes:
 def warn_of_outdated_assignments(repository: Path) -> None:
     """Name the current assignment for each README.md that still needs the page `RULES.md`.
 
-    Until 0.5.0, the rules of an edition were on that page. An update removes it, but keeps a README.md that someone has
-    written into. That one then has the wrong rules. The first update runs the old code, so `lab test` checks this, too.
+    Handouts until 0.5.0 have the rules of an edition on that page. An update removes the page, but keeps a README.md
+    that the student has changed. This README.md then has the wrong rules. The first update runs the old handout's code,
+    so `lab test` checks this, too.
     """
     for current in sorted(repository.glob("tests/graded/*/start/*/README.md")):
         page = repository / "mine" / current.parent.name / current.name
@@ -128,8 +138,14 @@ def files_in(folder: Path) -> dict[str, str]:
 
 
 def _listed(folder: Path) -> dict[str, str]:
-    lines = (folder / LIST).read_text().splitlines() if (folder / LIST).is_file() else []
-    return {name: digest for digest, _, name in (line.partition("  ") for line in lines)}
+    """Return the hash of each file in a handout's list, by its name. If there is no list, return {}."""
+    if not (folder / LIST).is_file():
+        return {}
+    digests = {}
+    for line in (folder / LIST).read_text().splitlines():
+        digest, _, name = line.partition("  ")
+        digests[name] = digest
+    return digests
 
 
 def version_of(handout: Path) -> str:
@@ -143,27 +159,40 @@ def _is_own(name: str, repository: Path, handed_out: dict[str, str]) -> bool:
     """Whether a file belongs to the student.
 
     As soon as the student has changed or deleted any code of a lab, all of its code belongs to the student. A lab that
-    was deleted stays so: the student may have written it in another language.
+    was deleted stays deleted: the student may have written it in another language.
     """
     top = name.partition("/")[0]
     if top in HARNESS or f"{top}/__init__.py" in handed_out:  # later labs import the official solutions of earlier ones
         return False
     if top == "mine":
-        lab = "/".join(name.split("/")[:2])
-        deleted = any(_owner(each) == lab != each and not (repository / each).exists() for each in handed_out)
-        if deleted and (_owner(name) == lab or not (repository / lab).exists()):
+        lab = _lab_folder(name)
+        code = [file for file in handed_out if _is_code(file) and _lab_folder(file) == lab and file != lab]
+        has_deleted_code = any(not (repository / file).exists() for file in code)
+        if has_deleted_code and (_owner(name) == lab or not (repository / lab).exists()):
             return True
     files = [repository / name]
     if _owner(name) != name:
         files = [file for file in all_files(repository / _owner(name)) if file.suffix in CODE]
-    return any(
-        file.is_file() and _digest(file) != handed_out.get(file.relative_to(repository).as_posix()) for file in files
-    )
+    return any(_is_changed(file, repository, handed_out) for file in files)
+
+
+def _is_changed(file: Path, repository: Path, handed_out: dict[str, str]) -> bool:
+    """Whether the student has changed or added this file."""
+    return file.is_file() and _digest(file) != handed_out.get(file.relative_to(repository).as_posix())
 
 
 def _owner(name: str) -> str:
     """Return the lab's folder if the file is part of a student's code. Otherwise, return the name of the file."""
-    return "/".join(name.split("/")[:2]) if name.startswith("mine/") and name.endswith(CODE) else name
+    return _lab_folder(name) if _is_code(name) else name
+
+
+def _is_code(name: str) -> bool:
+    return name.startswith("mine/") and name.endswith(CODE)
+
+
+def _lab_folder(name: str) -> str:
+    """Return "mine/LAB" for "mine/LAB/server.py"."""
+    return "/".join(name.split("/")[:2])
 
 
 def _save(repository: Path, names: Iterable[str], saved: Path) -> None:
@@ -189,7 +218,8 @@ def _fetched(source: str, scratch: Path) -> Path:
             raise BadUsage(f"cannot unpack {source}: {error}") from None
     elif subprocess.run([*CLONE, "--", source, scratch], check=False).returncode:
         raise BadUsage(f"cannot read {source}. Name a handout: a folder, an archive or a git repository")
-    found = sorted(scratch.glob(f"**/{LIST}"), key=lambda file: len(file.parts))
-    if not found:
+    lists = list(scratch.glob(f"**/{LIST}"))
+    if not lists:
         raise BadUsage(f"there is no handout in {source}: it has no {LIST}")
-    return found[0].parents[1]
+    topmost = min(lists, key=lambda file: len(file.parts))
+    return topmost.parent.parent  # the list is in the handout's folder `labs`
