@@ -2,15 +2,15 @@
 
 * `manifest`: A lab and its suites, as its `manifest.toml` describes them.
 * `editions`: Our labs under the rules of one course, such as EECS 491.
-* `conditions`: Expressions such as `not B12`, with which assignments and freedoms depend on the course.
+* `conditions`: Expressions such as `not B12`, which limit a passage of an assignment or a freedom to some courses.
 * `parameters`: Checks the `[parameters]` of a course against the manifests.
 * `loading`, `assertions`: Import a lab's files. In tests, `assert` shows the values that it has compared.
 * `helpers`: Finds the modules that lie beside a lab's tests.
-* `mistakes`, `freedoms`: A lab's tables of changes that its tests must notice, and of those that they must accept.
+* `mistakes`, `freedoms`: Tables of changes to a lab's solution. Its tests must notice mistakes, and accept freedoms.
 * `submission`: The labs in a student's folder.
-* `given`: The staff's own skeleton, over which the editable files of a submission are laid.
+* `given`: Combines the staff's own skeleton with the editable files of a submission.
 * `go`: The kit for solutions in Go.
-* `tracebacks`: Tells the code of labs and students from that of the harness.
+* `tracebacks`: Separates the code of tests and servers from the code of the harness.
 * `version`: The version of the tests, for handouts and grades.
 
 The `Course` is passed as a value. `--course` also puts its path into the environment, where a new process finds it.
@@ -62,10 +62,10 @@ class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
     points: dict[str, Annotated[float, msgspec.Meta(ge=0, le=1e6)]] = {}
     checkpoints: dict[str, Annotated[tuple[str, ...], msgspec.Meta(min_length=1)]] = {}
     language: Literal["python", "go"] = "python"
-    """That of the skeletons and autograders."""
+    """The language of the skeletons and autograders."""
     edition: str = ""
     without_rules: tuple[str, ...] = ()
-    """Rules that the course does not have. The assignment, the choice of tests and their parameters follow."""
+    """Rules that the course does not have. The assignment, the choice of tests and their parameters adapt."""
     parameters: dict[str, Setting] = {}
     """Values that tests read as `cluster.parameters`. The manifests declare them."""
     given: dict[str, Given] = {}
@@ -73,7 +73,7 @@ class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
 
 @dataclass(frozen=True, slots=True)
 class Rules:
-    """What a lab adds to each of its tests."""
+    """The checks and settings that a lab adds to each of its tests."""
 
     check: Callable[[Any], None] | None = None
     """The lab's own check of a history, or None if histories must be linearizable."""
@@ -135,9 +135,10 @@ class Course:
 
     def used_labs(self, package: str) -> list[Lab]:
         """Return the lab with this package, followed by all labs that it builds on, directly or not."""
-        labs = [lab] if (lab := self.lab_of(package)) else []
-        for each in labs:
-            labs += [self.known[name] for name in each.builds_on if self.known[name] not in labs]
+        first = self.lab_of(package)
+        labs = [first] if first else []
+        for lab in labs:  # the list grows meanwhile
+            labs += [self.known[name] for name in lab.builds_on if self.known[name] not in labs]
         return labs
 
     def borrows(self, package: str) -> tuple[str, ...]:
@@ -147,11 +148,18 @@ class Course:
     def find_suites(self, name: str) -> tuple[Suite, ...]:
         """Return the suites of a lab, a package or a checkpoint, or the one suite with this name. Raises `BadUsage`."""
         checkpoints = self.settings.checkpoints
-        meant = {each.partition("::")[0] for each in checkpoints[name]} if name in checkpoints else {name}
-        meant |= {lab.name for each in meant - self._names() if (lab := self.lab_of(each))}
-        if found := tuple(suite for suite in self.suites if meant & {suite.name, suite.lab}):
-            return found
-        names = dict.fromkeys([*(lab.name for lab in self.labs), *(suite.name for suite in self.suites), *checkpoints])
+        meant = {name}
+        if name in checkpoints:
+            meant = {entry.partition("::")[0] for entry in checkpoints[name]}
+        for package in meant - self._names():
+            if lab := self.lab_of(package):
+                meant.add(lab.name)
+        suites = tuple(suite for suite in self.suites if suite.name in meant or suite.lab in meant)
+        if suites:
+            return suites
+        lab_names = [lab.name for lab in self.labs]
+        suite_names = [suite.name for suite in self.suites]
+        names = dict.fromkeys([*lab_names, *suite_names, *checkpoints])
         hint = course_hint(Path(name))
         raise BadUsage(f"there is no lab or suite named {name!r}. Choose one of {', '.join(names)}.{hint}")
 
@@ -160,8 +168,11 @@ class Course:
 
     def suite_named(self, name: str) -> Suite | None:
         """Return the suite with this name, also if a lab has the same name."""
-        labs = (*self.labs, *self.known.values())
-        return next((suite for lab in labs for suite in lab.suites if suite.name == name), None)
+        for lab in (*self.labs, *self.known.values()):
+            for suite in lab.suites:
+                if suite.name == name:
+                    return suite
+        return None
 
     def id_of_file(self, file: Path) -> str:
         """Return the id of a file of tests, given its absolute path.
@@ -172,8 +183,10 @@ class Course:
         for lab in self.labs:
             if not is_built_in(lab) and any(file.resolve() in suite.files for suite in lab.suites):
                 return f"course/{lab.name}/{file.name}"
-        roots = (paths.root(), paths.root().resolve())
-        return str(next((file.relative_to(root) for root in roots if file.is_relative_to(root)), file))
+        for root in (paths.root(), paths.root().resolve()):
+            if file.is_relative_to(root):
+                return str(file.relative_to(root))
+        return str(file)
 
     def locate(self, test: str) -> Path:
         """Return the absolute path for the id of a file or a test. A `::name` at its end stays."""
@@ -185,28 +198,45 @@ class Course:
     @property
     def helper_folders(self) -> tuple[Path, ...]:
         """The folders whose modules tests can import, besides those of the labs that come with the harness."""
-        labs = (each for lab in self.labs for each in (lab, *self.used_labs(lab.package)))
-        return tuple(dict.fromkeys(folder for lab in labs for folder in (lab.tests, lab.folder)))
+        folders = []
+        for lab in self.labs:
+            for used in (lab, *self.used_labs(lab.package)):
+                folders += [used.tests, used.folder]
+        return tuple(dict.fromkeys(folders))
 
     def load_modules(self) -> list[ModuleType]:
-        """Let this process import the labs' helpers and messages. Return the messages."""
+        """Let this process import the labs' helpers and messages. Return the modules of the messages."""
         helpers.install(self.helper_folders)
         return [lab.load(lab.messages) for lab in self.labs]
 
     def dropped_rules(self, lab: Lab) -> frozenset[str]:
         """Return the rules of a lab's assignment that the course does not have, such as "B12"."""
-        names = [*self.settings.without_rules, *(self.edition.without_rules if lab.edition else ())]
-        scopes = {*lab.names, lab.package} if lab == self.lab_of(lab.package) else lab.names
-        words = (name.partition("::")[2].upper() for name in names if name.partition("::")[0] in scopes)
-        return frozenset(filter(RULE.fullmatch, words))
+        entries = list(self.settings.without_rules)
+        if lab.edition:
+            entries += self.edition.without_rules
+        scopes = set(lab.names)
+        if lab == self.lab_of(lab.package):
+            scopes.add(lab.package)
+        rules = set()
+        for entry in entries:
+            scope, _, rule = entry.partition("::")
+            if scope in scopes and RULE.fullmatch(rule.upper()):
+                rules.add(rule.upper())
+        return frozenset(rules)
 
     def parameters(self, package: str, of_submission: Mapping[str, Any] | None = None) -> ParameterValues:
         """Return the parameters for the tests of a package. Those of a submission only replace defaults."""
-        labs = [*self.used_labs(package)[::-1], *(lab for lab in self.labs if lab.package == package)]
-        defaults = {each.name: each.default for lab in labs if lab.package == package for each in lab.parameters}
-        values = dict(of_submission or {})
+        labs = self.used_labs(package)[::-1]
+        labs += [lab for lab in self.labs if lab.package == package]
+        defaults = {}
+        declared = {}
         # A lab may use the helpers of those that it builds on. If both declare a name, its own declaration wins.
-        declared = {each.name: (each, lab) for lab in labs for each in lab.parameters}
+        for lab in labs:
+            for parameter in lab.parameters:
+                declared[parameter.name] = (parameter, lab)
+                if lab.package == package:
+                    defaults[parameter.name] = parameter.default
+        values = dict(of_submission or {})
         for name, (parameter, lab) in declared.items():
             if self.dropped_rules(lab).intersection(parameter.rules):
                 values[name] = not parameter.default
@@ -221,31 +251,32 @@ class Course:
         if not labs:
             return Rules()
         helpers.install(self.helper_folders)
-        check = getattr(labs[0].load(labs[0].history), "check", None) if labs[0].history else None
-        if labs[0].history and check is None:
-            raise BadUsage(f"{labs[0].history} of the lab {labs[0].name} needs a function check(history).")
+        own_lab = labs[0]
+        check = None
+        if own_lab.history:
+            check = getattr(own_lab.load(own_lab.history), "check", None)
+            if check is None:
+                raise BadUsage(f"{own_lab.history} of the lab {own_lab.name} needs a function check(history).")
         modules = dict.fromkeys(lab.load(lab.messages) for lab in labs)
-        return Rules(
-            check,
-            [question for module in modules for question in getattr(module, "QUESTIONS", ())],
-            self.parameters(package, defaults),
-            self.table(package),
-        )
+        questions = [question for module in modules for question in getattr(module, "QUESTIONS", ())]
+        return Rules(check, questions, self.parameters(package, defaults), self.table(package))
 
     def table(self, package: str) -> Callable[[], Any] | None:
         """Import and return the class of a package's state table. Raises `BadUsage`.
 
-        A lab without one has that of our lab with the same package, or else of the last lab that it builds on.
+        A lab without a table uses the table of our lab with the same package, or else of the last lab it builds on.
         """
         labs = self.used_labs(package)[:1]
-        for lab in labs:
+        for lab in labs:  # the list grows meanwhile
             if lab.table:
                 helpers.install(self.helper_folders)
-                if not isinstance(table := getattr(lab.load(lab.table), "TABLE", None), type):
+                table = getattr(lab.load(lab.table), "TABLE", None)
+                if not isinstance(table, type):
                     raise BadUsage(f"{lab.table} of the lab {lab.name} needs TABLE = CLASS. See docs/authors/tables.md")
                 return table
             ours = [each for each in built_in() if each.package == lab.package]
-            labs += [each for each in (*ours, *(self.known[name] for name in lab.builds_on[::-1])) if each not in labs]
+            bases = [self.known[name] for name in reversed(lab.builds_on)]
+            labs += [each for each in ours + bases if each not in labs]
         return None
 
 
@@ -263,10 +294,14 @@ def choose(path: Path) -> Course:
 @cache
 def built_in() -> tuple[Lab, ...]:
     """Return the labs that come with the harness: first the main ones, then optional parts, then tutorials."""
-    files = [file for folder in paths.lab_folders() if (file := folder / MANIFEST).is_file()]
-    labs = [*map(read_lab, files)]
-    taken = {name for lab in labs if not lab.extra for name in lab.names}  # staff may keep their labs among ours
-    labs = [lab for lab in labs if not (lab.extra and taken & lab.names)]
+    manifests = [folder / MANIFEST for folder in paths.lab_folders()]
+    labs = [read_lab(manifest) for manifest in manifests if manifest.is_file()]
+    # Staff may keep their labs among ours. An extra lab gives way to another lab that uses one of its names.
+    taken: set[str] = set()
+    for lab in labs:
+        if not lab.extra:
+            taken |= lab.names
+    labs = [lab for lab in labs if not lab.extra or taken.isdisjoint(lab.names)]
     return tuple(sorted(labs, key=lambda lab: (lab.tutorial, lab.optional, lab.name)))
 
 
@@ -280,21 +315,23 @@ def read_course(path: str) -> Course:
     """Read a course's file, a lab's manifest, or a folder with one of them. "" means the default. Raises `BadUsage`."""
     file = _find(Path(path)) if path else next(paths.root().glob(COURSE), None)
     settings = CourseSettings() if file is None else _settings(file)
-    base = editions.file_of(settings.edition) if settings.edition else None
-    edition = read_toml(base, CourseSettings) if base else CourseSettings()
-    chosen = [_lab(name, file) for name in settings.labs or edition.labs] if file else []
-    if base:
-        chosen = [
-            editions.adapt(lab, base.parent) if lab.name in edition.labs and lab in built_in() else lab
-            for lab in chosen
-        ]
+    edition_file = editions.file_of(settings.edition) if settings.edition else None
+    edition = read_toml(edition_file, CourseSettings) if edition_file else CourseSettings()
+    names = settings.labs or edition.labs
+    chosen = [_lab(name, file) for name in names] if file else []
+    for number, lab in enumerate(chosen):
+        if edition_file and lab.name in edition.labs and lab in built_in():
+            chosen[number] = editions.adapt(lab, edition_file.parent)
     known = {lab.name: lab for lab in (*built_in(), *chosen)}
-    usual = [lab for lab in built_in() if not chosen and not (lab.extra and file)]
-    others = [known[lab.name] for lab in built_in() if lab.tutorial or lab in usual]
-    found = Course(file, settings, tuple(dict.fromkeys([*chosen, *others])), known, edition)
-    _check_names(found)
-    _check_given(found)
-    return found
+    labs = list(chosen)
+    for lab in built_in():
+        is_default = file is None or not lab.extra  # a course with a file must name an extra lab
+        if lab.tutorial or (is_default and not chosen):
+            labs.append(known[lab.name])
+    course = Course(file, settings, tuple(dict.fromkeys(labs)), known, edition)
+    _check_names(course)
+    _check_given(course)
+    return course
 
 
 def _settings(file: Path) -> CourseSettings:
@@ -313,7 +350,7 @@ def _find(path: Path) -> Path:
 def _lab(name: str, file: Path) -> Lab:
     ours = {lab.name: lab for lab in built_in()}
     manifest = file.parent / name / MANIFEST
-    if manifest.is_file():  # staff may have had the name before us
+    if manifest.is_file():  # a lab of the staff wins over one of ours with the same name
         return read_lab(manifest)
     if name in ours:
         return ours[name]
@@ -321,14 +358,14 @@ def _lab(name: str, file: Path) -> Lab:
     raise BadUsage(f"{file}: {name!r} is no lab, and no folder with a {MANIFEST}. {suggestion(name, [*ours, *beside])}")
 
 
-def _check_given(found: Course) -> None:
+def _check_given(course: Course) -> None:
     """Raise `BadUsage` unless each skeleton belongs to a lab, and has something for students to write."""
-    names = [lab.name for lab in found.labs]
-    for name, given in found.settings.given.items():
-        where = f"{found.file}, [given.{name}]"
+    names = [lab.name for lab in course.labs]
+    for name, given in course.settings.given.items():
+        where = f"{course.file}, [given.{name}]"
         if name not in names:
             raise BadUsage(f"{where}: this is no lab of the course. {suggestion(name, names)}")
-        if not given.skeleton.is_dir() or (found.file and found.file.is_relative_to(given.skeleton)):
+        if not given.skeleton.is_dir() or (course.file and course.file.is_relative_to(given.skeleton)):
             raise BadUsage(f"{where}: {given.skeleton} must be a folder that has only the files for students.")
         try:
             stubs = given.stubs
@@ -338,15 +375,17 @@ def _check_given(found: Course) -> None:
             raise BadUsage(f"{where}: no file of the skeleton matches `editable`. Correct it, or add empty files.")
 
 
-def _check_names(found: Course) -> None:
+def _check_names(course: Course) -> None:
     """Raise `BadUsage` unless each name means exactly one thing."""
-    owners: dict[str, Path | None] = dict.fromkeys(found.settings.checkpoints, found.file)
-    for lab in found.labs:
+    owners: dict[str, Path | None] = dict.fromkeys(course.settings.checkpoints, course.file)
+    for lab in course.labs:
         file = lab.folder / MANIFEST
         for name in sorted(lab.names):
             if owners.setdefault(name, file) != file:
                 raise BadUsage(f"both {owners[name]} and {file} use the name {name!r}. Change one of them.")
-        if (code := lab.file(lab.messages)) and owners.setdefault(code.name, code.resolve()) != code.resolve():
+        code = lab.file(lab.messages)
+        if code and owners.setdefault(code.name, code.resolve()) != code.resolve():
             raise BadUsage(f"Python cannot import both {owners[code.name]} and {code}. Rename one of them.")
-        for name in set(lab.builds_on) - found.known.keys():
-            raise BadUsage(f"{file} builds on {name!r}, which is not in the course. {suggestion(name, found.known)}")
+        if unknown := set(lab.builds_on) - course.known.keys():
+            name = next(iter(unknown))
+            raise BadUsage(f"{file} builds on {name!r}, which is not in the course. {suggestion(name, course.known)}")

@@ -16,9 +16,14 @@ def rewrite(tree: ast.Module) -> ast.Module:
 
 
 def explain(template: str, sources: list[str], values: dict[int, object], message: object = "") -> AssertionError:
-    """Return the error of a failed assertion. An operand that was not evaluated is shown as its source."""
-    words = template.split("\0")
-    words[1::2] = [shown_part(repr(values[n])) if n in values else sources[n] for n in map(int, words[1::2])]
+    """Return the error of a failed assertion. An operand that was not evaluated is shown as its source.
+
+    `template` is the text of the assertion. In place of each operand, it has its number between two NUL characters.
+    """
+    words = template.split("\0")  # text and numbers in turn
+    for position in range(1, len(words), 2):
+        number = int(words[position])
+        words[position] = shown_part(repr(values[number])) if number in values else sources[number]
     return AssertionError(f"{message}\nassert {''.join(words)}".lstrip("\n"))
 
 
@@ -26,12 +31,13 @@ class _Assertions(ast.NodeTransformer):
     def visit_Assert(self, node: ast.Assert) -> list[ast.stmt]:
         sources: list[str] = []
         test, template = _noting(node.test, sources)
-        arguments = [
+        arguments: list[ast.expr] = [
             ast.Constant(ast.unparse(template)),
-            ast.List([*map(ast.Constant, sources)], ast.Load()),
+            ast.List([ast.Constant(source) for source in sources], ast.Load()),
             _values(ast.Load()),
-            *filter(None, [node.msg]),
         ]
+        if node.msg:
+            arguments.append(node.msg)
         failure = ast.Raise(ast.Call(ast.Name(EXPLAIN, ast.Load()), arguments, []))
         statements = [
             ast.Assign([_values(ast.Store())], ast.Dict([], [])),
@@ -46,21 +52,25 @@ def _values(context: ast.expr_context) -> ast.Name:
 
 
 def _noting(node: ast.expr, sources: list[str]) -> tuple[ast.expr, ast.expr]:
-    """Return the expression with operands that note their values, and with operands that are blanks for `explain`."""
+    """Return two versions of an expression, and add the source of each operand to `sources`.
+
+    In the first version, the operands note their values. In the second, they are blanks that `explain` fills.
+    """
     match node:
         case ast.BoolOp(op, parts):
             tests, blanks = zip(*(_noting(part, sources) for part in parts), strict=True)
-            return ast.BoolOp(op, [*tests]), ast.BoolOp(op, [*blanks])
+            return ast.BoolOp(op, list(tests)), ast.BoolOp(op, list(blanks))
         case ast.UnaryOp(ast.Not(), operand):
             test, blank = _noting(operand, sources)
             return ast.UnaryOp(ast.Not(), test), ast.UnaryOp(ast.Not(), blank)
         case ast.Compare(left, ops, others):
             tests, blanks = zip(*(_operand(part, sources) for part in (left, *others)), strict=True)
-            return ast.Compare(tests[0], ops, [*tests[1:]]), ast.Compare(blanks[0], ops, [*blanks[1:]])
+            return ast.Compare(tests[0], ops, list(tests[1:])), ast.Compare(blanks[0], ops, list(blanks[1:]))
     return _operand(node, sources)
 
 
 def _operand(node: ast.expr, sources: list[str]) -> tuple[ast.expr, ast.expr]:
+    """Return `@values.setdefault(NUMBER, OPERAND)`, which notes the operand's value and returns it, and a blank."""
     number = len(sources)
     sources.append(ast.unparse(node))
     note = ast.Attribute(_values(ast.Load()), "setdefault", ast.Load())

@@ -1,4 +1,4 @@
-"""Conditions on a course, with which a passage of an assignment or a freedom says where it belongs.
+"""Conditions on a course. They limit a passage of an assignment, or a freedom, to some courses.
 
 A condition is an expression in Python, such as `not B12 and shards == 16`. It can use these names:
 
@@ -16,7 +16,8 @@ from labs.course.manifest import Lab, suggestion
 
 def holds(condition: str, course: Course, lab: Lab, more: Mapping[str, Any] | None = None) -> bool:
     """Whether a condition is true for a lab of this course. `more` has further names. Raises `ValueError`."""
-    known = course.parameters(lab.package) | {"edition": lab.edition.name if lab.edition else ""} | dict(more or {})
+    edition = lab.edition.name if lab.edition else ""
+    known = course.parameters(lab.package) | {"edition": edition} | dict(more or {})
     try:
         code = compile(condition.strip() or "True", "<condition>", "eval")
     except SyntaxError:

@@ -1,10 +1,10 @@
 """An edition adapts our labs to the rules of one course. It is a folder beside the labs, with:
 
-* `course.toml`, which has the same settings as the file of a user, and lies beneath that file;
+* `course.toml`, which has the same settings as the file of a user. The user's settings are applied after these;
 * `test_SUITE_TOPIC.py` and helpers. These tests join their suite, and replace our tests of the same name;
 * `start/PACKAGE` and `solution/PACKAGE`, if a lab needs another skeleton or reference solution.
 
-It has no assignments. Those of the labs adapt to its settings (`labs/starter/pages.py`).
+An edition has no assignments of its own. The labs' assignments adapt to its settings (`labs/starter/pages.py`).
 """
 
 from pathlib import Path
@@ -28,19 +28,21 @@ def file_of(name: str) -> Path:
 
 def adapt(lab: Lab, edition: Path) -> Lab:
     """Return one of our labs as the edition in this folder has it."""
-    places = {"skeleton": edition / "start", "solution": edition / "solution"}
-    return replace(
-        lab, edition=edition, **{key: place for key, place in places.items() if (place / lab.package).is_dir()}
-    )
+    lab = replace(lab, edition=edition)
+    if (edition / "start" / lab.package).is_dir():
+        lab = replace(lab, skeleton=edition / "start")
+    if (edition / "solution" / lab.package).is_dir():
+        lab = replace(lab, solution=edition / "solution")
+    return lab
 
 
 def has_own_skeleton(lab: Lab) -> bool:
-    """Whether the edition has replaced the skeleton in Python. Ours in Go then does not fit either."""
+    """Whether the edition has replaced the skeleton in Python. Then our skeleton in Go does not fit either."""
     return lab.edition is not None and lab.skeleton.is_relative_to(lab.edition)
 
 
 def texts(lab: Lab) -> dict[Path, Path]:
-    """If the edition has replaced a lab's solution, return the pages and pictures that lie in our own."""
+    """If the edition has replaced a lab's solution, return the pages and pictures from our own solution."""
     if lab.edition is None or not lab.solution.is_relative_to(lab.edition):
         return {}
     ours = read_lab(lab.folder / MANIFEST).solution / lab.package

@@ -36,8 +36,12 @@ class Freedom:
 def load_all(course: Course, folder: Path | None = None) -> dict[str, list[Freedom]]:
     """Return the lists `FREEDOMS` in the `tables`, by lab. Raises `BadUsage`."""
     course.load_modules()
-    found = {lab: [each for file in files for each in _load(file)] for lab, files in tables(course, folder).items()}
-    return {lab: freedoms for lab, freedoms in found.items() if freedoms}
+    by_lab = {}
+    for lab, files in tables(course, folder).items():
+        freedoms = [freedom for file in files for freedom in _load(file)]
+        if freedoms:
+            by_lab[lab] = freedoms
+    return by_lab
 
 
 def _load(table: Path) -> list[Freedom]:
@@ -71,9 +75,9 @@ def _sources(freedom: Freedom, course: Course, lab: Lab) -> dict[Path, Path]:
     files: dict[Path, Path] = {}
     for used in course.used_labs(lab.package):
         reference = used.solution / used.package
-        others = (folder / used.package for folder in solution_folders(freedom, lab))
-        other = next(filter(Path.is_dir, others), None)
-        own = matching(reference, used.given) | matching(other) if other else matching(reference)
+        candidates = [folder / used.package for folder in solution_folders(freedom, lab)]
+        others = [folder for folder in candidates if folder.is_dir()]
+        own = (matching(reference, used.given) | matching(others[0])) if others else matching(reference)
         files |= {used.package / name: file for name, file in own.items()}
     return files
 
@@ -93,11 +97,12 @@ def combine(freedoms: Sequence[Freedom], course: Course, lab: Lab) -> list[list[
     """Divide freedoms into groups that can run as one solution. Each joins the first group that it fits."""
     groups: list[list[Freedom]] = []
     for freedom in freedoms:
-        group = next((each for each in groups if _fits(freedom, each, course, lab)), None)
-        if group is None:
-            groups.append([freedom])
+        for group in groups:
+            if _fits(freedom, group, course, lab):
+                group.append(freedom)
+                break
         else:
-            group.append(freedom)
+            groups.append([freedom])
     return groups
 
 
@@ -113,6 +118,9 @@ def _fits(freedom: Freedom, group: Sequence[Freedom], course: Course, lab: Lab) 
 
 def merged(group: Sequence[Freedom]) -> Freedom:
     """Return the freedoms of a group as one. An edit that several of them share is made once."""
-    edits = dict.fromkeys(edit for each in group for edit in each.edits)
-    suites = dict.fromkeys(suite for each in group for suite in each.suites) if all(e.suites for e in group) else {}
-    return replace(group[0], name="; ".join(each.name for each in group), edits=tuple(edits), suites=tuple(suites))
+    name = "; ".join(freedom.name for freedom in group)
+    edits = dict.fromkeys(edit for freedom in group for edit in freedom.edits)
+    suites = dict.fromkeys(suite for freedom in group for suite in freedom.suites)
+    if not all(freedom.suites for freedom in group):  # a freedom that names no suites affects all of them
+        suites = {}
+    return replace(group[0], name=name, edits=tuple(edits), suites=tuple(suites))

@@ -25,7 +25,9 @@ if TYPE_CHECKING:
 
 Files = dict[Path, Path]
 """The place of each file, by its path in a submission."""
+_COPY_PREFIX: Final = "lab-given-"
 _combined: Final[dict[object, Path]] = {}
+"""The folders that `_written` has made, by the names and versions of their files."""
 _origins: Final[dict[str, Path]] = {}
 """The file that each copy was made from."""
 
@@ -46,7 +48,7 @@ class Given(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     @property
     def stubs(self) -> set[Path]:
         """The editable files of the skeleton."""
-        return set(filter(self.is_editable, self.files))
+        return {name for name in self.files if self.is_editable(name)}
 
     @property
     def empty_folders(self) -> list[Path]:
@@ -61,23 +63,29 @@ class Given(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def own_files(given: Mapping[str, Given], submission: Path) -> dict[str, Files]:
     """Return the files of each lab that a submission has, by package. Raises `BadUsage`.
 
-    Skeletons can share files, as labs 2 and 3 share Paxos. So a lab is recognised by the stubs that no other lab has.
+    Skeletons can share files, as labs 2 and 3 share Paxos. So a lab is recognised by its signs: the stubs that no other
+    lab has.
     """
     files = _files(submission) if given else {}
-    owners = Counter(name for each in given.values() for name in each.stubs)
-    signs = {package: {name for name in each.stubs if owners[name] == 1} for package, each in given.items()}
-    unique = set().union(*signs.values())
-    found = {
-        package: _find(each, signs[package] or each.stubs, files, unique - signs[package])
-        for package, each in given.items()
-    }
-    for package, each in given.items():
-        if not any(found.values()):
-            found[package] = _find(each, each.stubs, files, set())
-    for package, each in given.items():
-        if not any(found.values()):
-            found[package] = _loose(each, files)
-    return {package: own for package, own in found.items() if own}
+    labs_with = Counter(stub for lab in given.values() for stub in lab.stubs)
+    signs = {}
+    for package, lab in given.items():
+        signs[package] = {stub for stub in lab.stubs if labs_with[stub] == 1}
+    all_signs = {stub for stub, count in labs_with.items() if count == 1}
+    by_package = {}
+    for package, lab in given.items():
+        if own := _find(lab, signs[package] or lab.stubs, files, all_signs - signs[package]):
+            by_package[package] = own
+    if by_package:
+        return by_package
+    # The submission has no signs. Take the first lab of which it has any stub, or else any loose files.
+    for package, lab in given.items():
+        if own := _find(lab, lab.stubs, files, set()):
+            return {package: own}
+    for package, lab in given.items():
+        if own := _loose(lab, files):
+            return {package: own}
+    return {}
 
 
 def _find(given: Given, signs: set[Path], files: Files, foreign: set[Path]) -> Files:
@@ -87,16 +95,21 @@ def _find(given: Given, signs: set[Path], files: Files, foreign: set[Path]) -> F
     """
     stubs = given.stubs
 
-    def rank(root: Path) -> tuple[bool, bool, int]:
-        has_work = any(_differ(files[root / stub], given.skeleton / stub) for stub in stubs if root / stub in files)
-        return any(root / sign in files for sign in foreign), not has_work, len(root.parts)
+    def has_work(root: Path) -> bool:
+        return any(_differ(files[root / stub], given.skeleton / stub) for stub in stubs if root / stub in files)
 
-    endings = {sign.parts for sign in signs}
-    roots = {name.parents[len(end) - 1] for name in files for end in endings if name.parts[-len(end) :] == end}
+    def rank(root: Path) -> tuple[bool, bool, int]:
+        has_foreign_sign = any(root / sign in files for sign in foreign)
+        return has_foreign_sign, not has_work(root), len(root.parts)
+
+    roots = set()
+    for sign in signs:
+        depth = len(sign.parts)
+        roots |= {name.parents[depth - 1] for name in files if name.parts[-depth:] == sign.parts}
     if not roots:
         return {}
-    first, *others = sorted(sorted(roots), key=rank)
-    if others and rank(first) == rank(others[0]) and not rank(first)[1]:
+    first, *others = sorted(sorted(roots), key=rank)  # by rank, and then by path
+    if others and rank(first) == rank(others[0]) and has_work(first):
         raise BadUsage(visible(f"both {first} and {others[0]} have this lab's files. Keep one of them"))
     return {name.relative_to(first): file for name, file in files.items() if name.is_relative_to(first)}
 
@@ -104,13 +117,17 @@ def _find(given: Given, signs: set[Path], files: Files, foreign: set[Path]) -> F
 def _loose(given: Given, files: Files) -> Files:
     """If all files lie in one folder, return those that have the name of a stub."""
     stubs = given.stubs
-    found: Files = {}
-    for name in files if len({name.parent for name in files}) == 1 else ():
+    folders = _folders(files)
+    if len(folders) != 1:
+        return {}
+    own: Files = {}
+    for name, file in files.items():
         fitting = sorted(stub for stub in stubs if stub.name == name.name)
         if len(fitting) > 1:
             raise BadUsage(f"{name.name} could be {fitting[0]} or {fitting[1]}. Hand in the files with their folders")
-        found |= dict.fromkeys(fitting, files[name])
-    return found
+        if fitting:
+            own[fitting[0]] = file
+    return own
 
 
 def combined(given: Mapping[str, Given], submission: Path, packages: Sequence[str]) -> Path | None:
@@ -118,33 +135,39 @@ def combined(given: Mapping[str, Given], submission: Path, packages: Sequence[st
 
     The other packages are those that it imports. The folder is the submission itself if that has exactly these files.
     """
-    found, everything = own_files(given, submission), _files(submission)
+    own = own_files(given, submission)
+    everything = _files(submission)
 
-    def counting(package: str) -> Files:
-        if package not in found:
-            return {} if package in given else everything
-        editable = {name: file for name, file in found[package].items() if given[package].is_editable(name)}
+    def files_for(package: str) -> Files:
+        if package not in given:
+            return everything
+        if package not in own:
+            return {}
+        editable = {name: file for name, file in own[package].items() if given[package].is_editable(name)}
         return given[package].files | editable
 
     main, *imported = packages
-    if not (files := counting(main)):
+    files = files_for(main)
+    if not files:
         return None
     for package in imported:
-        others = {name: file for name, file in files.items() if name.parts[0] != package}
-        theirs = {name: file for name, file in counting(package).items() if name.parts[0] == package}
-        if Path(package, "__init__.py") in theirs and not (main in given and (given[main].skeleton / package).is_dir()):
-            files = others | theirs
+        inside = {name: file for name, file in files_for(package).items() if name.parts[0] == package}
+        is_in_skeleton = main in given and (given[main].skeleton / package).is_dir()
+        if Path(package, "__init__.py") in inside and not is_in_skeleton:
+            outside = {name: file for name, file in files.items() if name.parts[0] != package}
+            files = outside | inside
     code = {name for name in everything if name in files or name.suffix not in (".md", ".svg")}
     if code == files.keys() and all(everything[name].read_bytes() == files[name].read_bytes() for name in code):
         return submission
-    return _written(files, found.get(main, everything), given[main].empty_folders if main in given else [])
+    empty_folders = given[main].empty_folders if main in given else []
+    return _written(files, own.get(main, everything), empty_folders)
 
 
 def _written(files: Files, own: Files, empty_folders: list[Path]) -> Path:
     """Return a folder with copies of these files. It stays until this process ends."""
     key = tuple((name, file.absolute(), file.stat().st_ctime_ns) for name, file in files.items())
     if key not in _combined:
-        folder = Path(tempfile.mkdtemp(prefix="lab-given-")).resolve()  # only this user can enter it
+        folder = Path(tempfile.mkdtemp(prefix=_COPY_PREFIX)).resolve()  # only this user can enter it
         atexit.register(shutil.rmtree, folder, ignore_errors=True)
         for empty in empty_folders:
             (folder / "code" / empty).mkdir(parents=True)
@@ -159,22 +182,29 @@ def _written(files: Files, own: Files, empty_folders: list[Path]) -> Path:
 
 def original_paths(text: str) -> str:
     """Replace the paths of copies in a message by those of the student's files."""
-    for copy in sorted(_origins, key=len, reverse=True) if "lab-given-" in text else ():
+    if _COPY_PREFIX not in text:
+        return text
+    for copy in sorted(_origins, key=len, reverse=True):
         text = text.replace(copy, short(_origins[copy]))
     return text
 
 
 def remark(given: Given, own: Files) -> str:
     """Name the student's changes that the tests do not use, or return ""."""
-    files, kinds = given.files, {name.suffix for name in given.stubs}
-    unused = [
-        str(name)
-        for name, file in own.items()
-        if not given.is_editable(name)
-        and (_differ(file, files[name]) if name in files else name.suffix in kinds and name.parent in _folders(files))
-    ]
+    files = given.files
+    suffixes = {name.suffix for name in given.stubs}
+
+    def is_work(name: Path) -> bool:
+        """Whether the student has changed this file, or has added it as code in a folder of the skeleton."""
+        if name in files:
+            return _differ(own[name], files[name])
+        return name.suffix in suffixes and name.parent in _folders(files)
+
+    unused = [str(name) for name in own if not given.is_editable(name) and is_work(name)]
     names = visible(shown_part(", ".join(unused)))
-    return names and f"Your course lets you change only some files. The tests do not use your version of {names}"
+    if not names:
+        return ""
+    return f"Your course lets you change only some files. The tests do not use your version of {names}"
 
 
 def _folders(files: Files) -> set[Path]:
@@ -186,14 +216,14 @@ def _differ(one: Path, other: Path) -> bool:
 
 
 def _files(top: Path, follow_links: bool = False) -> Files:
-    found: Files = {}
+    files: Files = {}
     for parent, folders, names in os.walk(top, followlinks=follow_links):
         folders[:] = sorted(set(folders) - _ignored(parent, folders))
-        paths = (Path(parent, name) for name in sorted(set(names) - _ignored(parent, names)))
-        found |= {
-            path.relative_to(top): path for path in paths if path.is_file() and (follow_links or not path.is_symlink())
-        }
-    return found
+        for name in sorted(set(names) - _ignored(parent, names)):
+            path = Path(parent, name)
+            if path.is_file() and (follow_links or not path.is_symlink()):
+                files[path.relative_to(top)] = path
+    return files
 
 
 def _ignored(parent: str, names: list[str]) -> set[str]:

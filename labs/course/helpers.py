@@ -24,20 +24,28 @@ def suite_files(folder: Path, suite: str) -> tuple[Path, ...]:
 
 def find(name: str, folders: Sequence[Path]) -> Path | None:
     """Return the file of a helper module. Raises `ImportError` if two of these folders have different ones."""
-    files = [file for folder in folders if (file := folder / f"{name}.py").is_file()]
+    files = _files_named(name, folders)
     for other in files[1:]:
         if other.read_bytes() != files[0].read_bytes():
             raise ImportError(f"Python cannot import both {files[0]} and {other}. Rename one of them.", name=name)
-    ours = (file for folder in lab_folders() if (file := folder / f"{name}.py").is_file())
-    return files[0] if files else next(ours, None)
+    if not files:
+        files = _files_named(name, lab_folders())
+    return files[0] if files else None
+
+
+def _files_named(module: str, folders: Iterable[Path]) -> list[Path]:
+    candidates = [folder / f"{module}.py" for folder in folders]
+    return [file for file in candidates if file.is_file()]
 
 
 def needed_by(files: Iterable[Path], folders: Sequence[Path]) -> list[Path]:
     """Return these files, and all helpers and reused tests that they import, directly or not."""
-    found = [file for file in files if file.is_file()]
-    for file in found:
-        found += [each for each in dict.fromkeys(imported_by(file, folders)) if each not in found]
-    return found
+    needed = [file for file in files if file.is_file()]
+    for file in needed:  # the list grows meanwhile
+        for imported in imported_by(file, folders):
+            if imported not in needed:
+                needed.append(imported)
+    return needed
 
 
 def imported_by(file: Path, folders: Sequence[Path]) -> Iterator[Path]:
@@ -55,10 +63,12 @@ def imported_by(file: Path, folders: Sequence[Path]) -> Iterator[Path]:
 
 
 def files_of(modules: Iterable[str], folders: Sequence[Path]) -> Iterator[Path]:
-    """Yield the files of those modules that are helpers. A module may have the name of an earlier release."""
+    """Yield the files of those modules that are helpers. A module may have its name from an earlier release."""
     for module in modules:
         for name in old_modules.MODULES.get(module, module).split():
-            if name.isidentifier() and name not in sys.stdlib_module_names and (file := find(name, folders)):
+            if not name.isidentifier() or name in sys.stdlib_module_names:
+                continue
+            if file := find(name, folders):
                 yield file
 
 
@@ -84,7 +94,10 @@ class _Finder:
 
     def find(self, name: str) -> Path | None:
         """Return the file of a helper module. Raises `ImportError` if the name means two different files."""
-        return find(name, self.folders) or (find(name, self._beside[name]) if name in self._beside else None)
+        file = find(name, self.folders)
+        if file is None and name in self._beside:
+            return find(name, self._beside[name])
+        return file
 
     def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:
         file = self.find(fullname) if path is None else None
@@ -96,14 +109,15 @@ FINDER = _Finder()
 
 def install(folders: Sequence[Path] | None = None) -> None:
     """Let this process import the helpers in these folders, and ours. With None, the folders stay as they are."""
-    FINDER.folders = FINDER.folders if folders is None else folders
+    if folders is not None:
+        FINDER.folders = folders
     if FINDER not in sys.meta_path:
         sys.meta_path.append(FINDER)
 
 
 @contextmanager
 def hidden() -> Iterator[None]:
-    """Let no helper be found, as in the process of a real server. Its `ModuleNotFoundError` explains this."""
+    """Hide all helpers, as in the process of a real server. If one is imported, add a note to the error."""
     sys.meta_path.remove(FINDER)
     try:
         yield

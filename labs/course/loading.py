@@ -24,7 +24,8 @@ def load_tests(file: Path) -> ModuleType:
     module.__file__ = str(file)
     vars(module)[assertions.EXPLAIN] = assertions.explain
     source = file.read_bytes()
-    code = compile(assertions.rewrite(ast.parse(source, file)) if b"assert" in source else source, file, "exec")
+    program = assertions.rewrite(ast.parse(source, file)) if b"assert" in source else source
+    code = compile(program, file, "exec")
     sys.modules[module.__name__] = module
     exec(code, vars(module))
     return module

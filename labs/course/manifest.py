@@ -19,6 +19,8 @@ from labs.support.paths import LABS, lab_folders, packages_folder
 from labs.support.usage import BadUsage
 
 MANIFEST: Final = "manifest.toml"
+_MOST_CHOICES: Final = 20
+"""How many names a suggestion lists."""
 S = TypeVar("S", bound=msgspec.Struct)
 
 
@@ -62,9 +64,9 @@ class Parameter(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_de
     meaning: str
     """One sentence for staff."""
     rules: tuple[str, ...] = ()
-    """The rules on which a default of true or false rests. A course that drops one of them gets the other value."""
+    """For a default of true or false: the rules that it depends on. A course that drops one gets the other value."""
     fixed: bool = False
-    """Whether another value needs another skeleton and reference, as an edition has them."""
+    """Whether another value needs another skeleton and reference solution, which an edition provides."""
 
 
 class ParameterValues(dict[str, Any]):
@@ -96,7 +98,7 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     optional: bool = False
     """Whether the tests only run if the user names them. An optional part of a lab has that lab's package."""
     extra: bool = False
-    """Whether this lab of ours is only in a handout, and in a course with a `course.toml`, if that file names it."""
+    """Whether handouts, and courses with a `course.toml`, have this lab of ours only if that file names it."""
     tutorial: bool = False
     """Whether this is an example. Every course has it, and students get its solution."""
     solution: Path
@@ -150,17 +152,15 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
             return load_module(file or module, importable=module == self.messages)
         except Exception as error:
             frames = traceback.extract_tb(error.__traceback__)
-            line = "".join([f", line {frame.lineno}" for frame in frames if frame.filename == str(file)][-1:])
+            numbers = [frame.lineno for frame in frames if frame.filename == str(file)]
+            line = f", line {numbers[-1]}" if numbers else ""
             raise BadUsage(f"cannot import {file or module}{line}: {type(error).__name__}: {error}") from error
 
 
 def read_lab(file: Path) -> Lab:
     """Read a manifest. Raises `BadUsage`."""
     lab = read_toml(file, Lab, folder=".", solution="solution", skeleton="start", tests=".", mistakes="mistakes")
-    if lab.skeleton == LABS.resolve() / "starter/skeleton":  # earlier releases had the skeletons of all our labs there
-        moved = (each / "start" for each in lab_folders() if (each / "start" / lab.package).is_dir())
-        if not (lab.skeleton / lab.package).is_dir():
-            lab = msgspec.structs.replace(lab, skeleton=next(moved, lab.skeleton))
+    lab = _with_moved_skeleton(lab)
     if not lab.package.isidentifier() or lab.package in ("common", "labs"):
         raise BadUsage(f"{file}: Python cannot import a package {lab.package!r}. Choose a name such as lock_service.")
     if not lab.name.replace("-", "_").isidentifier():
@@ -173,11 +173,22 @@ def read_lab(file: Path) -> Lab:
             raise BadUsage(
                 f"{file}: the parameter {parameter.name!r} has `rules`, so its default must be true or false."
             )
-    for code in filter(None, map(lab.file, (lab.messages, lab.layout, lab.table, lab.history))):
-        if not code.is_file():
+    for module in (lab.messages, lab.layout, lab.table, lab.history):
+        code = lab.file(module)
+        if code and not code.is_file():
             raise BadUsage(f"{file} names {code}, but there is no such file.")
     if (messages := lab.file(lab.messages)) and messages.stem == lab.package:
         raise BadUsage(f"{file}: {messages.name} would hide the package. Rename it to {lab.package}_messages.py.")
+    return lab
+
+
+def _with_moved_skeleton(lab: Lab) -> Lab:
+    """Find the skeleton if the manifest names the folder in which earlier releases had all our skeletons."""
+    if lab.skeleton != LABS.resolve() / "starter/skeleton" or (lab.skeleton / lab.package).is_dir():
+        return lab
+    for folder in lab_folders():
+        if (folder / "start" / lab.package).is_dir():
+            return msgspec.structs.replace(lab, skeleton=folder / "start")
     return lab
 
 
@@ -197,8 +208,10 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
     content: dict[str, Any] = {}
     try:
         content = tomllib.loads(file.read_text(encoding="utf-8-sig"))
-        keys = [key for key in kind.__struct_encode_fields__ if kind is not Lab or key not in ("folder", "edition")]
-        for key in content.keys() - keys:
+        not_in_file = ("folder", "edition") if kind is Lab else ()
+        keys = [key for key in kind.__struct_encode_fields__ if key not in not_in_file]
+        if unknown := content.keys() - keys:
+            key = next(iter(unknown))
             raise ValueError(f"there is no setting {key!r}. {suggestion(key, keys)}")
         return msgspec.convert(defaults | content, kind, dec_hook=path)
     except (OSError, ValueError, msgspec.ValidationError) as error:
@@ -210,22 +223,26 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
 
 def _with_key(message: str, content: dict[str, Any], convert: Callable[[dict[str, Any]], object]) -> str:
     """For a wrong entry in a table, msgspec writes `$.points[...]`. Find its key by trying each entry alone."""
-    table = re.search(r"`\$\.(\w+)\[\.\.\.]", message)
-    if not table:
+    match = re.search(r"`\$\.(\w+)\[\.\.\.]", message)
+    if not match:
         return message
+    table = match[1]
     advice = ". Write numbers without quotes." if re.search(r"`(int|float).*got `str`", message) else ""
-    for key, value in content[table[1]].items():
+    for key, value in content[table].items():
         try:
-            convert(content | {table[1]: {key: value}})
+            convert(content | {table: {key: value}})
         except msgspec.ValidationError as error:
             if str(error) == message:
-                return f"{key!r} in [{table[1]}]: {message.replace('[...]', f'.{key}', 1)}{advice}"
+                with_key = message.replace("[...]", f".{key}", 1)
+                return f"{key!r} in [{table}]: {with_key}{advice}"
     return message
 
 
 def course_hint(folder: Path) -> str:
     """Return a sentence about `--course` if the folder has a manifest, or else ""."""
-    return f" For the lab that is described in {folder}, add --course {folder}." * os.path.isfile(folder / MANIFEST)
+    if not os.path.isfile(folder / MANIFEST):
+        return ""
+    return f" For the lab that is described in {folder}, add --course {folder}."
 
 
 def suggestion(wrong: str, names: Iterable[str]) -> str:
@@ -235,4 +252,5 @@ def suggestion(wrong: str, names: Iterable[str]) -> str:
     choices = list(dict.fromkeys(names))
     if close := get_close_matches(wrong, choices, n=1):
         return f"Did you mean {close[0]!r}?"
-    return f"Choose one of {', '.join(choices[:20])}{', …' if len(choices) > 20 else '.'}"
+    ending = ", …" if len(choices) > _MOST_CHOICES else "."
+    return f"Choose one of {', '.join(choices[:_MOST_CHOICES])}{ending}"

@@ -38,15 +38,18 @@ class Edit(NamedTuple):
 
     def apply(self, text: str) -> str:
         """Return the text of the file with this change. Raises `ValueError` if `old` does not occur exactly once."""
-        old, new = (dedent(lines).strip("\n") for lines in (self.old, self.new))
+        old = dedent(self.old).strip("\n")
+        new = dedent(self.new).strip("\n")
         if not old:
             return f"{text}\n{new}\n"
+        # The first line may have any indentation. The other lines must begin with the same one.
         pattern = "\n".join(rf"(?P=indent){re.escape(line)}" if line else "" for line in old.split("\n"))
         pattern = pattern.replace("(?P=indent)", "^(?P<indent> *)", 1) + "$"
-        found = list(re.finditer(pattern, text, re.MULTILINE))
-        if len(found) != 1:
-            raise ValueError(f"{self.file} holds this {len(found)} times, expected once, as whole lines:\n{old}")
-        return text[: found[0].start()] + indent(new, found[0]["indent"]) + text[found[0].end() :]
+        matches = list(re.finditer(pattern, text, re.MULTILINE))
+        if len(matches) != 1:
+            raise ValueError(f"{self.file} holds this {len(matches)} times, expected once, as whole lines:\n{old}")
+        match = matches[0]
+        return text[: match.start()] + indent(new, match["indent"]) + text[match.end() :]
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,38 +78,47 @@ def load(table: Path) -> list[Mistake]:
     mistakes = read_table(table).get("MISTAKES", [])
     if not isinstance(mistakes, list | tuple) or not all(isinstance(each, Mistake) for each in mistakes):
         raise BadUsage(f"MISTAKES in {table} must be a list of Mistake")
-    for each in (each for each in mistakes if isinstance(each.caught_by, str) or isinstance(each.edits, Edit)):
-        raise BadUsage(f"{table}, {each.name!r}: the edits and the tests must be tuples. Add a comma, as in (x,)")
+    for each in mistakes:
+        if isinstance(each.caught_by, str) or isinstance(each.edits, Edit):
+            raise BadUsage(f"{table}, {each.name!r}: the edits and the tests must be tuples. Add a comma, as in (x,)")
     return list(mistakes)
 
 
 def tables(course: Course, folder: Path | None = None) -> dict[str, list[Path]]:
     """Return the files with the tables of each lab: those in its own folder for mistakes, or those in `folder`.
 
-    There, the table of a lab is `LAB.py` or `LAB_PART.py`. If the course has only one lab, any name will do.
+    In `folder`, the table of a lab is `LAB.py` or `LAB_PART.py`. If the course has only one lab, any name will do.
     """
     if folder is None:
-        return {lab.name: files for lab in course.labs if (files := sorted(lab.mistakes.glob("*.py")))}
-    found: dict[str, list[Path]] = {}
-    only = course.main_labs[0].name if len(course.main_labs) == 1 else ""
+        own_tables = {lab.name: sorted(lab.mistakes.glob("*.py")) for lab in course.labs}
+        return {lab: files for lab, files in own_tables.items() if files}
+    by_lab: dict[str, list[Path]] = {}
     for file in sorted(folder.glob("*.py")):
-        named = [lab.name for lab in course.labs if f"{file.stem}_".startswith(f"{lab.name}_")]
-        if name := max(named, key=len, default=only if re.search(b"MISTAKES|FREEDOMS", file.read_bytes()) else ""):
-            found.setdefault(name, []).append(file)
-    return found
+        is_table = re.search(b"MISTAKES|FREEDOMS", file.read_bytes())
+        names = [lab.name for lab in course.labs if f"{file.stem}_".startswith(f"{lab.name}_")]
+        if names:
+            by_lab.setdefault(max(names, key=len), []).append(file)
+        elif is_table and len(course.main_labs) == 1:
+            by_lab.setdefault(course.main_labs[0].name, []).append(file)
+    return by_lab
 
 
 def load_all(course: Course, folder: Path | None = None) -> dict[str, list[Mistake]]:
     """Return the mistakes in the `tables`, by lab. Raises `BadUsage`."""
     course.load_modules()
-    found = {lab: [each for file in files for each in load(file)] for lab, files in tables(course, folder).items()}
-    return {lab: mistakes for lab, mistakes in found.items() if mistakes}
+    by_lab = {}
+    for lab, files in tables(course, folder).items():
+        mistakes = [mistake for file in files for mistake in load(file)]
+        if mistakes:
+            by_lab[lab] = mistakes
+    return by_lab
 
 
 def load_kinds(course: Course, folder: Path | None = None) -> dict[str, MistakeKind]:
     """Return the `KINDS` of all `tables`, and of a `kinds.py` in `folder`. Raises `BadUsage`."""
-    files = [file for each in tables(course, folder).values() for file in each]
-    files += folder.glob("kinds.py") if folder else []
+    files = [file for lab_files in tables(course, folder).values() for file in lab_files]
+    if folder:
+        files += folder.glob("kinds.py")
     return {name: kind for file in files for name, kind in read_table(file).get("KINDS", {}).items()}
 
 

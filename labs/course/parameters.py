@@ -1,6 +1,6 @@
 """Check the `[parameters]` of a course against the declarations in the manifests.
 
-None of the faults is an error, because a hidden test or a lab of an earlier release may read any parameter.
+Every problem is only a warning, because a hidden test or a lab of an earlier release may read any parameter.
 """
 
 from collections.abc import Iterator
@@ -27,7 +27,9 @@ def warnings(course: Course) -> Iterator[str]:
 
 def _conflicts(name: str, value: Setting, course: Course) -> Iterator[str]:
     """Yield a sentence for each lab in which this value needs a dropped rule, or another skeleton."""
-    declarations = [(lab, each) for lab in course.labs for each in lab.parameters if each.name == name]
+    declarations = []
+    for lab in course.labs:
+        declarations += [(lab, parameter) for parameter in lab.parameters if parameter.name == name]
     for lab, parameter in declarations:
         dropped = sorted(course.dropped_rules(lab).intersection(parameter.rules))
         if dropped and value == parameter.default:

@@ -5,6 +5,7 @@ import re
 import sys
 import sysconfig
 import traceback
+from collections.abc import Callable
 from pathlib import Path
 from types import FrameType
 from typing import Final
@@ -14,22 +15,25 @@ from common.wire import encodable
 from labs.course import built_in
 
 _ROOT: Final = str(Path(__file__).parents[2]) + os.sep
-_OWN: Final = tuple(
-    os.path.join(_ROOT, folder, "")
-    for folder in (
-        "labs/graded",
-        "labs/tutorial",
-        *(each for lab in built_in() for each in (lab.package, f"labs/{lab.name}")),
-    )
-)
+
+
+def _own_prefixes() -> tuple[str, ...]:
+    folders = ["labs/graded", "labs/tutorial"]
+    for lab in built_in():
+        folders += [lab.package, f"labs/{lab.name}"]
+    return tuple(os.path.join(_ROOT, folder, "") for folder in folders)
+
+
+_OWN: Final = _own_prefixes()
 """If tests and servers are installed in the same folder as the harness, their paths begin like this."""
 _FOREIGN: Final = (
     os.path.dirname(os.__file__) + os.sep,
     sysconfig.get_path("purelib") + os.sep,
     os.path.join(_ROOT, "labs", ""),
     os.path.join(_ROOT, "common", ""),
-    "<",
+    "<",  # as in "<frozen runpy>"
 )
+"""The paths of Python, of installed packages and of the harness begin like this."""
 
 
 def is_own_code(file: str) -> bool:
@@ -66,8 +70,8 @@ ERROR: Final = re.compile(
     re.MULTILINE,
 )
 """Matches the beginning of an error message in the log of a stopped server."""
-_FRAME: Final = re.compile(r'^([ |]*)File "(.+)", line \d+,? in .+\n?(?:\1  .*\n?)*', re.MULTILINE)
-_GO_FRAME: Final = re.compile(r"^.+\n[ \t]+(\S.*\.(?:go|s)):\d+(?: .*)?(?:\n|\Z)", re.MULTILINE)
+_FRAME: Final = re.compile(r'^([ |]*)File "(?P<file>.+)", line \d+,? in .+\n?(?:\1  .*\n?)*', re.MULTILINE)
+_GO_FRAME: Final = re.compile(r"^.+\n[ \t]+(?P<file>\S.*\.(?:go|s)):\d+(?: .*)?(?:\n|\Z)", re.MULTILINE)
 _GO_FOREIGN: Final = re.compile(r"/|kit/")
 """The Go kit gives the files of a submission relative paths. Those of Go itself are absolute."""
 
@@ -77,9 +81,14 @@ _OTHER_PLACE: Final = re.compile(r"(?:^[ \t]+|\bat )(\S+\.(?:go|py)):(\d+)", re.
 
 
 def place_in_log(text: str) -> str:
-    """Return the line at which a server has stopped, as `file:line`, from what it wrote. Empty if there is none."""
-    places = _PYTHON_PLACE.findall(text)[-1:] or _OTHER_PLACE.findall(text)[:1]  # Go prints the innermost line first
-    return ":".join(places[0]) if places else ""
+    """Return the line at which a server has stopped, as `file:line`. Return "" if its log does not show it."""
+    if places := _PYTHON_PLACE.findall(text):
+        file, line = places[-1]
+    elif places := _OTHER_PLACE.findall(text):
+        file, line = places[0]  # Go prints the innermost line first
+    else:
+        return ""
+    return f"{file}:{line}"
 
 
 def own_lines(text: str) -> str:
@@ -88,8 +97,11 @@ def own_lines(text: str) -> str:
     If there are no other lines, keep all.
     """
     text = encodable(text)
-    if any(not _GO_FOREIGN.match(frame[1]) for frame in _GO_FRAME.finditer(text)):
-        text = _GO_FRAME.sub(lambda frame: "" if _GO_FOREIGN.match(frame[1]) else frame[0], text)
-    if not any(is_own_code(frame[2]) for frame in _FRAME.finditer(text)):
+    text = _only_own_frames(text, _GO_FRAME, lambda file: not _GO_FOREIGN.match(file))
+    return _only_own_frames(text, _FRAME, is_own_code)
+
+
+def _only_own_frames(text: str, frames: re.Pattern[str], is_own: Callable[[str], bool]) -> str:
+    if not any(is_own(frame["file"]) for frame in frames.finditer(text)):
         return text
-    return _FRAME.sub(lambda frame: frame[0] if is_own_code(frame[2]) else "", text)
+    return frames.sub(lambda frame: frame[0] if is_own(frame["file"]) else "", text)

@@ -12,17 +12,16 @@ from labs.support.paths import LABS, lab_folders, packages_folder
 def version(course: Course) -> str:
     """Return a hash of all code that decides about points. It is the same in a checkout, a wheel and their handouts."""
     parts = ("grade", "handout", "mistakes", "benchmark", "checking.py", "graded", "runner/pytest_entry")
-    others = [*(LABS / name for name in parts), *lab_folders()]
-    files = {
-        str(file.relative_to(packages_folder())): file
-        for file in (*all_files(packages_folder() / "common"), *all_files(LABS))
-        if file.suffix in (".py", ".go") and not any(map(file.is_relative_to, others))
-    }
+    left_out = [LABS / name for name in parts]
+    left_out += lab_folders()
+    files = {}
+    for file in (*all_files(packages_folder() / "common"), *all_files(LABS)):
+        if file.suffix in (".py", ".go") and not any(file.is_relative_to(path) for path in left_out):
+            files[str(file.relative_to(packages_folder()))] = file
     for lab in course.for_students().labs:
-        code = [*(file for suite in lab.suites for file in suite.files), lab.file(lab.messages), lab.file(lab.history)]
-        files |= {
-            f"{lab.name}/{file.name}": file for file in helpers.needed_by(filter(None, code), course.helper_folders)
-        }
+        code = [file for suite in lab.suites for file in suite.files]
+        code += [file for file in (lab.file(lab.messages), lab.file(lab.history)) if file]
+        files |= {f"{lab.name}/{file.name}": file for file in helpers.needed_by(code, course.helper_folders)}
         files |= {f"{lab.name}/{file.name}": file for file in lab.folder.glob("go/roles/*.go")}
         files |= {f"{lab.name}/variants/{file.name}": file for file in lab.folder.glob("go/variants/*.go")}
     if edition := course.settings.edition:

@@ -44,7 +44,7 @@ BUILD_ENVIRONMENT: Final = {
     "GOSUMDB": "off",
     "GOTOOLCHAIN": "local",
     "GOWORK": "off",
-    # Only the race detector uses a C compiler. Some builds of Go would look for one under the name that built them.
+    # Only the race detector uses a C compiler. Without CC, some builds of Go look for the compiler that built them.
     "CGO_ENABLED": "1",
     "CC": "cc",
 }
@@ -53,6 +53,10 @@ OLDEST: Final = 19
 LARGEST: Final = 16 * 2**20
 """The most bytes of source that are read from a submission."""
 
+_DEFAULT_VERSION: Final = 21
+"""The N of the Go 1.N that we assume for a submission that names no version."""
+_LARGEST_GO_MOD: Final = 2**16
+_LONGEST_IMPORT: Final = 500
 _HERE: Final = Path(__file__).parent
 _MODULE: Final = "labs"
 _GO_MOD: Final = Path("go.mod")
@@ -68,14 +72,16 @@ _STANDARD: Final = re.compile(
 
 def build_words(race: bool) -> tuple[str, ...]:
     """Return the command that builds `COMMAND`, in a folder with `sources`."""
-    return ("go", "build", *["-race"] * race, TAGS, "-o", COMMAND[0], "./kit/main")
+    options = ("-race", TAGS) if race else (TAGS,)
+    return ("go", "build", *options, "-o", COMMAND[0], "./kit/main")
 
 
 def missing_compiler(folder: Path, oldest: int = OLDEST) -> str:
     """Name the Go that a submission needs, if this machine lacks it. Otherwise return ""."""
-    installed, wanted = installed_version(), _wanted_version(_go_mod(folder))
-    if wanted and int(wanted[2]) > max(installed, oldest):  # patch releases do not change the language
-        return f"Go {wanted[1]} or newer (see its go.mod)"
+    installed = installed_version()
+    wanted = _wanted_version(_go_mod(folder))
+    if wanted and int(wanted["minor"]) > max(installed, oldest):  # patch releases do not change the language
+        return f"Go {wanted['version']} or newer (see its go.mod)"
     return "" if installed >= oldest else f"Go 1.{OLDEST} or newer"
 
 
@@ -88,30 +94,27 @@ def installed_version() -> int:
 @cache
 def _version_of(program: str) -> int:
     environment = os.environ | BUILD_ENVIRONMENT
-    said = subprocess.run([program, "version"], cwd="/", env=environment, capture_output=True, check=False).stdout
-    found = re.search(rb"go1\.(\d+)", said)
-    return int(found[1]) if found else -1
+    output = subprocess.run([program, "version"], cwd="/", env=environment, capture_output=True, check=False).stdout
+    match = re.search(rb"go1\.(\d+)", output)
+    return int(match[1]) if match else -1
 
 
 def _go_mods(folder: Path) -> list[Path]:
-    return [
-        file
-        for file in (Path("src", _GO_MOD), _GO_MOD)
-        if file in _entries(folder, file.parent) and _is_file(folder, file)
-    ]
+    places = (Path("src", _GO_MOD), _GO_MOD)
+    return [file for file in places if file in _entries(folder, file.parent) and _is_file(folder, file)]
 
 
 def _go_mod(folder: Path) -> str:
     """Return the submission's `go.mod` without its comments, or "" if it has none."""
     for file in _go_mods(folder):
         with suppress(OSError), (folder / file).open(encoding="utf-8-sig", errors="replace") as stream:
-            return re.sub("//.*", "", stream.read(2**16))
+            return re.sub("//.*", "", stream.read(_LARGEST_GO_MOD))
     return ""
 
 
 def _wanted_version(go_mod: str) -> re.Match[str] | None:
-    """Find the line "go 1.22.9". The groups are "1.22.9" and "22"."""
-    return re.search(r"^[ \t]*go[ \t]+(1\.(\d{1,3})[\w.]{0,9})", go_mod, re.MULTILINE)
+    """Find the line "go 1.22.9". Its `version` is "1.22.9", and its `minor` is "22"."""
+    return re.search(r"^[ \t]*go[ \t]+(?P<version>1\.(?P<minor>\d{1,3})[\w.]{0,9})", go_mod, re.MULTILINE)
 
 
 def _go_mod_of_copy(own: str) -> bytes:
@@ -120,9 +123,11 @@ def _go_mod_of_copy(own: str) -> bytes:
     Go 1.19 changed the meaning of no older program. Without a `go.mod`, Go assumes 1.21, or its own older version.
     """
     if wanted := _wanted_version(own):
-        version = int(wanted[2])
+        version = int(wanted["minor"])
+    elif shutil.which("go"):
+        version = min(_DEFAULT_VERSION, installed_version())
     else:
-        version = min(21, installed_version()) if shutil.which("go") else 21
+        version = _DEFAULT_VERSION
     blocks = re.findall(r"^[ \t]*godebug\b[ \t]*(\([^()]*\)|.*)", own, re.MULTILINE)
     settings = [f"godebug {each}\n" for each in " ".join(blocks).split() if re.fullmatch(r"\w+=[\w.]+", each)]
     return f"module {_MODULE}\n\ngo 1.{max(version, OLDEST)}\n{''.join(settings)}".encode()
@@ -135,7 +140,9 @@ def is_root(folder: Path) -> bool:
 
 def offers(lab: Lab, folder: Path) -> bool:
     """Whether the submission has this lab in Go."""
-    return _base(lab, folder) is not None and not any(each.lines("absent") for each in variants_of(lab, folder))
+    if _base(lab, folder) is None:
+        return False
+    return not any(variant.lines("absent") for variant in variants_of(lab, folder))
 
 
 def variants_of(lab: Lab, folder: Path) -> list[GoVariant]:
@@ -145,14 +152,16 @@ def variants_of(lab: Lab, folder: Path) -> list[GoVariant]:
 
     @cache
     def code_of(package: str) -> bytes:
-        pieces, room = [], LARGEST
+        pieces = []
+        room = LARGEST
         for file in _go_files(folder, base / package):
             with suppress(OSError), (folder / file).open("rb") as stream:  # the build reports unreadable files
                 pieces.append(stream.read(room))
                 room -= len(pieces[-1])
         return b"\n".join(map(without_comments, pieces))
 
-    return [each for each in map(GoVariant, sorted(lab.folder.glob("go/variants/*.go"))) if each.fits(code_of)]
+    variants = (GoVariant(file) for file in sorted(lab.folder.glob("go/variants/*.go")))
+    return [variant for variant in variants if variant.fits(code_of)]
 
 
 def own_files(labs: Sequence[Lab], folder: Path) -> list[Path]:
@@ -169,7 +178,8 @@ def skeleton(labs: Sequence[Lab]) -> dict[Path, Path]:
     """Return the source of each file of a new submission, by its path in the submission."""
     files = {file.relative_to(_HERE): file for file in (_HERE / _GO_MOD, _HERE / _KIT / "kit.go")}
     files |= {file.relative_to(_HERE): file for file in (_HERE / _KIT / "internal").rglob("*.go")}
-    for start in (lab.folder / "go" / "start" for lab in labs):
+    for lab in labs:
+        start = lab.folder / "go" / "start"
         files |= {file.relative_to(start): file for file in start.rglob("*.go")}
     return dict(sorted(files.items()))
 
@@ -180,8 +190,12 @@ def kit_for_simulation() -> dict[Path, bytes]:
 
 
 def _kit(top: Path) -> dict[Path, bytes]:
-    files = {file.relative_to(top): file for file in sorted((top / _KIT).rglob("*.go"))}
-    return {path: rewrite(path, file.read_bytes(), str) for path, file in files.items()}
+    """Return the files of `top/kit`. Their imports stay the same, but they get the line directive of `rewrite`."""
+    files = {}
+    for file in sorted((top / _KIT).rglob("*.go")):
+        name = file.relative_to(top)
+        files[name] = rewrite(name, file.read_bytes(), lambda path: path)
+    return files
 
 
 class _GoSources:
@@ -195,7 +209,9 @@ class _GoSources:
         self.files = _kit(_HERE)
         self.own: dict[Path, bytes] = {}
         """The files that were read from the submission, unchanged."""
-        self._labs, self._folder, self._base = labs, folder, base
+        self._labs = labs
+        self._folder = folder
+        self._base = base
         self._room = LARGEST
         self._packages: list[Path] = []
         self._variants = {each.name: each for each in variants_of(labs[0], folder)}
@@ -212,9 +228,12 @@ class _GoSources:
         lacking = []
         for name, variant in self._variants.items():
             self._add(_KIT / "main" / name, variant.source)
-        for role in (each for each in _roles(self._labs[0]) if each.name not in self._variants):
-            source, package = role.read_bytes(), self._base / role.stem
-            code = b"\n".join(map(self._read, _go_files(self._folder, package)))
+        for role in _roles(self._labs[0]):
+            if role.name in self._variants:
+                continue
+            source = role.read_bytes()
+            package = self._base / role.stem
+            code = b"\n".join(self._read(file) for file in _go_files(self._folder, package))
             needs = re.search(rb"^//lab:needs (\w+)", source, re.MULTILINE)
             if not code:
                 lacking.append(f"It lacks the package {package}.")
@@ -246,7 +265,8 @@ class _GoSources:
             if package.is_relative_to(_KIT):
                 return f"{_MODULE}/{package.as_posix()}"
             if package in self._packages or _go_files(self._folder, package):
-                self._packages += [package] * (package not in self._packages)
+                if package not in self._packages:
+                    self._packages.append(package)
                 return f"{_MODULE}/{package.as_posix()}"
         name = posixpath.basename(path)
         for lab in self._labs[1:]:
@@ -262,19 +282,21 @@ class _GoSources:
         if path.startswith("."):
             path = posixpath.normpath(posixpath.join(file.parent.as_posix(), path))
         parts = path.split("/")
-        if len(path) > 500 or not all(re.fullmatch(r"\w[\w.~+-]*", part) for part in parts):
+        if len(path) > _LONGEST_IMPORT or not all(re.fullmatch(r"\w[\w.~+-]*", part) for part in parts):
             return []
         return [top.joinpath(*parts[skipped:]) for skipped in range(len(parts)) for top in (self._base, Path())]
 
     def _add_embedded(self, file: Path) -> None:
         """Add the data files that the lines `//go:embed` of a file name."""
         lines = re.findall(r"^[ \t]*//go:embed (.*)", self.own[file].decode(errors="replace"), re.MULTILINE)
-        patterns = {
-            each.strip('"`').removeprefix("all:") for each in re.findall(r'"[^"]+"|`[^`]+`|\S+', " ".join(lines))
-        }
-        for data in _files_below(self._folder, file.parent) if patterns else ():
+        words = re.findall(r'"[^"]+"|`[^`]+`|\S+', " ".join(lines))
+        patterns = {word.strip('"`').removeprefix("all:") for word in words}
+        if not patterns:
+            return
+        for data in _files_below(self._folder, file.parent):
             inner = data.relative_to(file.parent)
-            if any(fnmatchcase(each.as_posix(), pattern) for each in (inner, *inner.parents) for pattern in patterns):
+            paths = [path.as_posix() for path in (inner, *inner.parents)]  # a pattern may name a whole folder
+            if any(fnmatchcase(path, pattern) for path in paths for pattern in patterns):
                 self.files.setdefault(data, self._read(data))
 
     def _read(self, file: Path) -> bytes:
@@ -286,7 +308,7 @@ class _GoSources:
                 raise BadUsage(f"cannot read {self._folder / file}: {error.strerror}") from None
             self._room -= len(self.own[file])
             if self._room < 0:
-                raise BadUsage(f"{self._folder} has more than {LARGEST >> 20} MiB of Go. Remove generated files.")
+                raise BadUsage(f"{self._folder} has more than {LARGEST // 2**20} MiB of Go. Remove generated files.")
         return self.own[file]
 
 
@@ -296,8 +318,11 @@ def _roles(lab: Lab) -> list[Path]:
 
 def _base(lab: Lab, folder: Path) -> Path | None:
     """Return the folder of the submission that contains the lab's packages, or None if there is none."""
-    bases = [Path()] * _is_file(folder, _GO_MOD) + [Path("src")]
-    return next((base for base in bases for role in _roles(lab) if _go_files(folder, base / role.stem)), None)
+    bases = [Path(), Path("src")] if _is_file(folder, _GO_MOD) else [Path("src")]
+    for base in bases:
+        if any(_go_files(folder, base / role.stem) for role in _roles(lab)):
+            return base
+    return None
 
 
 def _go_files(folder: Path, package: Path) -> list[Path]:
@@ -308,7 +333,10 @@ def _go_files(folder: Path, package: Path) -> list[Path]:
 
 def _files_below(folder: Path, inner: Path) -> Iterator[Path]:
     for entry in _entries(folder, inner):
-        yield from [entry] if _is_file(folder, entry) else _files_below(folder, entry)
+        if _is_file(folder, entry):
+            yield entry
+        else:
+            yield from _files_below(folder, entry)
 
 
 def _entries(folder: Path, inner: Path) -> list[Path]:

@@ -17,16 +17,22 @@ def rewrite(file: Path, source: bytes, replace: Callable[[str], str]) -> bytes:
 
     A line directive after the imports makes panics show `file`, and not the path of the copy that was built.
     """
-    pieces, copied, end = [], 0, 0
+    pieces = []
+    copied = 0  # the source up to this position is in `pieces`
+    end = 0  # of the last token of the header
     for token in _header(source):
         end = token.end()
         path = token[0][1:-1].decode(errors="replace")
-        if token["path"] and path.isprintable() and (new := replace(path)) != path:
+        if not token["path"] or not path.isprintable():
+            continue
+        new = replace(path)
+        if new != path:
             pieces += [source[copied : token.start()], f'"{new}"'.encode()]
             copied = end
     pieces.append(source[copied:end])
     if end and re.fullmatch(r"[\w./ -]+", file.as_posix()):
-        line, column = source.count(b"\n", 0, end) + 1, end - source.rfind(b"\n", 0, end)
+        line = source.count(b"\n", 0, end) + 1
+        column = end - source.rfind(b"\n", 0, end)
         pieces.append(f"/*line {file.as_posix()}:{line}:{column}*/".encode())
     return b"".join([*pieces, source[end:]])
 
@@ -41,12 +47,13 @@ def _header(source: bytes) -> Iterator[re.Match[bytes]]:
         for token in tokens:
             yield token
             is_group = is_group or token[0] == b"("
-            if keyword[0] == b"package" or (token[0] == b")" if is_group else token["path"]):
+            ends_import = token[0] == b")" if is_group else bool(token["path"])
+            if keyword[0] == b"package" or ends_import:
                 break
 
 
 def _tokens(source: bytes) -> Iterator[re.Match[bytes]]:
-    position = len(_BOM) * source.startswith(_BOM)
+    position = len(_BOM) if source.startswith(_BOM) else 0
     while token := _TOKEN.match(source, position):
         position = token.end()
         if not token["skip"]:

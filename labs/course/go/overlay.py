@@ -10,6 +10,8 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 ADDED: Final = Path(__file__).parent / "simulation" / "runtime" / "lab.go"
+_FAR_FUTURE: Final = 1000
+"""A number greater than the N of any Go 1.N."""
 
 
 class DoesNotFit(Exception):
@@ -23,14 +25,15 @@ class LibraryEdit(NamedTuple):
     pattern: str
     """It must occur at least once."""
     replacement: str
-    versions: range = range(1000)
+    versions: range = range(_FAR_FUTURE)
     """The N of each Go 1.N that needs it."""
 
 
 _RANDOM: Final = r"^func (?:fastrand|fastrand64|rand|cheaprand|bootstrapRand)\(\) (uint\d\d) \{"
 _SEEDED: Final = r"\g<0> return \1(labRand());"
 _BEFORE_22: Final = range(22)
-_SINCE_22: Final = range(22, 1000)
+_BEFORE_23: Final = range(23)
+_SINCE_22: Final = range(22, _FAR_FUTURE)
 
 EDITS: Final = (
     # There is only one thread. Even an idle one would change the addresses in the heap from run to run.
@@ -39,7 +42,7 @@ EDITS: Final = (
     LibraryEdit("runtime/proc.go", r"^func (Lock|Unlock|lock|unlock)OSThread\(\) \{", r"\g<0> return;"),
     LibraryEdit("runtime/debug.go", r"^func GOMAXPROCS\((\w+) int\) int \{", r"\g<0> \1 = 0;"),
     LibraryEdit(
-        "runtime/mgc.go", r"notetsleepg\(&(work.bgMarkReady), -1\)", r"for \1.key == 0 { Gosched() }", range(23)
+        "runtime/mgc.go", r"notetsleepg\(&(work.bgMarkReady), -1\)", r"for \1.key == 0 { Gosched() }", _BEFORE_23
     ),
     LibraryEdit("os/signal/signal.go", r"^func Notify\(.*\{", r"\g<0> return;"),
     # A step ends when the scheduler has nothing to run. Go has this hook for WebAssembly.
@@ -54,10 +57,10 @@ EDITS: Final = (
     LibraryEdit("math/rand/v2/rand.go", r"^(//go:linkname \w+) runtime\.rand$", r"\1 runtime.LabRand", _SINCE_22),
     LibraryEdit("runtime/time_fake.go", r"return faketime / 1e9, .*", "return labNow()"),
     LibraryEdit("os/exec.go", r"syscall\.Getpid\(\)", "runtime.LabPid()"),
-    # Output is counted. Its lock would block the handler of the signal with which the watchdog asks for the stacks.
+    # Count each write instead of locking. The lock would block the signal handler that prints stacks for the watchdog.
     LibraryEdit("runtime/time_fake.go", r"\block\(&faketimeState\.lock\)", "LabPrints++"),
     LibraryEdit("runtime/time_fake.go", r"\bunlock\(&faketimeState\.lock\)", ""),
-    # The harness learns when the program reaches for the real world, or exits.
+    # The harness learns when the program uses a file or a socket, starts another program, or exits.
     LibraryEdit("os/file.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("file", name, 0)'),
     LibraryEdit("os/file.go", r"^func (?:Mkdir|Rename)\((\w+).*\{", r'\g<0> runtime.LabBefore("file", \1, 0);'),
     LibraryEdit("os/exec.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("program", name, 0)'),
@@ -69,7 +72,9 @@ EDITS: Final = (
 def changed_files(library: Path, version: int) -> dict[Path, bytes]:
     """Return the new content of files in `library`, the folder `src` of Go 1.`version`. Raises `DoesNotFit`."""
     files = {Path("runtime", ADDED.name): ADDED.read_bytes()}
-    for edit in (each for each in EDITS if version in each.versions):
+    for edit in EDITS:
+        if version not in edit.versions:
+            continue
         file = Path(edit.file)
         try:
             text = files.get(file) or (library / file).read_bytes()

@@ -14,18 +14,18 @@ class GoProgram(msgspec.Struct):
     folder: str
     """The folder in which it was built. It has the source."""
     version: str
-    """Such as "go1.22.9 linux/amd64". A seed is the same run only with the same version."""
+    """Such as "go1.22.9 linux/amd64". A seed repeats a run only with the same version."""
     parameters: dict[str, Any] = {}
     """The test parameters that follow from its skeleton."""
 
 
 def environment(seed: int, now: int = EPOCH, lives: int = 0) -> dict[str, str]:
-    """Return the whole environment of a simulated process. A variable of the user would change its heap."""
+    """Return the whole environment of a simulated process. The user's variables would change its heap."""
     return {
         "LAB_SEED": str(seed),
         "LAB_NOW": str(now),
         "LAB_LIVES": str(lives),
         "GOMAXPROCS": "1",
-        "GODEBUG": "asyncpreemptoff=1,cpu.all=off",  # with the processor's AES, a map has another order
+        "GODEBUG": "asyncpreemptoff=1,cpu.all=off",  # the processor's AES would change the order of maps
         "TZ": "UTC",
     }

@@ -26,6 +26,7 @@ RUNNING: Final = "is running"
 IN_SYSTEM_CALL: Final = "is in a system call"
 LOOPING: Final = "is in a busy loop"
 
+_LONGEST_LINE: Final = 1000
 _PLACE: Final = re.compile(r"\s+(\S.*\.go):(\d{1,9})\b")
 _IN_SIMULATION: Final = {"lockstep.nap(": LOOPING, "lockstep.beLate(": "comes late to a Lock"}
 """The activity of a goroutine that has this function anywhere in its stack."""
@@ -42,16 +43,16 @@ _ACTIVITIES: Final = {
     "[select": "waits in a select",
     "[sleep": "sleeps",
 }
-"""The first of these that is in a goroutine's state, or in the function that the solution has called, decides.
+"""The activity of a goroutine with this text in its state, or in the function that the solution has called.
 
-The state is not enough: Go 1.19 has the same one for a mutex and a WaitGroup.
+The first match counts. The state is not enough: Go 1.19 has the same one for a mutex and a WaitGroup.
 """
 
 
 def goroutines(text: str) -> list[Task]:
     """Return the goroutines that are in the solution's own code, or that it has started."""
-    found = (_goroutine(stack) for stack in text.split("\n\n") if BEGINNING.match(stack))
-    return [each for each in found if each.places]
+    tasks = [_goroutine(stack) for stack in text.split("\n\n") if BEGINNING.match(stack)]
+    return [task for task in tasks if task.places]
 
 
 def with_lines(tasks: list[Task], source: Path) -> list[Task]:
@@ -64,9 +65,14 @@ def with_lines(tasks: list[Task], source: Path) -> list[Task]:
 
 
 def where(tasks: list[Task]) -> str:
-    """Describe the innermost lines of the first of these goroutines. Each begins with a line break."""
-    places = tasks[0].places[::-1][:MOST_PLACES] if tasks else []
-    return "".join(f"\n  {'called from' if depth else 'at'} {place}" for depth, place in enumerate(places))
+    """Describe the innermost lines of the first of these goroutines. Each line begins with a line break."""
+    if not tasks:
+        return ""
+    innermost_first = tasks[0].places[::-1]
+    text = ""
+    for depth, place in enumerate(innermost_first[:MOST_PLACES]):
+        text += f"\n  at {place}" if depth == 0 else f"\n  called from {place}"
+    return text
 
 
 def _goroutine(stack: str) -> Task:
@@ -79,15 +85,17 @@ def _goroutine(stack: str) -> Task:
     activities = [activity for mark, activity in _IN_SIMULATION.items() if mark in stack]
     activities += [activity for mark, activity in _ACTIVITIES.items() if mark in state + callee]
     name = places[-1].function if places else ""
-    return Task(name, places[::-1], "node.Dispatcher.run(" in stack, activities[0] if activities else "waits")
+    is_handler = "node.Dispatcher.run(" in stack
+    activity = activities[0] if activities else "waits"
+    return Task(name, places[::-1], is_handler, activity)
 
 
 def _own_places(lines: list[str]) -> tuple[list[CodeLine], str]:
-    """Return the solution's lines in a stack, the innermost first, and the function that this one has called."""
+    """Return the solution's lines in a stack, the innermost first, and the function that the innermost calls."""
     places: list[CodeLine] = []
     callee = ""
     for function, line in pairwise(lines):
-        place = _PLACE.match(line[:1000])
+        place = _PLACE.match(line[:_LONGEST_LINE])
         if place and not place[1].startswith(("/", "kit/")):
             places.append(CodeLine(place[1], int(place[2]), _name(function)))
         elif place and not places:

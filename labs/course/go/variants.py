@@ -45,7 +45,8 @@ class GoVariant:
 
     def edited(self, package: str, source: bytes) -> bytes:
         """Return a file of this package as the copy has it."""
-        for name, edit in (line.split(maxsplit=1) for line in self.lines("edit")):
+        for line in self.lines("edit"):
+            name, edit = line.split(maxsplit=1)
             if name == package:
                 pattern, text = edit.encode().split(b" => ")
                 source = re.sub(pattern, text, source, count=1, flags=re.MULTILINE)

@@ -1,4 +1,4 @@
-"""The hints of the graded tests are written for Python. This module gives them the words of Go."""
+"""The hints of the graded tests are written for Python. This module rewords them for Go."""
 
 from typing import Final
 
