@@ -497,4 +497,5 @@ def test_a_submission_that_is_named_like_a_group_does_not_stop_the_grading(tmp_p
         f"id,group,path\n101,Group A,in/ann-v2\n102,Group A,in/bob_lab\n103,Group B,{eve}\n"
     )
     found = finding.find(inherited_course(), [tmp_path / "in"], tmp_path / "class.csv")
-    assert [entry.id for entry in found if entry.source and not entry.refused] == ["101", "102", *["103"] * has_path]
+    expected = ["101", "102", "103"] if has_path else ["101", "102"]
+    assert [entry.id for entry in found if entry.source and not entry.refused] == expected

@@ -180,7 +180,7 @@ def test_files_without_a_name_do_not_match_an_empty_column(tmp_path: Path) -> No
 def test_a_long_cell_is_not_normalized() -> None:
     """With a million of these accents, that would take hours."""
     cell = "a" + "\u0301" * 1000 + "\u0323" * 1000
-    assert roster.same(cell) == cell
+    assert roster.canonical(cell) == cell
 
 
 @pytest.mark.parametrize("cell", ["x;id;;;;;;;;;;", "x" * 200_000, "Points Possible"], ids=["head", "long", "points"])

@@ -1,4 +1,4 @@
-"""Downloads and class lists, and which work belongs to whom.
+"""Read downloads and class lists, and decide which work belongs to which student.
 
 * `finding`: Finds the submissions, also in the `downloads` of platforms. Each becomes an `entry`.
 * `roster`: Reads a class list, with `spreadsheet` for its file and `headings` for the names of its columns.

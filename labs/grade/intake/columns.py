@@ -12,17 +12,19 @@ END_OF_LINE: Final = "end-of-line indicator"
 """The last column of a list from Brightspace."""
 AWAITS_GRADE: Final = re.compile(r"(?:needs grading|in progress) ?(?:\((.*)\))?", re.IGNORECASE)
 """Blackboard writes this if there is a new attempt. The grade of an earlier one follows in parentheses."""
-_OWN: Final = ("grade", "total score")
+_ASSIGNMENT_GRADE: Final = ("grade", "total score")
 """The column of the grades in a list about one assignment, from Moodle or Gradescope."""
 _NO_GRADES: Final = (*IDS, *NAMES, *FIRST_AND_LAST, *TEAMS, "path", "section", "status", "maximum grade", END_OF_LINE)
 _NO_POINTS: Final = re.compile(
     r"( - (Max Points|Submission Time|Lateness.*)|\((Feedback|Letter)\)| (Scheme|Grade) Symbol| Weighted Grade.*)$"
 )
+"""Matches the heading of a column that belongs to an assignment, but does not take its points."""
 _OTHER_WORK: Final = re.compile(
     r"check|milestone|report|write|quiz|part|bonus|extra|design|demo|review|survey|style|late|comment|pre\W?lab|\d[a-z]\b"
     r"|\d\.\d",
     re.IGNORECASE,
 )
+"""Matches a heading that may be for other work than the whole lab, such as "Lab 1 report" or "Lab 1a"."""
 
 
 class Column(NamedTuple):
@@ -32,13 +34,15 @@ class Column(NamedTuple):
     maximum: float | None
     """None if the list has no maximum. Then the points are not scaled."""
     position: int | None
-    """From 0. None if the column is added to the list."""
+    """The number of the column, from 0. None if the column is added to the list."""
 
 
 def grade_in(cell: str) -> str:
     """Return the grade in a cell, or "". Moodle and Blackboard fill cells without a grade with a text."""
-    waiting = AWAITS_GRADE.fullmatch(cell.strip())
-    grade = ((waiting[1] or "") if waiting else cell).strip()
+    grade = cell.strip()
+    if waiting := AWAITS_GRADE.fullmatch(grade):
+        earlier_grade = waiting[1] or ""
+        grade = earlier_grade.strip()
     return "" if grade == "-" else grade
 
 
@@ -50,37 +54,42 @@ def is_blank(cell: str) -> bool:
 def column(table: Roster, lab: str, wanted: str | None = None) -> Column:
     """Return the column named `wanted`, or else the lab's column. Raises `BadUsage` instead of guessing."""
     usable = [position for position in range(len(table.head)) if _takes_points(table, position)]
-    found = _named(table, usable, wanted) if wanted else _of_lab(table, usable, lab)
+    candidates = _named(table, usable, wanted) if wanted else _of_lab(table, usable, lab)
     new = new_column(table, lab)
-    if not found and (not wanted or wanted in (lab, new.name)):
+    if not candidates and (not wanted or wanted in (lab, new.name)):
         return new
-    names = " and ".join(repr(table.head[position]) for position in found)
-    if not found:
+    names = " and ".join(repr(table.head[position]) for position in candidates)
+    if not candidates:
         problem = f"the class list has no column {wanted!r} for points"
-    elif len(found) > 1:
+    elif len(candidates) > 1:
         problem = f"the columns {names} of the class list could each be meant for {lab}"
-    elif not wanted and not _is_clear(table, found[0], lab):
+    elif not wanted and not _is_clear(table, candidates[0], lab):
         problem = f"the column {names} of the class list may be for other work than {lab}"
     elif table.is_worksheet and table.column("scale") is not None:
         raise BadUsage(f"this assignment uses a scale. Change it to points in Moodle, or pass --column {lab!r}")
     else:
-        return Column(table.head[found[0]], _maximum(table, found[0]), found[0])
+        position = candidates[0]
+        return Column(table.head[position], _maximum(table, position), position)
     choices = [repr(table.head[position]) for position in usable]
-    choices += [] if _named(table, usable, lab) else [f"{lab!r} (a new column)"]
+    if not _named(table, usable, lab):
+        choices.append(f"{lab!r} (a new column)")
     raise BadUsage(f"{problem}. Choose one with --column: {', '.join(choices)}")
 
 
 def new_column(table: Roster, lab: str) -> Column:
     """Return a column that is added for a lab."""
-    return Column(lab if table.column(END_OF_LINE) is None else f"{lab} Points Grade", None, None)
+    is_from_brightspace = table.column(END_OF_LINE) is not None
+    name = f"{lab} Points Grade" if is_from_brightspace else lab
+    return Column(name, maximum=None, position=None)
 
 
 def _takes_points(table: Roster, position: int) -> bool:
     heading = table.head[position].strip()
-    is_computed = table.points_possible is not None and "(" in table.points_possible.cells[position]  # (read only)
-    return bool(heading) and not (
-        is_computed or position in map(table.column, _NO_GRADES) or _NO_POINTS.search(heading)
-    )
+    if not heading or _NO_POINTS.search(heading):
+        return False
+    if table.points_possible and "(" in table.points_possible.cells[position]:
+        return False  # Canvas marks a computed column with "(read only)"
+    return all(table.column(name) != position for name in _NO_GRADES)
 
 
 def _named(table: Roster, usable: list[int], wanted: str) -> list[int]:
@@ -92,22 +101,29 @@ def _named(table: Roster, usable: list[int], wanted: str) -> list[int]:
 
 def _pattern(lab: str) -> re.Pattern[str]:
     """Match "Lab 1" and "lab_01" for lab1, but not "Lab 10"."""
-    return re.compile("(?<![a-z])" + re.sub(r"(\d+)$", r"[\\W_]*0*\1(?!\\d)", re.escape(lab)), re.IGNORECASE)
+    # Allow separators and zeros before the lab's number, and no further digit after it.
+    name = re.sub(r"(\d+)$", r"[\\W_]*0*\1(?!\\d)", re.escape(lab))
+    return re.compile(f"(?<![a-z]){name}", re.IGNORECASE)
 
 
-def _own(table: Roster) -> int | None:
+def _assignment_column(table: Roster) -> int | None:
     """Return the column of the grades if the list is about one assignment. Elsewhere, a total is a sum of several."""
-    return table.column("grade") if table.column("maximum grade") is None else table.column(*_OWN)
+    if table.column("maximum grade") is None:
+        return table.column("grade")
+    return table.column(*_ASSIGNMENT_GRADE)
 
 
 def _of_lab(table: Roster, usable: list[int], lab: str) -> list[int]:
-    return [each for each in usable if each == _own(table) or _pattern(lab).search(title(table.head[each]))]
+    """Return the columns that may be meant for a lab."""
+    assignment = _assignment_column(table)
+    pattern = _pattern(lab)
+    return [position for position in usable if position == assignment or pattern.search(title(table.head[position]))]
 
 
 def _is_clear(table: Roster, position: int, lab: str) -> bool:
     """Whether a column is surely the lab's. With a longer name, such as "Lab 1: Replication", it must be empty."""
     name = title(table.head[position])
-    if position == _own(table) or _pattern(lab).fullmatch(name):
+    if position == _assignment_column(table) or _pattern(lab).fullmatch(name):
         return True
     return not _OTHER_WORK.search(name) and all(is_blank(row.cells[position]) for row in table.student_rows)
 
@@ -116,9 +132,14 @@ def _maximum(table: Roster, position: int) -> float | None:
     heading = table.head[position].strip()
     if table.points_possible:
         return number(table.points_possible.cells[position]) or None
-    if told := re.search(r"(?:MaxPoints:|\[[^\[\]:]+: )(\d[\d.,]*)", heading, re.IGNORECASE):
-        return number(re.sub(r",(?=\d{3}$)", "", told[1])) or None
+    # Brightspace writes "MaxPoints:20" into the heading, and Blackboard "[Total Pts: 20".
+    if in_heading := re.search(r"(?:MaxPoints:|\[[^\[\]:]+: )(\d[\d.,]*)", heading, re.IGNORECASE):
+        digits = re.sub(r",(?=\d{3}$)", "", in_heading[1])  # 1,000 is a thousand
+        return number(digits) or None
     if heading.endswith("(Percentage)"):
         return 100
-    source = "maximum grade" if position == _own(table) else f"{heading} - max points"
-    return next(filter(None, (number(table.cell(row, source)) for row in table.student_rows)), None)
+    source = "maximum grade" if position == _assignment_column(table) else f"{heading} - max points"
+    for row in table.student_rows:
+        if maximum := number(table.cell(row, source)):
+            return maximum
+    return None

@@ -23,7 +23,9 @@ _MONTHS: Final = (
     "november novembre noviembre novembro",
     "december dezember decembre diciembre dezembro dicembre",
 )
-"""In the languages of `headings`, without accents. The first three or more letters of a name stand for it."""
+"""The names of each month in the languages of `headings`, without accents. A name may be abbreviated."""
+_SHORTEST_MONTH: Final = 3
+"""An abbreviation of a month needs this many letters."""
 _WEEKDAYS: Final = (
     "monday tuesday wednesday thursday friday saturday sunday "
     "montag dienstag mittwoch donnerstag freitag samstag sonnabend sonntag "
@@ -31,7 +33,11 @@ _WEEKDAYS: Final = (
     "segunda terca quarta quinta sexta lunedi martedi mercoledi giovedi venerdi sabato domenica "
     "maandag dinsdag woensdag donderdag vrijdag zaterdag zondag"
 )
-_FILLERS: Final = {*"st nd rd th er of at on until bis um uhr a as de del las om ore alle feira t".split(), *"年月日"}  # noqa: SIM905
+_FILLERS: Final = {
+    "st", "nd", "rd", "th", "er", "of", "at", "on", "until", "bis", "um", "uhr", "a", "as", "de", "del", "las", "om",
+    "ore", "alle", "feira", "t", "年", "月", "日",
+}  # fmt: skip
+"""Words in a date that do not change its meaning."""
 _NAMED_OFFSETS: Final = {"Z": "+00:00", "UTC": "+00:00", "GMT": "+00:00", "AOE": "-12:00"}
 _SECONDS: Final = re.compile(r"(?<=\d:\d\d):\d\d([.,]\d+)?")
 _ZONE: Final = re.compile(
@@ -41,11 +47,13 @@ _ZONE: Final = re.compile(
     re.IGNORECASE,
 )
 _HALF: Final = r" ?(?P<half>[ap])\.? ?m\b\.?"
+"""Matches "am" and "p.m."."""
 _CLOCKS: Final = (
     re.compile(rf"(?<!\d)(?P<hour>\d\d?)(:| ?h ?)(?P<minute>\d\d)(?!\d)({_HALF})?", re.IGNORECASE),
     re.compile(rf"(?<=\d{{4}}),? (?P<hour>\d\d?)\.(?P<minute>\d\d)({_HALF}| Uhr)?$", re.IGNORECASE),
     re.compile(rf"(?<![^ ])(?P<hour>\d\d?){_HALF}", re.IGNORECASE),
 )
+"""Match times such as "23:59" or "23h59", "23.59" after the year, and "11 pm"."""
 _DURATION: Final = re.compile(r"\+?(\d{1,3}(?:[.,]\d+)?) ?([a-z]*)")
 _DAYS_IN: Final = {"": 1, "d": 1, "day": 1, "tag": 1, "tage": 1, "jour": 1, "week": 7, "h": 1 / 24, "hour": 1 / 24}
 _EXAMPLE: Final = "Write it like 2026-03-09 23:59"
@@ -65,14 +73,16 @@ class Moment(NamedTuple):
     @property
     def iso(self) -> str:
         """The time in ISO format. It has an offset only if it has a zone."""
-        return self.clock.replace(tzinfo=zone_named(self.zone) if self.zone else None).isoformat(" ", "minutes")
+        zone = zone_named(self.zone) if self.zone else None
+        return self.clock.replace(tzinfo=zone).isoformat(" ", "minutes")
 
 
 def read(text: str) -> Moment:
     """Read a date, perhaps with a time and a zone. A day alone means its last minute. Raises `UnclearTime`."""
     if len(text) > LONGEST:
         raise UnclearTime(f"it is too long. {_EXAMPLE}")
-    rest = _SECONDS.sub("", " ".join(unicodedata.normalize("NFKC", text).split()))
+    words = unicodedata.normalize("NFKC", text).split()
+    rest = _SECONDS.sub("", " ".join(words))
     rest, zone = _split_zone(rest)
     try:
         rest, clock = _split_clock(rest)
@@ -88,35 +98,46 @@ def extension(text: str) -> tuple[float, str]:
     words = " ".join(text.casefold().split())
     if words == "none":
         return 0.0, ""
-    if (found := _DURATION.fullmatch(words)) and (days := _DAYS_IN.get(found[2].removesuffix("s"))):
-        return float(found[1].replace(",", ".")) * days, ""
+    if duration := _DURATION.fullmatch(words):
+        amount, unit = duration.groups()
+        if days_per_unit := _DAYS_IN.get(unit.removesuffix("s")):
+            return float(amount.replace(",", ".")) * days_per_unit, ""
     return 0.0, read(text).iso
 
 
 def _split_zone(text: str) -> tuple[str, str]:
-    found = _ZONE.search(text)
-    if not found:
+    match = _ZONE.search(text)
+    if not match:
         return text, ""
-    if found["name"]:
-        zone = _NAMED_OFFSETS.get(found["name"].upper(), found["name"])
+    if match["name"]:
+        zone = _NAMED_OFFSETS.get(match["name"].upper(), match["name"])
     else:
-        zone = f"{found['sign']}{int(found['hours']):02}:{found['minutes'] or '00'}"
+        hours = int(match["hours"])
+        minutes = match["minutes"] or "00"
+        zone = f"{match['sign']}{hours:02}:{minutes}"
     try:
         zone_named(zone)
     except (ValueError, KeyError, OSError):
         raise UnclearTime(f"there is no zone {zone}. Name one such as America/Detroit or -05:00") from None
-    return f"{text[: found.start()]} {text[found.end() :]}".strip(), zone
+    return _without(match).strip(), zone
+
+
+def _without(match: re.Match[str]) -> str:
+    """Return the text that was searched, with a space in place of the match."""
+    return match.string[: match.start()] + " " + match.string[match.end() :]
 
 
 def _split_clock(text: str) -> tuple[str, time]:
     for pattern in _CLOCKS:
-        if found := pattern.search(text):
-            hour, half = int(found["hour"]), (found["half"] or "").lower()
+        if match := pattern.search(text):
+            hour = int(match["hour"])
+            minute = int(match.groupdict().get("minute", 0))
+            half = (match["half"] or "").lower()
             if half == "a" and hour == 12:
                 hour = 0
             elif half == "p" and hour < 12:
                 hour += 12
-            return f"{text[: found.start()]} {text[found.end() :]}", time(hour, int(found.groupdict().get("minute", 0)))
+            return _without(match), time(hour, minute)
     return text, time(23, 59)
 
 
@@ -139,7 +160,8 @@ def _day(text: str) -> date:
         return date(_year(numbers[2]), first, second)
     if first > 12 or first == second or re.search(r"\d\. ?\d+\. ?\d", text):  # with dots, the day comes first
         return date(_year(numbers[2]), second, first)
-    day_first, month_first = date(_year(numbers[2]), second, first), date(_year(numbers[2]), first, second)
+    day_first = date(_year(numbers[2]), second, first)
+    month_first = date(_year(numbers[2]), first, second)
     raise UnclearTime(
         f"the order of day and month is ambiguous. Write {month_first} or {day_first}. "
         "From a spreadsheet, you can also save the file as .xlsx, which has exact dates"
@@ -147,16 +169,19 @@ def _day(text: str) -> date:
 
 
 def _year(digits: str) -> int:
-    if not re.fullmatch(r"[12]\d{3}|[2-9]\d", digits):  # 26/03/09 begins with its year
+    if not re.fullmatch(r"[12]\d{3}|[2-9]\d", digits):  # "09" is refused: 26/03/09 may begin with its year
         raise UnclearTime(f"the year {digits} needs four digits. {_EXAMPLE}")
     return int(digits) if len(digits) == 4 else 2000 + int(digits)
 
 
 def _month_in(text: str, is_needed: bool) -> int | None:
-    """Return the month that is named in a date, or None. A word that we do not know could change the meaning."""
+    """Return the month that is named in a date, or None. `is_needed` means that no number gives the month.
+
+    Raises `UnclearTime` for a word that we do not know, because it could change the meaning.
+    """
     words = [word for word in re.findall(r"[^\W\d_]+", text) if _plain(word) not in _FILLERS]
     is_only_month = is_needed and len(words) == 1 and _month(words[0])  # "mar." is also a Tuesday
-    if words and f" {_plain(words[0])}" in f" {_WEEKDAYS}" and len(words[0]) > 1 and not is_only_month:
+    if words and len(words[0]) > 1 and _begins_one_of(_plain(words[0]), _WEEKDAYS) and not is_only_month:
         del words[0]
     for word in words:
         if not _month(word) and re.fullmatch(r"[A-Z]{1,4}[TZ]", word):
@@ -168,9 +193,16 @@ def _month_in(text: str, is_needed: bool) -> int | None:
 
 def _month(word: str) -> int | None:
     start = _plain(word)
-    fitting = [number for number, names in enumerate(_MONTHS, 1) if f" {start}" in f" {names}"]
-    return fitting[0] if len(fitting) == 1 and len(start) >= 3 else None
+    fitting = [number for number, names in enumerate(_MONTHS, 1) if _begins_one_of(start, names)]
+    return fitting[0] if len(fitting) == 1 and len(start) >= _SHORTEST_MONTH else None
+
+
+def _begins_one_of(start: str, names: str) -> bool:
+    """Whether one of the names, which are separated by spaces, begins with `start`."""
+    return f" {start}" in f" {names}"
 
 
 def _plain(word: str) -> str:
-    return "".join(each for each in unicodedata.normalize("NFKD", word.casefold()) if not unicodedata.combining(each))
+    """Return a word in lower case and without accents."""
+    characters = unicodedata.normalize("NFKD", word.casefold())
+    return "".join(character for character in characters if not unicodedata.combining(character))

@@ -11,12 +11,13 @@ LONGEST: Final = 80
 
 
 class Upload(NamedTuple):
-    """One attempt in a download. `Part` describes its attempt and its times."""
+    """One attempt in a download. `DownloadPart` explains the attempt's number and the times."""
 
     only: tuple[str, ...] = ()
     attempt: int = 0
     time: str = ""
     unread_time: str = ""
+    """A time that we could not read, as the platform wrote it, or ""."""
     other_times: tuple[str, ...] = ()
 
 
@@ -35,7 +36,7 @@ class StudentEntry:
     refused: str = ""
     """Why it is not graded, although something was handed in."""
     trusted: Path | None = None
-    """The beginning of `source` that the staff have made, so that it may contain links."""
+    """The beginning of `source` that the staff have made. Only this part may contain links."""
     team: str = ""
     """The student's team, or "". All members of a team have the same `source` and `only`."""
     remark: str = ""
@@ -64,7 +65,9 @@ class StudentEntry:
         If the id cannot be the name, a hash is added. The hash is long, and the character before it occurs in no plain
         name. So students cannot choose an id that leads to the folder of another student.
         """
-        plain = re.sub(r"[^A-Za-z0-9._-]", "_", self.id)[:LONGEST].lstrip(".-").rstrip(".")  # FAT ignores a last dot
+        plain = re.sub(r"[^A-Za-z0-9._-]", "_", self.id)[:LONGEST]
+        plain = plain.lstrip(".-").rstrip(".")  # FAT ignores a last dot
         if plain and plain == self.id:
             return plain
-        return f"{plain or '_'}~{hashlib.sha256(self.id.encode()).hexdigest()[:16]}"
+        digest = hashlib.sha256(self.id.encode()).hexdigest()[:16]
+        return f"{plain or '_'}~{digest}"

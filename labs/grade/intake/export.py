@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from labs.grade.intake import spreadsheet
 from labs.grade.intake.columns import AWAITS_GRADE, END_OF_LINE, Column, column, grade_in, is_blank, new_column
-from labs.grade.intake.roster import Index, Roster, same
+from labs.grade.intake.roster import Index, Roster, canonical
 from labs.grade.intake.spreadsheet import Row, number
 from labs.grade.ledger.grades import ClassResult, Grade
 from labs.support.usage import BadUsage
@@ -16,9 +16,9 @@ from labs.support.usage import BadUsage
 __all__ = ["CellUpdate", "Column", "Plan", "column", "plan"]
 
 _CANVAS: Final = (
-    *("student", "last name", "first name", "id", "sis user id", "sis login id", "integration id", "root account"),
+    "student", "last name", "first name", "id", "sis user id", "sis login id", "integration id", "root account",
     "section",
-)
+)  # fmt: skip
 """The columns about the student, in the order that Canvas requires."""
 _BLACKBOARD_GRADES: Final = re.compile(r"\|\d+$")
 
@@ -83,14 +83,19 @@ def plan(table: Roster, result: ClassResult, wanted: str | None = None) -> Plan:
         lines.append("Blackboard adds a new column as text, which counts in no total. Change it to a score there.")
     lines += [f"Replaced for {each.student}: {each.old} -> {each.new}" for each in changes if not is_blank(each.old)]
     for why, students in kept.items():
-        told = lines if why in (Kept.EXCUSED, Kept.NO_WORK, Kept.AWAITED) else problems
-        told.append(f"Left unchanged ({why.value}): {'; '.join(students)}")
+        message = f"Left unchanged ({why.value}): {'; '.join(students)}"
+        if why in (Kept.EXCUSED, Kept.NO_WORK, Kept.AWAITED):
+            lines.append(message)
+        else:
+            problems.append(message)
     cells = {each.line: each.new for each in changes}
     lines += _surprises([grades[line] for line in cells])
     problems += _doubts(list(grades.values()))
-    if any(not is_blank(each.old) for each in changes) and (own := _empty_own_column(table, result.lab)):
+    replaces_grades = any(not is_blank(each.old) for each in changes)
+    if replaces_grades and (own := _empty_own_column(table, result.lab)):
         problems.append(f"Grades in {target.name!r} are replaced, although {own!r} is empty. Is --column right?")
-    return Plan(target, *_files(table, target, cells, result), changes, lines + problems, bool(problems))
+    content, workbook = _files(table, target, cells, result)
+    return Plan(target, content, workbook, changes, lines + problems, needs_attention=bool(problems))
 
 
 def _empty_own_column(table: Roster, lab: str) -> str:
@@ -120,7 +125,8 @@ def _surprises(written: list[Grade]) -> list[str]:
 
 def _doubts(grades: list[Grade]) -> Iterator[str]:
     """Yield the reasons to distrust the grades that are exported."""
-    if low := [_named(grade) for grade in grades if _lacks_verdicts(grade) and not _unreliable(grade)]:
+    low = [_named(grade) for grade in grades if _lacks_verdicts(grade) and not _unreliable(grade)]
+    if low:
         yield f"May be too low, as some tests were inconclusive or have no result: {'; '.join(low)}"
     if len(grades) > 1 and not any(grade.points for grade in grades):
         yield "Nobody has any points. Check that you have graded the right submissions and the right lab"
@@ -131,7 +137,10 @@ def _has_results(grade: Grade) -> bool:
 
 
 def _lacks_verdicts(grade: Grade) -> bool:
-    """Whether tests give no points through no fault of the work. A time limit or an absent suite is such a fault."""
+    """Whether some tests have no verdict although the work is not to blame.
+
+    The work is to blame if it has reached the time limit, or if it lacks a whole suite.
+    """
     begun = {test.suite for test in grade.tests if test.ran}
     has_gaps = grade.outcome == "graded" and any(not test.ran and test.suite in begun for test in grade.tests)
     return has_gaps or bool(grade.unclear)
@@ -140,7 +149,8 @@ def _lacks_verdicts(grade: Grade) -> bool:
 def _unreliable(grade: Grade) -> Kept | None:
     """Return why the results of the tests must not be exported, or None."""
     never_began = grade.outcome == "not built" or (grade.outcome == "timed out" and not _has_results(grade))
-    if grade.harness_failed or never_began or not grade.max_points or (_lacks_verdicts(grade) and not grade.points):
+    is_doubtful_zero = _lacks_verdicts(grade) and not grade.points
+    if grade.harness_failed or never_began or not grade.max_points or is_doubtful_zero:
         return Kept.NOT_GRADED
     return Kept.MAYBE_TOO_HIGH if any(test.essential for test in grade.unclear) else None
 
@@ -156,23 +166,26 @@ def _summary(target: Column, result: ClassResult, changes: list[CellUpdate]) -> 
     elif target.maximum is None and target.position is not None:
         scale += " (not scaled: the list has no maximum)"
     count = "1 grade goes" if len(changes) == 1 else f"{len(changes)} grades go"
-    return f"{count} into the {'new ' * (target.position is None)}column {target.name!r}, {scale}."
+    kind = "new column" if target.position is None else "column"
+    return f"{count} into the {kind} {target.name!r}, {scale}."
 
 
 def _by_line(table: Roster, grades: list[Grade]) -> tuple[dict[int, Grade], list[Grade], list[str]]:
     """Return the grade for each line of the list, the work that belongs to no line, and the ids without a grade."""
     ids = {row.line: name for row, name in table.students([grade.id] for grade in grades)}
-    index, exact = Index((name, line) for line, name in ids.items()), set(ids.values())
-    found: dict[int, Grade] = {}
+    index = Index((name, line) for line, name in ids.items())
+    exact = set(ids.values())
+    by_line: dict[int, Grade] = {}
     strays = []
     # There may be a student 101 and an old submission "copy 101". The exact ids go first.
     for grade in sorted(grades, key=lambda each: each.id not in exact):
-        line = index.find(grade.id if grade.outcome == "refused" else same(grade.id))
-        if line is not None and line not in found:
-            found[line] = grade
+        line = index.find(grade.id if grade.outcome == "refused" else canonical(grade.id))
+        if line is not None and line not in by_line:
+            by_line[line] = grade
         elif grade.outcome != "missing":
             strays.append(grade)
-    return found, strays, [name for line, name in ids.items() if line not in found]
+    ungraded = [name for line, name in ids.items() if line not in by_line]
+    return by_line, strays, ungraded
 
 
 def _changes(
@@ -186,11 +199,13 @@ def _changes(
         if (grade := grades.get(row.line)) is None:
             continue
         old = "" if target.position is None else row.cells[target.position].strip()
-        old = "a formula" if (row.line, target.position) in table.sheet.formulas else old
+        if (row.line, target.position) in table.sheet.formulas:
+            old = "a formula"
         factor = maximum / (grade.max_points or 1)
         new = f"{round(grade.points * factor, 2):.10g}".replace(".", mark)
         if why := _why_kept(grade, old, new, table.may_have_work(row, target.name), has_strays):
-            kept[why].append(_named(grade) + ("" if is_blank(old) else f" keeps {old}"))
+            student = _named(grade)
+            kept[why].append(student if is_blank(old) else f"{student} keeps {old}")
         elif number(old) != number(new):
             changes.append(CellUpdate(row.line, _named(grade), old, new))
     return changes, kept
@@ -202,28 +217,40 @@ def _why_kept(grade: Grade, cell: str, new: str, may_have_work: bool, has_strays
     A student without work may have points from a correction. These do not show that there is no work, so they are held
     back for the same reasons as a 0.
     """
-    old, is_missing = grade_in(cell), grade.outcome == "missing"
+    old = grade_in(cell)
+    is_missing = grade.outcome == "missing"
     no_work = is_missing or grade.outcome == "refused"
+    # Either the cell has these points already, or it has a grade that a 0 will not replace.
     is_settled = number(old) == number(new) or (bool(old) and not grade.points)
-    reasons = [
-        (Kept.EXCUSED, old.lower() in ("ex", "excused", "exempt")),
-        (_unreliable(grade), True),
-        (Kept.AMBIGUOUS, grade.unmatched or (grade.outcome == "refused" and not grade.source)),
-        (Kept.AWAITED, grade.is_awaited),
-        (Kept.NOT_DOWNLOADED, is_missing and (AWAITS_GRADE.fullmatch(cell) or (may_have_work and not is_settled))),
-        (Kept.NO_WORK, no_work and old and not grade.points),
-        (Kept.ONLY_CORRECTED, no_work and number(old) not in (None, 0, number(new))),
-        (Kept.MAYBE_THEIRS, is_missing and has_strays),
-        (Kept.NO_NUMBER, old and number(old) is None),
-    ]
-    return next((why for why, applies in reasons if why and applies), None)
+    if old.lower() in ("ex", "excused", "exempt"):
+        return Kept.EXCUSED
+    if why := _unreliable(grade):
+        return why
+    if grade.unmatched or (grade.outcome == "refused" and not grade.source):
+        return Kept.AMBIGUOUS
+    if grade.is_awaited:
+        return Kept.AWAITED
+    if is_missing and (AWAITS_GRADE.fullmatch(cell) or (may_have_work and not is_settled)):
+        return Kept.NOT_DOWNLOADED
+    if no_work and old and not grade.points:
+        return Kept.NO_WORK
+    if no_work and number(old) not in (None, 0, number(new)):
+        return Kept.ONLY_CORRECTED
+    if is_missing and has_strays:
+        return Kept.MAYBE_THEIRS
+    if old and number(old) is None:
+        return Kept.NO_NUMBER
+    return None
 
 
 def _decimal_mark(table: Roster, target: Column) -> str:
-    """Return the mark in the list's own grades and maxima. Without any, files with ";" get decimal commas."""
+    """Return the decimal mark of the list's grades and maxima. If they have none, a file with ";" gets a comma."""
     positions = [each for each in (target.position, table.column("maximum grade")) if each is not None]
-    numbers = (re.fullmatch(r"\d+([.,])\d\d?", row.cells[each].strip()) for row in table.rows for each in positions)
-    return next((found[1] for found in numbers if found), "," if table.sheet.separator == ";" else ".")
+    for row in table.rows:
+        for position in positions:
+            if decimal := re.fullmatch(r"\d+([.,])\d\d?", row.cells[position].strip()):
+                return decimal[1]
+    return "," if table.sheet.separator == ";" else "."
 
 
 # --- the files -------------------------------------------------------------------------------------------------------
@@ -231,7 +258,8 @@ def _decimal_mark(table: Roster, target: Column) -> str:
 
 def _files(table: Roster, target: Column, cells: dict[int, str], result: ClassResult) -> tuple[bytes, bytes]:
     """Return the CSV file and the workbook, with these cells (by line) in the column."""
-    sheet, position = table.sheet, target.position
+    sheet = table.sheet
+    position = target.position
     if position is None:
         position = len(table.head)
         cells = cells | {sheet.rows[0].line: target.name}
@@ -239,22 +267,25 @@ def _files(table: Roster, target: Column, cells: dict[int, str], result: ClassRe
             cells[table.points_possible.line] = f"{result.max_points:g}"
     separator, encoding = sheet.separator, sheet.encoding
     if table.points_possible:  # Canvas can read neither tabs nor UTF-16, nor a byte order mark before "LastName"
-        separator, encoding = separator.replace("\t", ","), "utf-8" if table.column("student") is None else "utf-8-sig"
+        separator = separator.replace("\t", ",")
+        encoding = "utf-8" if table.column("student") is None else "utf-8-sig"
     elif _is_from_blackboard(table):  # it takes tabs only in a file called .xls
         separator, encoding = ",", "utf-8-sig"
-    content = spreadsheet.as_csv(_rows(table, position, cells), separator, encoding, _is_from_blackboard(table))
-    return content, spreadsheet.as_workbook(sheet, position, cells, table.student_columns) if sheet.workbook else b""
+    content = spreadsheet.as_csv(_rows(table, position, cells), separator, encoding, quoted=_is_from_blackboard(table))
+    workbook = spreadsheet.as_workbook(sheet, position, cells, table.student_columns) if sheet.workbook else b""
+    return content, workbook
 
 
 def _is_from_blackboard(table: Roster) -> bool:
-    has_its_columns = None not in map(table.column, ("username", "last access", "availability"))
-    return has_its_columns or any(map(_BLACKBOARD_GRADES.search, table.head))
+    if all(table.column(name) is not None for name in ("username", "last access", "availability")):
+        return True
+    return any(_BLACKBOARD_GRADES.search(heading) for heading in table.head)
 
 
 def _rows(table: Roster, position: int, cells: dict[int, str]) -> Iterator[list[str]]:
     shown = _shown(table, position)
     for row in [table.sheet.rows[0], *table.rows]:
-        written = [*_with_names_as_text(table, row), ""]
+        written = [*_with_names_as_text(table, row), ""]  # the last cell is for a new column
         written[position] = cells.get(row.line, written[position])
         yield [written[each] for each in shown]
 
@@ -273,7 +304,8 @@ def _shown(table: Roster, position: int) -> list[int]:
     """
     shown: list[int | None]
     if table.points_possible and None not in (table.column("id"), table.column("section")):
-        shown = [*map(table.column, _CANVAS), position]
+        shown = [table.column(name) for name in _CANVAS]
+        shown.append(position)
     elif (end := table.column(END_OF_LINE)) is not None:
         shown = [table.column("org defined id"), table.column("username"), position, end]
     else:

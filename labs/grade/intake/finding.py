@@ -59,7 +59,7 @@ def find(
         entries = matching.listed(class_list, entries, earlier, lab, column, fits)
     elif not entries:
         raise BadUsage("expected submissions: folders, archives, a folder that holds them, or --roster FILE")
-    entries = sorted(_without_links([*_unique(entries)]), key=lambda entry: entry.id)
+    entries = sorted(_without_links(list(_unique(entries))), key=lambda entry: entry.id)
     for entry in entries:
         if entry.refused:  # staff can correct this before the tests run
             print(f"{visible(entry.id)} is not graded: {entry.refused}")
@@ -71,11 +71,16 @@ def find(
 def real_paths(sources: Sequence[Path], entries: Sequence[StudentEntry]) -> Iterator[Path]:
     """Yield the paths of these sources and submissions. Only the links that the staff have made are resolved."""
     of_staff = {_common_folder(sources)}
-    for entry in entries:  # a download of the class, and a folder of submissions, are not a student's links
-        of_staff.update(Path(abspath(each)) for each in (entry.trusted, entry.source if entry.only else None) if each)
-    for each in (*sources, *(entry.source for entry in entries if entry.source)):
-        path = Path(abspath(each))
-        trusted = next((folder for folder in (path, *path.parents) if folder in of_staff), Path("/"))
+    for entry in entries:
+        if entry.trusted:
+            of_staff.add(Path(abspath(entry.trusted)))
+        if entry.source and entry.only:  # this source is the download of the class
+            of_staff.add(Path(abspath(entry.source)))
+    submissions = [entry.source for entry in entries if entry.source]
+    for source in (*sources, *submissions):
+        path = Path(abspath(source))
+        staff_folders = [folder for folder in (path, *path.parents) if folder in of_staff]
+        trusted = staff_folders[0] if staff_folders else Path("/")
         yield Path(realpath(trusted), path.relative_to(trusted))
 
 
@@ -86,7 +91,9 @@ def repositories(entries: Iterable[StudentEntry]) -> Iterator[Path]:
     """
     needed = [Path(realpath(path)) for path in (root(), sys.prefix, sys.base_prefix, tempfile.gettempdir())]
     for entry in entries:
-        for folder in Path(abspath(entry.source)).parents[:-2] if entry.source else ():
+        if not entry.source:
+            continue
+        for folder in Path(abspath(entry.source)).parents[:-2]:
             if folder.parent == entry.trusted:
                 real = Path(realpath(folder.parent), folder.name)
                 if not any(path.is_relative_to(real) for path in needed):
@@ -108,7 +115,9 @@ def _found(course: Course, sources: Sequence[Path], one_each: bool) -> Iterator[
                 raise BadUsage(mistake)
             yield replace(_entry(source.absolute()), refused=readable(mistake))  # a student may have put it there
             continue
-        inside = [] if one_each else _in_folder(course, source) if isdir(source) else _in_download(source)
+        inside = []
+        if not one_each:
+            inside = _in_folder(course, source) if isdir(source) else _in_download(source)
         yield from inside or [_entry(source.absolute())]
 
 
@@ -123,13 +132,8 @@ def _in_folder(course: Course, folder: Path) -> list[StudentEntry]:
         return []
     paths = [path for path in sorted(folder.iterdir()) if not _is_ignored(readable(path.name))]
     names = [readable(path.name) for path in paths]
-    if (
-        len(paths) == 1
-        and re.fullmatch(r"assignment_\d+_export", names[0])
-        and isdir(paths[0])
-        and not islink(paths[0])
-    ):
-        return _in_folder(course, paths[0])  # Gradescope puts everything into this folder
+    if len(paths) == 1 and _is_export_folder(paths[0]):
+        return _in_folder(course, paths[0])
     named = dict(zip(names, paths, strict=True))
     entries, others = Download(folder, names, lambda name: _has_lab(named[name])).read()
     left_out = []
@@ -141,10 +145,14 @@ def _in_folder(course: Course, folder: Path) -> list[StudentEntry]:
     if entries:
         _report(folder, "a folder", entries)
     if entries and left_out:
-        more = len(left_out) - unpacking.MOST_SHOWN
-        told = ", ".join(left_out[: unpacking.MOST_SHOWN]) + (f" and {more} more" if more > 0 else "")
-        print(f"Left out, because a submission is a folder or an archive: {told}")
+        print(f"Left out, because a submission is a folder or an archive: {unpacking.first_few(left_out)}")
     return entries
+
+
+def _is_export_folder(path: Path) -> bool:
+    """Whether this is the folder into which Gradescope puts a whole download."""
+    name_fits = re.fullmatch(r"assignment_\d+_export", readable(path.name)) is not None
+    return name_fits and isdir(path) and not islink(path)
 
 
 def _is_submission(course: Course, folder: Path) -> bool:
@@ -155,12 +163,10 @@ def _is_submission(course: Course, folder: Path) -> bool:
     """
     packages = course.packages
     if course.given:
-        tops = {name.parts[0] for each in course.given.values() for name in each.files} | {
-            *course.settings.given,
-            *packages,
-        }
+        expected = {name.parts[0] for given in course.given.values() for name in given.files}
+        expected.update(course.settings.given, packages)
         inside = {path.name for path in folder.iterdir() if isdir(path) or unpacking.is_archive(path)}
-        if inside & tops and all(map(_is_ignored, inside - tops)):
+        if inside & expected and all(_is_ignored(name) for name in inside - expected):
             return True
     signs = (*SIGNS, *(f"{package}/roles.py" for package in packages))
     if not any(isfile(folder / sign) for sign in signs):
@@ -201,9 +207,10 @@ def _in_download(archive: Path) -> list[StudentEntry]:
         entries, others = _download(archive, names, above).read()
     if not entries:
         return []
-    if other := next((name for name in names if _top(name, above) in others), None):
+    foreign_names = (name for name in names if _top(name, above) in others)
+    if foreign := next(foreign_names, None):
         print(
-            f"{readable(archive.name)} counts as one submission, because the name of {other} is not from "
+            f"{readable(archive.name)} counts as one submission, because the name of {foreign} is not from "
             f"{entries[0].platform}. If it is a download of the whole class, unpack it and name the folder"
         )
         return []
@@ -214,7 +221,8 @@ def _in_download(archive: Path) -> list[StudentEntry]:
 
 def _download(archive: Path, names: list[str], above: str) -> Download:
     with_lab = {_top(name, above) for name in names if _may_be_lab(name)}
-    return Download(archive, sorted({_top(name, above) for name in names}), with_lab.__contains__, above)
+    tops = sorted({_top(name, above) for name in names})
+    return Download(archive, tops, lambda top: top in with_lab, above)
 
 
 def _top(name: str, above: str) -> str:
@@ -224,7 +232,8 @@ def _top(name: str, above: str) -> str:
 def _report(source: Path, kind: str, entries: list[StudentEntry]) -> None:
     """Print how a source was understood, so that staff notice if a single submission poses as a class."""
     count = len({(entry.source, entry.only) for entry in entries})
-    print(f"{readable(source.absolute().name)}: {kind} with {count} submission{'s' * (count != 1)}")
+    noun = "submission" if count == 1 else "submissions"
+    print(f"{readable(source.absolute().name)}: {kind} with {count} {noun}")
 
 
 def _is_ignored(name: str) -> bool:
@@ -244,7 +253,7 @@ def _names_in(source: Path) -> list[str]:
 
 
 def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
-    """Give submissions with the same id their paths instead, such as `ann/lab1.zip`, and a number if these are equal.
+    """Replace equal ids by the submissions' paths, such as `ann/lab1.zip`. If these are equal too, add a number.
 
     None of them keeps the id. Otherwise, a student who hands in `alice.tar.gz` could replace the work in `alice.zip`.
     Upper and lower case count as equal, because some file systems do not distinguish them. A submission that is
@@ -252,11 +261,12 @@ def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
     """
     entries = list(entries)
     common = _common_folder(entry.source for entry in entries if entry.source)
-    owners = Counter(entry.id.casefold() for entry in entries)
+    everybody = Counter(entry.id.casefold() for entry in entries)
     accepted = Counter(entry.id.casefold() for entry in entries if not entry.refused)
 
     def keeps_id(entry: StudentEntry) -> bool:
-        return (owners if entry.refused else accepted)[entry.id.casefold()] == 1
+        rivals = everybody if entry.refused else accepted
+        return rivals[entry.id.casefold()] == 1
 
     seen = {entry.id.casefold() for entry in entries if entry.source is None or keeps_id(entry)}
     for entry in entries:
@@ -264,11 +274,13 @@ def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
             yield entry
             continue
         path = readable(entry.source.name if entry.only else relpath(entry.source, common))
-        name = first = path + (" (folder)" if isdir(entry.source) and not entry.only else "")
+        if isdir(entry.source) and not entry.only:
+            path += " (folder)"
+        name = path
         number = 1
         while name.casefold() in seen:
             number += 1
-            name = f"{first} ({number})"
+            name = f"{path} ({number})"
         seen.add(name.casefold())
         yield replace(entry, id=name, name=entry.name if entry.only else readable(str(entry.source)))
 
@@ -301,4 +313,7 @@ def _common_folder(paths: Iterable[Path]) -> Path:
 def _link_in(path: Path, trusted: Path) -> Path | None:
     """Return a part of this path that is a symbolic link and lies below `trusted`, or None."""
     path = Path(abspath(path))
-    return next((each for each in (path, *path.parents) if trusted in each.parents and islink(each)), None)
+    for part in (path, *path.parents):
+        if trusted in part.parents and islink(part):
+            return part
+    return None

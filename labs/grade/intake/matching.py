@@ -17,6 +17,8 @@ from labs.support.usage import BadUsage
 
 Lines = dict[int, StudentEntry]
 """An entry for each line of the class list."""
+Works = dict[int, list[StudentEntry]]
+"""The submissions that belong to each line of the class list."""
 
 
 def listed(
@@ -36,31 +38,48 @@ def listed(
     owners = Owners(table, handed_in)
     assignment = _assignment(table, lab, column)
     rows = _rows(file, table, owners.students, earlier, assignment)
-    found, unknown = _assigned(handed_in, rows, owners)
+    works, unknown = _assigned(handed_in, rows, owners)
     if unknown and len(unknown) == len(handed_in) and not fits:
         names = ", ".join(each.id if each.name == each.id else f"{each.id} ({each.name})" for each in unknown)
         advice = "If they are from teams, add a column 'team'"
         if unknown[0].platform == "Brightspace" and not table.name_columns:
             advice = "Brightspace's download has only names. Export the grades again, with Last Name and First Name"
         raise BadUsage(f"{file} has no row for these submissions: {names}. {advice}")
-    entries = {line: _matched(row, found[line]) for line, row in rows.items()}
-    team_of = {row.line: table.team(row) for row, _ in owners.students}
-    teams = [members for lines in owners.teams.values() if (members := [line for line in lines if line in entries])]
-    similar = similar_teams(team_of[lines[0]] for lines in teams)
-    for lines in teams:
-        team = team_of[lines[0]]
-        entries |= _as_team(team, {line: entries[line] for line in lines}, found, similar.get(team, ""))
+    entries = {line: _matched(row, works[line]) for line, row in rows.items()}
+    _share_in_teams(entries, works, table, owners)
     doubts = {line: f"it is not clear whose work {_place(work)} is" for work in unknown for line in owners.of(work)}
-    if not owners.teams and _is_from_canvas_groups(rows, found):
-        doubts |= dict.fromkeys(
-            rows, f"the download seems to be from groups. Staff can add a column 'team' to {file.name}"
-        )
-    entries |= {line: _unmatched(entries[line], why) for line, why in doubts.items() if _has_nothing(entries.get(line))}
-    reason = f"{file.name} has no row for this submission. Staff can name it after the student's id, or add a row"
-    several = f"several rows of {file.name} fit this submission. Staff can give it the student's id as its name"
+    if not owners.teams and _is_from_canvas_groups(rows, works):
+        for line in rows:
+            doubts[line] = f"the download seems to be from groups. Staff can add a column 'team' to {file.name}"
+    for line, doubt in doubts.items():
+        if _has_nothing(entries.get(line)):
+            entries[line] = _unmatched(entries[line], doubt)
     extensions = {row.line: table.extension(row) for row, _ in owners.students}
-    students = (replace(each, has_row=True, listed_extension=extensions[line]) for line, each in entries.items())
-    return [*students, *(_unmatched(each, several if owners.of(each)[1:] else reason) for each in unknown)]
+    students = [replace(entry, has_row=True, listed_extension=extensions[line]) for line, entry in entries.items()]
+    return students + [_without_row(work, file, owners) for work in unknown]
+
+
+def _share_in_teams(entries: Lines, works: Works, table: roster.Roster, owners: Owners) -> None:
+    """Change `entries`, so that the members of each team have its work."""
+    team_of = {row.line: table.team(row) for row, _ in owners.students}
+    teams = []
+    for lines in owners.teams.values():
+        members = [line for line in lines if line in entries]
+        if members:
+            teams.append(members)
+    similar = similar_teams(team_of[members[0]] for members in teams)
+    for members in teams:
+        team = team_of[members[0]]
+        entries |= _as_team(team, {line: entries[line] for line in members}, works, similar.get(team, ""))
+
+
+def _without_row(work: StudentEntry, file: Path, owners: Owners) -> StudentEntry:
+    """Refuse a submission that has no row of its own in the class list."""
+    if len(owners.of(work)) > 1:
+        reason = f"several rows of {file.name} fit this submission. Staff can give it the student's id as its name"
+    else:
+        reason = f"{file.name} has no row for this submission. Staff can name it after the student's id, or add a row"
+    return _unmatched(work, reason)
 
 
 def _assignment(table: roster.Roster, lab: str, column: str | None) -> str:
@@ -80,7 +99,7 @@ def _rows(
     only this student is refused, because the student may have deleted it. If there is none at any path, the roster is
     wrong. Students with the same path are a team.
     """
-    kept = table.ids_like(earlier)
+    earlier_ids = table.ids_like(earlier)
     paths = Counter(abspath(file.parent / table.cell(row, "path")) for row, _ in students if table.cell(row, "path"))
     lines: dict[str, int] = {}
     entries, mistakes = {}, []
@@ -91,14 +110,15 @@ def _rows(
         if name in lines:
             raise BadUsage(f"{where}: the id {name!r} is there already, in line {lines[name]}")
         lines[name] = row.line
-        late, time = table.late(row, assignment), table.handed_in(row, assignment)
-        entry = StudentEntry(kept.get(row.line, name), table.name(row), None, late=late, listed_time=time)
+        late = table.late(row, assignment)
+        time = table.handed_in(row, assignment)
+        entry = StudentEntry(earlier_ids.get(row.line, name), table.name(row), None, late=late, listed_time=time)
         path = table.cell(row, "path")
         source = file.parent / path
         if path and not isdir(source) and not unpacking.is_archive(source):
-            there = "no archive that can be unpacked" if exists(source) else "not there"
-            mistakes.append(f"{where}: expected a folder or an archive, but {source} is {there}")
-            entry = _unmatched(entry, f"{readable(path)} is {there}")
+            problem = "no archive that can be unpacked" if exists(source) else "not there"
+            mistakes.append(f"{where}: expected a folder or an archive, but {source} is {problem}")
+            entry = _unmatched(entry, f"{readable(path)} is {problem}")
         elif path:
             team = readable(relpath(source, file.parent)) if paths[abspath(source)] > 1 else ""
             entry = replace(entry, source=source, team=team)
@@ -108,75 +128,104 @@ def _rows(
     return entries
 
 
-def _assigned(
-    handed_in: list[StudentEntry], rows: Lines, owners: Owners
-) -> tuple[dict[int, list[StudentEntry]], list[StudentEntry]]:
+def _assigned(handed_in: list[StudentEntry], rows: Lines, owners: Owners) -> tuple[Works, list[StudentEntry]]:
     """Return the submissions of each line, and those without a line."""
     with_path = {abspath(entry.source) for entry in rows.values() if entry.source}
-    spelled = {work.id for work in handed_in}
-    found, unknown = defaultdict(list), []
+    work_ids = {work.id for work in handed_in}
+    works = defaultdict(list)
+    unknown = []
     for work in handed_in:
         if not work.only and work.source and abspath(work.source) in with_path:
             continue
         lines = owners.of(work)
         row = rows.get(lines[0]) if len(lines) == 1 else None
-        loses = row and row.id != work.id and row.id in spelled and roster.loose(row.id) == roster.loose(work.id)
-        if row is None or row.source or loses:  # S1.zip loses against s1.zip if the id is s1
+        if row is None or row.source or _loses_by_spelling(work, row, work_ids):
             unknown.append(work)
         else:
-            found[lines[0]].append(work)
-    return found, unknown
+            works[lines[0]].append(work)
+    return works, unknown
 
 
-def _matched(row: StudentEntry, theirs: list[StudentEntry]) -> StudentEntry:
+def _loses_by_spelling(work: StudentEntry, row: StudentEntry, work_ids: set[str]) -> bool:
+    """Whether another submission spells the row's id exactly. If the id is s1, then S1.zip loses against s1.zip."""
+    is_other_spelling = row.id != work.id and roster.loose(row.id) == roster.loose(work.id)
+    return is_other_spelling and row.id in work_ids
+
+
+def _matched(row: StudentEntry, submissions: list[StudentEntry]) -> StudentEntry:
     """Combine a student's row in the roster with the submissions of this student. Return one entry.
 
     If there are several, none of them is graded. Otherwise, a student who names an archive `4711.tar` could replace the
     work in `4711.zip`.
     """
-    if len(theirs) > 1:
+    if len(submissions) > 1:
+        places = ", ".join(_place(work) for work in submissions)
         reason = (
-            f"there are {len(theirs)} submissions for this student: {', '.join(map(_place, theirs))}. Staff can remove "
+            f"there are {len(submissions)} submissions for this student: {places}. Staff can remove "
             "all but one and run the same command again, which then grades only this student"
         )
         return _unmatched(replace(row, name=row.name or row.id), reason)
-    entry = theirs[0] if theirs else row
+    entry = submissions[0] if submissions else row
     name = row.name or entry.name or row.id
     return replace(entry, id=row.id, name=name, late=row.late or entry.late, listed_time=row.listed_time)
 
 
-def _as_team(team: str, members: Lines, found: dict[int, list[StudentEntry]], similar: str = "") -> Lines:
+def _as_team(team: str, members: Lines, works: Works, similar: str = "") -> Lines:
     """Give the work of a team to all its members. If there are several submissions, choose none for the others.
 
     `similar` is another team with nearly the same name, if there is one.
     """
-    handed_in = [work for line, each in members.items() for work in found[line] or [each] if work.source]
-    works = list({(work.source, work.only): work for work in handed_in}.values())
-    if not works:
-        refused = next((each.refused for each in members.values() if each.refused), "")
-        if refused:
-            return {line: _unmatched(each, refused) for line, each in members.items()}
-        if similar:
-            refused = (
-                f"team {team!r} has no work, and its name is nearly {similar!r}. Staff can correct the name in the "
-                "class list, or make the two names more different"
-            )
-        return {
-            line: replace(each, team=team, refused=refused, unmatched=bool(refused)) for line, each in members.items()
-        }
-    if len(works) == 1 or all(is_copy_for_member(work, team) for work in works):
-        givers = [each for each in members.values() if each.source]
-        by = givers[0].id if len(givers) == 1 else ""
-        time = max((each.listed_time for each in members.values() if each.listed_time), key=_lateness, default="")
-        shared = replace(works[0], team=team, late=any(each.late for each in givers), by=by, listed_time=time)
-        return {line: replace(shared, id=each.id, name=each.name) for line, each in members.items()}
-    told = f"team {team} has {len(works)} submissions: {', '.join(map(_place, works[: unpacking.MOST_SHOWN]))}"
-    return {
-        line: replace(each, remark="; ".join(filter(None, (each.remark, f"graded alone, because {told}"))))
-        if each.source
-        else _unmatched(each, f"{told}. Staff can remove all but one and run the same command again")
-        for line, each in members.items()
-    }
+    by_place: dict[object, StudentEntry] = {}  # several members may have the same submission
+    for line, member in members.items():
+        candidates = works[line] or [member]  # the member's row may have a path
+        by_place |= {(work.source, work.only): work for work in candidates if work.source}
+    submissions = list(by_place.values())
+    if not submissions:
+        return _without_work(team, members, similar)
+    if len(submissions) == 1 or all(is_copy_for_member(work, team) for work in submissions):
+        return _with_shared_work(team, members, submissions[0])
+    return _with_several_works(team, members, submissions)
+
+
+def _without_work(team: str, members: Lines, similar: str) -> Lines:
+    for member in members.values():
+        if member.refused:
+            return {line: _unmatched(each, member.refused) for line, each in members.items()}
+    refused = ""
+    if similar:
+        refused = (
+            f"team {team!r} has no work, and its name is nearly {similar!r}. Staff can correct the name in the "
+            "class list, or make the two names more different"
+        )
+    return {line: replace(each, team=team, refused=refused, unmatched=bool(refused)) for line, each in members.items()}
+
+
+def _with_shared_work(team: str, members: Lines, work: StudentEntry) -> Lines:
+    submitters = [member for member in members.values() if member.source]
+    times = [member.listed_time for member in members.values() if member.listed_time]
+    shared = replace(
+        work,
+        team=team,
+        late=any(member.late for member in submitters),
+        by=submitters[0].id if len(submitters) == 1 else "",
+        listed_time=max(times, key=_lateness, default=""),
+    )
+    return {line: replace(shared, id=member.id, name=member.name) for line, member in members.items()}
+
+
+def _with_several_works(team: str, members: Lines, submissions: list[StudentEntry]) -> Lines:
+    """Grade the members who have a submission alone, and refuse the others."""
+    places = ", ".join(_place(work) for work in submissions[: unpacking.MOST_SHOWN])
+    problem = f"team {team} has {len(submissions)} submissions: {places}"
+    entries = {}
+    for line, member in members.items():
+        if member.source:
+            remarks = [member.remark, f"graded alone, because {problem}"]
+            entries[line] = replace(member, remark="; ".join(remark for remark in remarks if remark))
+        else:
+            reason = f"{problem}. Staff can remove all but one and run the same command again"
+            entries[line] = _unmatched(member, reason)
+    return entries
 
 
 def _lateness(time: str) -> datetime:
@@ -187,10 +236,12 @@ def _lateness(time: str) -> datetime:
         return datetime.max
 
 
-def _is_from_canvas_groups(rows: Lines, found: dict[int, list[StudentEntry]]) -> bool:
+def _is_from_canvas_groups(rows: Lines, works: Works) -> bool:
     """Whether most files from Canvas have another name than the student with their id."""
-    fits = [has_name_of(work, rows[line].name) for line in rows for work in found[line] if work.platform == "Canvas"]
-    return 2 * sum(fits) < len(fits)
+    fits = []
+    for line, row in rows.items():
+        fits += [has_name_of(work, row.name) for work in works[line] if work.platform == "Canvas"]
+    return sum(fits) < len(fits) / 2
 
 
 def _has_nothing(entry: StudentEntry | None) -> bool:
@@ -202,6 +253,8 @@ def _unmatched(entry: StudentEntry, reason: str) -> StudentEntry:
 
 
 def _place(entry: StudentEntry) -> str:
-    """Return the last two parts of the path of a submission's folder or archive."""
-    parts = entry.only[:1] or (entry.source.parts[-2:] if entry.source else ())
+    """Return a submission's first name in a download, or else the last two parts of its path."""
+    if entry.only:
+        return readable(entry.only[0].strip("/"))
+    parts = entry.source.parts[-2:] if entry.source else ()
     return readable("/".join(parts).strip("/"))

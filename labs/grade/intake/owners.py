@@ -18,18 +18,20 @@ class Owners:
         self._table = table
         self.teams = _grouped((table.team(row).casefold(), row.line) for row in table.student_rows)
         self._team_letters = _grouped((_letters(team), lines[0]) for team, lines in self.teams.items())
-        self.students = list(table.students(map(self._known_as, handed_in)))
+        self.students = list(table.students(self._known_as(work) for work in handed_in))
+        """The row and the id of each student."""
         self._rows = {row.line: row for row, _ in self.students}
         without_path = [(row, name) for row, name in self.students if not table.cell(row, "path")]
-        ids = [(each, row.line) for row, name in self.students for each in table.spellings(row, name)]
+        ids = [(spelling, row.line) for row, name in self.students for spelling in table.spellings(row, name)]
         self._ids = Index(ids)
-        self._similar = _grouped((loose(each), line) for each, line in ids)
+        self._similar = _grouped((loose(spelling), line) for spelling, line in ids)
         self._logins = Index((table.cell(row, "github_username"), row.line) for row, _ in without_path)
-        self._other_ids = Index((each, row.line) for row, _ in without_path for each in table.ids(row))
-        self._names = _grouped((each, row.line) for row, _ in without_path for each in self._names_of(row))
+        self._other_ids = Index((name, row.line) for row, _ in without_path for name in table.ids(row))
+        self._names = _grouped((name, row.line) for row, _ in without_path for name in self._names_of(row))
         self._namesakes = Counter(work.name for work in handed_in)
         fits = [bool(self._participant(work)) for work in handed_in if work.platform == "Moodle"]
-        self._are_participants = not self.teams and 2 * sum(fits) > len(fits)
+        self._are_participants = not self.teams and sum(fits) > len(fits) / 2
+        """Whether the numbers in a download from Moodle are those of participants, and not of groups."""
         self._assignment = self._assignment_of([work for work in handed_in if not work.platform])
 
     def of(self, work: StudentEntry) -> list[int]:
@@ -39,11 +41,15 @@ class Owners:
         if work.platform == "Moodle":
             return self._in_moodle(work)
         if work.aliases:
-            return next(filter(None, map(self._with_login, work.aliases)), [])
-        found = self._with_id(work.id) or self._with_id(work.name) or self._team(work.name)
-        if not found and self._assignment and work.id.startswith(self._assignment):
-            return self.of(replace(work, aliases=(work.id.removeprefix(self._assignment),)))
-        return found
+            for alias in work.aliases:
+                if lines := self._with_login(alias):
+                    return lines
+            return []
+        lines = self._with_id(work.id) or self._with_id(work.name) or self._team(work.name)
+        if not lines and self._assignment and work.id.startswith(self._assignment):
+            login = work.id.removeprefix(self._assignment)
+            return self.of(replace(work, aliases=(login,)))
+        return lines
 
     def _known_as(self, work: StudentEntry) -> tuple[str, ...]:
         """Return the names of a submission that help to choose the column of the ids."""
@@ -57,28 +63,37 @@ class Owners:
         line = self._other_ids.find(number) if name else None
         if line is None:
             return self._named(name)
-        return [line] if has_name_of(replace(work, name=name), self._table.name(self._rows[line])) else []
+        listed_name = self._table.name(self._rows[line])
+        return [line] if has_name_of(replace(work, name=name), listed_name) else []
 
     def _in_moodle(self, work: StudentEntry) -> list[int]:
-        """Groups and participants are numbered separately, so the names must show which of them this is."""
+        """Return the lines for a submission from Moodle.
+
+        Groups and participants are numbered separately, so the name must show which of the two this is.
+        """
         if team := self._team(work.name):
             return team
-        found = self._participant(work) or self._named(work.name)
-        if not found and self._are_participants:  # the list may have another form of this name
-            found = self._with_id(work.id)
-        return found or ([] if work.name.isdigit() else self._with_id(work.name))
+        lines = self._participant(work) or self._named(work.name)
+        if not lines and self._are_participants:  # the list may have another form of this name
+            lines = self._with_id(work.id)
+        if not lines and not work.name.isdigit():
+            lines = self._with_id(work.name)
+        return lines
 
     def _participant(self, work: StudentEntry) -> list[int]:
         """Return the lines that fit both the number and the name of a submission from Moodle."""
         is_anonymous = work.name == work.id or self._namesakes[work.name] > 1
-        theirs, found = set(_words(work.name)), []
+        in_file = set(_words(work.name))
+        lines = []
         for line in self._with_id(work.id):
             row = self._rows[line]
-            listed = set(_words(self._table.name(row)))
+            in_list = set(_words(self._table.name(row)))
             identifier = set(_words(self._table.cell(row, "identifier")))
-            if is_anonymous or listed <= theirs or theirs <= listed | identifier or "".join(listed).isdigit():
-                found.append(line)
-        return found
+            names_agree = in_list <= in_file or in_file <= (in_list | identifier)
+            is_listed_by_number = "".join(in_list).isdigit()
+            if is_anonymous or names_agree or is_listed_by_number:
+                lines.append(line)
+        return lines
 
     def _with_id(self, name: str) -> list[int]:
         line = self._ids.find(name)
@@ -86,10 +101,15 @@ class Owners:
 
     def _with_login(self, name: str) -> list[int]:
         line = self._logins.find(name) or self._ids.find(name) or self._other_ids.find(name)
-        return [line] if line else self._with_id(name) or self._team(name)
+        if line:
+            return [line]
+        return self._with_id(name) or self._team(name)
 
     def _team(self, name: str) -> list[int]:
-        return self.teams.get(plain(name).casefold(), [])[:1] or self._team_letters.get(_letters(name), [])
+        """Return the first member of the team with this name, or else of each team with the same letters."""
+        if members := self.teams.get(plain(name).casefold()):
+            return members[:1]
+        return self._team_letters.get(_letters(name), [])
 
     def _named(self, name: str) -> list[int]:
         return self._names.get(in_any_order(name), [])
@@ -101,14 +121,17 @@ class Owners:
     def _assignment_of(self, works: list[StudentEntry]) -> str:
         """Return "lab-1-" if the submissions are repositories such as lab-1-alee, or else ""."""
         has_logins = self._table.column("github_username", "github_id") is not None
-        beginnings = Counter(
-            work.id[: dash.end()]
-            for work in works
-            if (has_logins or lexists(f"{work.source}/.git")) and not self._with_id(work.id)
-            for dash in re.finditer("-", work.id)
-            if self._with_login(work.id[dash.end() :])
-        )
-        return min(beginnings, key=lambda each: (-beginnings[each], len(each)), default="")
+        beginnings: Counter[str] = Counter()
+        for work in works:
+            may_be_repository = has_logins or lexists(f"{work.source}/.git")
+            if not may_be_repository or self._with_id(work.id):
+                continue
+            for dash in re.finditer("-", work.id):
+                beginning, login = work.id[: dash.end()], work.id[dash.end() :]
+                if self._with_login(login):
+                    beginnings[beginning] += 1
+        # Choose the most frequent beginning, and among these the shortest.
+        return min(beginnings, key=lambda beginning: (-beginnings[beginning], len(beginning)), default="")
 
 
 def has_name_of(work: StudentEntry, name: str) -> bool:
@@ -120,16 +143,17 @@ def has_name_of(work: StudentEntry, name: str) -> bool:
 def is_copy_for_member(work: StudentEntry, team: str) -> bool:
     """Whether this is one of the copies, such as "Red-Ann Lee", that older versions of Moodle make for each member."""
     before_dashes = (work.name[: dash.start()] for dash in re.finditer("-", work.name))
-    return work.platform == "Moodle" and _letters(team) in map(_letters, before_dashes)
+    return work.platform == "Moodle" and any(_letters(start) == _letters(team) for start in before_dashes)
 
 
 def similar_teams(teams: Iterable[str]) -> dict[str, str]:
     """Return, for each team whose name may be a misspelling of another team's, that other team."""
-    first: dict[str, str] = {}
+    first_team_with: dict[str, str] = {}
     similar: dict[str, str] = {}
     for team in teams:
         for spelling in sorted(_misspellings(team)):
-            if (other := first.setdefault(spelling, team)) != team:
+            other = first_team_with.setdefault(spelling, team)
+            if other != team:
                 similar |= {team: other, other: team}
     return similar
 
@@ -144,7 +168,8 @@ def _misspellings(team: str) -> set[str]:
     spellings = {"".join(words), "".join(word for word in words if word not in ("team", "group"))}
     for number, word in enumerate(words):
         if word.isalpha() and len(word) > 2:
-            before, after = "".join(words[:number]), "".join(words[number + 1 :])
+            before = "".join(words[:number])
+            after = "".join(words[number + 1 :])
             spellings |= {before + word[:place] + word[place + 1 :] + after for place in range(len(word))}
     return spellings - {""}
 
@@ -165,6 +190,7 @@ def in_any_order(name: str) -> str:
 
 
 def _grouped(pairs: Iterable[tuple[str, int]]) -> dict[str, list[int]]:
+    """Return the lines of each name. Empty names and repeated pairs are left out."""
     lines = defaultdict(list)
     for name, line in dict.fromkeys(pairs):
         if name:

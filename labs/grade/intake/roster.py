@@ -6,7 +6,6 @@ import unicodedata
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
-from itertools import compress
 from pathlib import Path
 from typing import Final
 
@@ -15,7 +14,7 @@ from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, ID
 from labs.grade.intake.spreadsheet import Row, Sheet
 from labs.support.usage import BadUsage
 
-__all__ = ["IDS", "Index", "Roster", "Row", "loose", "plain", "read", "same"]
+__all__ = ["IDS", "Index", "Roster", "Row", "canonical", "loose", "plain", "read"]
 
 LONGEST_ID: Final = 500
 """Longer cells are not converted. Students write some of them, and the time for this can grow quadratically."""
@@ -26,9 +25,9 @@ TEST_STUDENT: Final = ("Student, Test", "Test Student")
 _STAFF: Final = ("teacher", "instructor", "hta", "ta")
 """The roles of staff in Classroom 50."""
 _NO_WORK: Final = (
-    *("missing", "no submission", "keine abgabe", "pas de travail remis", "sin entrega", "nenhum envio"),
-    *("nessuna consegna", "geen ingestuurde opdracht"),
-)
+    "missing", "no submission", "keine abgabe", "pas de travail remis", "sin entrega", "nenhum envio",
+    "nessuna consegna", "geen ingestuurde opdracht",
+)  # fmt: skip
 """The statuses with which Gradescope and Moodle say that nothing was handed in."""
 _ENROLLED: Final = ("", "-", "active", "enrolled")
 """The statuses that are not about an assignment."""
@@ -40,10 +39,10 @@ _SUMMARY: Final = re.compile(
 )
 _LATE: Final = re.compile(r"\b(late|später|zu spät|verspätet|retard|tarde?|ritardo|laat|atrasado)\b", re.IGNORECASE)
 _NO_TEAM: Final = (
-    *("", "none", "n/a", "no team", "solo", "default group", "default team", "standard-gruppe", "groupe par défaut"),
-    *("grupo por defecto", "grupo predefinido", "grupo padrão", "gruppo di default", "standaardgroep", "standardgrupp"),
-    *("grup per defecte", "grup bawaan", "группа по умолчанию", "デフォルトグループ"),
-)
+    "", "none", "n/a", "no team", "solo", "default group", "default team", "standard-gruppe", "groupe par défaut",
+    "grupo por defecto", "grupo predefinido", "grupo padrão", "gruppo di default", "standaardgroep", "standardgrupp",
+    "grup per defecte", "grup bawaan", "группа по умолчанию", "デフォルトグループ",
+)  # fmt: skip
 """Moodle puts all students without a team into a default group."""
 
 
@@ -72,31 +71,48 @@ class Roster:
         self.head = sheet.rows[0].cells
         width = len(self.head)
         self.rows = [Row(line, (cells + [""] * width)[:width]) for line, cells in sheet.rows[1:]]
-        self._columns = {key(name): number for number, name in reversed(list(enumerate(self.head)))}
+        self._columns: dict[str, int] = {}
+        for number, heading in enumerate(self.head):
+            self._columns.setdefault(key(heading), number)
         # Lists with English headings need no guessing.
         is_english = any(name.strip().lower() in (*IDS[1:], *NAMES, *FIRST_AND_LAST) for name in self.head)
         has_maximum = self.column("maximum grade") is not None
-        maximum = headings.worksheet_maximum(self.rows) if has_maximum or not is_english else None
+        maximum = None
+        if has_maximum or not is_english:
+            maximum = headings.worksheet_maximum(self.rows)
         if maximum:
-            by_position = {"identifier": 0, "grade": maximum - 1, "maximum grade": maximum}
-            if maximum > 3 and 1 not in map(self.column, ("status", *IDS)):  # anonymous grading leaves out the names
-                by_position["full name"] = 1
-            self._columns = {key(name): number for name, number in by_position.items()} | self._columns
-        is_translated = "bewertung" in map(str.lower, self.head) and has_maximum  # its identifier is called "ID"
-        self.is_worksheet = is_translated or None not in (self.column("identifier"), self.column("grade"))
+            self._add_worksheet_columns(maximum)
+        # In a German worksheet, the identifier is called "ID".
+        is_german = has_maximum and any(heading.lower() == "bewertung" for heading in self.head)
+        self.is_worksheet = is_german or None not in (self.column("identifier"), self.column("grade"))
+        """Whether this is Moodle's grading worksheet."""
         maximum_column = self.column("maximum grade") if self.is_worksheet else None
         if maximum_column and (time := headings.worksheet_submission_time(self.rows, maximum_column)):
             self._columns.setdefault(key("last modified (submission)"), time)
         self._has_unknown_status = bool(maximum) and not is_english and self.column("status") is None
         self.name_columns = {self.column(name) for name in (*NAMES, *FIRST_AND_LAST)} - {None}
-        self._team_column = self.column(*TEAMS, *["group"] * self.is_worksheet)
-        self.label_columns = {*map(self.column, (*IDS, "path")), *self.name_columns} - {None}
-        """The columns that say whom a row is about."""
+        self._team_column = self.column(*TEAMS, "group") if self.is_worksheet else self.column(*TEAMS)
+        id_columns = [self.column(name) for name in (*IDS, "path")]
+        self.label_columns = {*id_columns, *self.name_columns} - {None}
+        """The columns that identify the student of a row."""
         self.student_columns = {each for each in (*self.label_columns, self._team_column) if each is not None}
+
+    def _add_worksheet_columns(self, maximum: int) -> None:
+        """Name the columns of Moodle's worksheet by their positions, unless their headings have named them."""
+        positions = {"identifier": 0, "grade": maximum - 1, "maximum grade": maximum}
+        is_second_column_taken = any(self.column(name) == 1 for name in ("status", *IDS))
+        if maximum > 3 and not is_second_column_taken:  # anonymous grading leaves out the names
+            positions["full name"] = 1
+        for name, position in positions.items():
+            self._columns.setdefault(key(name), position)
 
     def column(self, *names: str) -> int | None:
         """Return the number of the first column with one of these names (in any spelling), or None."""
-        return next((self._columns[name] for name in map(key, names) if name in self._columns), None)
+        for name in names:
+            column = self._columns.get(key(name))
+            if column is not None:
+                return column
+        return None
 
     def cell(self, row: Row, *names: str) -> str:
         """Return the cell of a row in the column with one of these names, or "" if there is no such column."""
@@ -109,8 +125,10 @@ class Roster:
 
     def ids(self, row: Row) -> list[str]:
         """Return all ids of a student, such as number, login and email address."""
-        columns = (column for name in IDS if (column := self.column(name)) is not None)
-        return [name for column in columns for name in self._ids([row], column) if name]
+        ids = []
+        for column in self._id_columns():
+            ids += self._ids([row], column)
+        return [name for name in ids if name]
 
     def team(self, row: Row) -> str:
         """Return the team of a student, or ""."""
@@ -140,7 +158,8 @@ class Roster:
         for remark in self.cell(row, "status").split(" - ")[1:]:
             if re.search(r"\d{4}", remark):
                 return re.sub(r"^\D*: ", "", remark).strip(" -")
-        extension = self.cell(row, *EXTENSIONS, *(["due date"] if self.is_worksheet else []))
+        names = (*EXTENSIONS, "due date") if self.is_worksheet else EXTENSIONS
+        extension = self.cell(row, *names)
         return "" if is_empty(extension) else extension
 
     def may_have_work(self, row: Row, assignment: str = "") -> bool:
@@ -178,22 +197,26 @@ class Roster:
         staff are left out, unless there is a submission for them.
         """
         rows = self.student_rows
-        submissions = [{loose(same(name)) for name in names} - {""} for names in known]
-        preferred = [column for name in IDS if (column := self.column(name)) is not None]
+        submissions = [{loose(canonical(name)) for name in names} - {""} for names in known]
+        preferred = self._id_columns()
         others = [number for number in range(len(self.head)) if number not in (*preferred, self._team_column)]
         columns = [self._ids(rows, number) for number in [*preferred, *others, None]]
         is_real = [self.name(row) not in TEST_STUDENT and self.cell(row, "role").lower() not in _STAFF for row in rows]
 
         def rating(column: list[str]) -> float:
             everybody = set(map(loose, column))
-            found = sum(not names.isdisjoint(everybody) for names in submissions)
-            cells = list(compress(column, is_real))
-            if column is columns[0] or len(set(cells) - {""}) == len(cells):
-                return found
-            return found / 2 if 2 * found > len(cells) else 0
+            hits = sum(not names.isdisjoint(everybody) for names in submissions)
+            cells = [cell for cell, real in zip(column, is_real, strict=True) if real]
+            is_complete_and_unique = len(set(cells) - {""}) == len(cells)
+            if column is columns[0] or is_complete_and_unique:
+                return hits
+            return hits / 2 if hits > len(cells) / 2 else 0
 
-        def has_submission(name: str) -> bool:  # a repository has a name such as lab-1-alee
-            return bool(name) and any(f"-{each}".endswith(f"-{loose(name)}") for names in submissions for each in names)
+        def has_submission(student: str) -> bool:
+            if not student:
+                return False
+            ending = f"-{loose(student)}"  # a repository has a name such as lab-1-alee
+            return any(f"-{name}".endswith(ending) for names in submissions for name in names)
 
         ids = max(columns, key=rating)
         for row, name, real in zip(rows, ids, is_real, strict=True):
@@ -206,20 +229,30 @@ class Roster:
         Students must keep their ids, even if late work is named by number and the other submissions by login.
         Otherwise, each of them would get a second grade, for a missing submission.
         """
-        ids = {row.line: name for row, name in self.students([name] for name in earlier)}
+        current = {row.line: name for row, name in self.students([name] for name in earlier)}
         # A spreadsheet may have dropped the leading zeros since then.
-        listed = Index((name, line) for line, name in ids.items())
+        listed = Index((name, line) for line, name in current.items())
         taken = set(earlier)
-        ids |= {line: name for name in earlier if (line := listed.find(name)) and ids[line] not in taken}
+        ids = dict(current)
+        for name in earlier:
+            line = listed.find(name)
+            if line and current[line] not in taken:
+                ids[line] = name
         names = set(ids.values()) - {""}
-        return ids if len(names) == len(ids) and not names.isdisjoint(earlier) else {}
+        is_complete_and_unique = len(names) == len(ids)
+        return ids if is_complete_and_unique and not names.isdisjoint(earlier) else {}
 
     def spellings(self, row: Row, name: str) -> set[str]:
         """Return the names that a submission may have if it belongs to this row, whose id is `name`.
 
         Participant 101 may hand in "101" or "Participant 101". But "eve 101" is somebody else's submission.
         """
-        return {name, *(plain(cell) for cell in row.cells if same(cell) == name)}
+        return {name, *(plain(cell) for cell in row.cells if canonical(cell) == name)}
+
+    def _id_columns(self) -> list[int]:
+        """Return the columns whose names are in `IDS`, the best first."""
+        columns = [self.column(name) for name in IDS]
+        return [column for column in columns if column is not None]
 
     def _ids(self, rows: list[Row], column: int | None) -> list[str]:
         """Return the students' ids if these are in this column. None stands for the whole name.
@@ -227,18 +260,19 @@ class Roster:
         Students choose their names, so "Eve 101" does not stand for participant 101. Neither does the name "101",
         unless most of the names are numbers.
         """
-        ids = [same(self.name(row) if column is None else row.cells[column]) for row in rows]
+        ids = [canonical(self.name(row) if column is None else row.cells[column]) for row in rows]
         if self.is_worksheet and column == self.column("identifier", "id"):
             return [re.sub(r"^\D+(?=\d+$)", "", cell) for cell in ids]  # translations have no space: Deelnemer101
         if column is not None and column not in self.name_columns:
             return ids
         ids = [self.name(row) if cell.isdigit() else cell for row, cell in zip(rows, ids, strict=True)]
-        are_numbers = 2 * sum(map(str.isdigit, ids)) > len(ids)
+        are_numbers = sum(name.isdigit() for name in ids) > len(ids) / 2
         return [f"{name} (name)" if name.isdigit() and not are_numbers else name for name in ids]
 
     def _labels(self, row: Row) -> list[str]:
-        """Return the cells that say whom a row is about."""
-        return [cell for column in self.label_columns if column is not None and (cell := plain(row.cells[column]))]
+        """Return the cells that identify the student of a row, without the empty ones."""
+        cells = [plain(row.cells[column]) for column in self.label_columns if column is not None]
+        return [cell for cell in cells if cell]
 
     def _is_student(self, row: Row) -> bool:
         labels = self._labels(row)
@@ -256,23 +290,29 @@ def is_summary(cell: str) -> bool:
     return cell == POINTS_POSSIBLE or bool(_SUMMARY.fullmatch(cell))
 
 
-def same(name: str) -> str:
+def canonical(name: str) -> str:
     """Convert an id to a form that does not depend on the program that wrote it.
 
     For example, 101 is "Participant 101" in Moodle, and may be 101.0 in a spreadsheet.
     """
-    return plain(name) if len(name) > LONGEST_ID else re.sub(r"^(\D+ )?(\d+)(\.0)?$", r"\2", plain(name))
+    if len(name) > LONGEST_ID:
+        return plain(name)
+    return re.sub(r"^(\D+ )?(\d+)(\.0)?$", r"\2", plain(name))
 
 
 def plain(name: str) -> str:
     """Remove the spaces around a name, and choose one of the ways in which Unicode can write it."""
-    return (name if len(name) > LONGEST_ID else unicodedata.normalize("NFKC", name)).strip()
+    if len(name) > LONGEST_ID:
+        return name.strip()
+    return unicodedata.normalize("NFKC", name).strip()
 
 
 def loose(name: str) -> str:
     """Remove the differences in letter case, leading zeros, and the "#" that Brightspace puts before ids."""
     name = plain(name).lstrip("#'").casefold()
-    return (name.lstrip("0") or "0") if name.isdigit() else name
+    if name.isdigit():
+        return name.lstrip("0") or "0"
+    return name
 
 
 def read(file: Path) -> Roster:
@@ -287,7 +327,9 @@ def read(file: Path) -> Roster:
     width = len(table.head)
     for line, cells in sheet.rows:
         ends_with_status = len(cells) - 1 == table.column("status") and cells[-1].strip().casefold() in _NO_WORK
-        is_short = any(table.head[len(cells) :]) and not _SUMMARY.fullmatch(cells[0].strip()) and not ends_with_status
-        if is_short or any(map(str.strip, cells[width:])):
+        lacks_cells = any(table.head[len(cells) :])
+        is_too_short = lacks_cells and not _SUMMARY.fullmatch(cells[0].strip()) and not ends_with_status
+        is_too_long = any(cell.strip() for cell in cells[width:])
+        if is_too_short or is_too_long:
             raise BadUsage(f"{file}, line {line}: expected {width} cells ({', '.join(table.head)}), got {len(cells)}")
     return table

@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 if TYPE_CHECKING:
     from openpyxl import Workbook
 
+_WORKBOOK: Final = b"PK\x03\x04"
 _OLD_WORKBOOK: Final = b"\xd0\xcf\x11\xe0"
+"""The first bytes of an .xlsx file, which is a zip archive, and of an .xls file."""
 _SEPARATORS: Final = str.maketrans(";\t\r\n", ",   ")
 
 
@@ -49,16 +51,23 @@ Trim = Callable[[list[Row]], list[Row]]
 
 def read(raw: bytes, trim: Trim) -> Sheet:
     """Read a table. Its format, encoding and separator are detected. Raises `ValueError` or `csv.Error`."""
-    if raw.startswith((b"PK\x03\x04", _OLD_WORKBOOK)):
+    if raw.startswith((_WORKBOOK, _OLD_WORKBOOK)):
         return _sheet(raw, trim)
     text, encoding = _decoded(raw)
 
     def fit(separator: str) -> tuple[float, int]:
-        rows = trim(_rows(text, separator, strict=False))  # students write later lines, so the earliest names win
-        return (-rows[0].line, len(rows[0].cells)) if rows else (-math.inf, 0)
+        """Prefer the separator that finds column names in the earliest line, and then the one that finds the most.
 
-    told = re.match(r"sep=(.)\r?\n", text)  # Excel names the separator in the first line
-    separator = max(told[1] if told else ",;\t", key=fit)
+        Students write parts of the later lines, so these must not decide.
+        """
+        rows = trim(_rows(text, separator, strict=False))
+        if not rows:
+            return -math.inf, 0
+        return -rows[0].line, len(rows[0].cells)
+
+    declared = re.match(r"sep=(.)\r?\n", text)  # Excel names the separator in the first line
+    candidates = declared[1] if declared else ",;\t"
+    separator = max(candidates, key=fit)
     return Sheet(trim(_rows(text, separator, strict=True)), separator, encoding)
 
 
@@ -96,9 +105,13 @@ def _sheet(raw: bytes, trim: Trim) -> Sheet:
     book = _workbook(raw, values=True)
     tables = {}
     for sheet in sorted(book.worksheets, key=lambda each: each is not book.active):
-        texts = ([_shown(cell.value, cell.number_format) for cell in cells] for cells in sheet.iter_rows())
-        if rows := trim([Row(line, cells) for line, cells in enumerate(texts, 1) if any(map(str.strip, cells))]):
-            tables[sheet.title] = rows
+        rows = []
+        for line, cells in enumerate(sheet.iter_rows(), 1):
+            texts = [_shown(cell.value, cell.number_format) for cell in cells]
+            if any(text.strip() for text in texts):
+                rows.append(Row(line, texts))
+        if table := trim(rows):
+            tables[sheet.title] = table
     if not tables:
         return Sheet([])
     title, *others = tables
@@ -114,8 +127,10 @@ def _sheet(raw: bytes, trim: Trim) -> Sheet:
 
 def _places(book: "Workbook", title: str, fits: Callable[[Any], bool]) -> frozenset[tuple[int, int]]:
     """Return the line and column of each cell that fits."""
-    rows = enumerate(book[title].iter_rows(), 1)
-    return frozenset((line, column) for line, cells in rows for column, cell in enumerate(cells) if fits(cell))
+    places: set[tuple[int, int]] = set()
+    for line, cells in enumerate(book[title].iter_rows(), 1):
+        places.update((line, column) for column, cell in enumerate(cells) if fits(cell))
+    return frozenset(places)
 
 
 def _codes(number_format: str) -> str:
@@ -134,8 +149,12 @@ def _shown(value: object, number_format: str) -> str:
 
 def number(cell: str) -> float | None:
     """Return the number in a cell, with a decimal point or comma, or None. 1,000.00 and 1.000,00 are a thousand."""
-    found = re.fullmatch(r"(-?\d+(?:[.,\s]\d{3})*?)(?:[.,](\d+(?:[eE][+-]?\d\d?)?))?", cell.strip())
-    return float(re.sub(r"[.,\s]", "", found[1]) + "." + (found[2] or "0")) if found else None
+    match = re.fullmatch(r"(-?\d+(?:[.,\s]\d{3})*?)(?:[.,](\d+(?:[eE][+-]?\d\d?)?))?", cell.strip())
+    if not match:
+        return None
+    whole = re.sub(r"[.,\s]", "", match[1])
+    fraction = match[2] or "0"
+    return float(f"{whole}.{fraction}")
 
 
 def as_text(value: str) -> str:
@@ -167,7 +186,8 @@ def as_workbook(sheet: Sheet, column: int, cells: Mapping[int, str], fixed: Coll
     for line, position in sheet.formulas:
         result = results.cell(line, position + 1)
         if position in fixed and result.value is not None:
-            book[sheet.title].cell(line, position + 1, result.value).data_type = result.data_type
+            replaced = book[sheet.title].cell(line, position + 1, result.value)
+            replaced.data_type = result.data_type
     for line, cell in cells.items():
         book[sheet.title].cell(line, column + 1, cell if number(cell) is None else number(cell))
     content = io.BytesIO()

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from labs.grade.intake import roster, spreadsheet
-from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, NAMES, TEAMS, key
+from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, MOST_TITLE_ROWS, NAMES, TEAMS, key
 from labs.grade.intake.spreadsheet import Row, Sheet
 from labs.support.usage import BadUsage
 
@@ -29,7 +29,9 @@ _SIGNS: Final = {
     "add": r"\badd\b|point|\bpts|bonus|penalt|deduct|adjust|correct|punkte|percent",
     "reason": r"reason|\bwhy\b",
 }
-"""What a heading that we do not know may contain if its column is meant for us."""
+"""For each meaning, the words that suggest that a column with an unknown heading has this meaning."""
+_SIMILAR_ENOUGH: Final = 0.75
+"""How close a heading must be to one of ours, from 0 to 1, to count as a misspelling."""
 _TEAMS: Final = (*TEAMS, "group")
 _ADDRESSES: Final = ("email", "email address")
 _PEOPLE: Final = (*IDS, *NAMES, *FIRST_AND_LAST, *_TEAMS)
@@ -41,7 +43,7 @@ class Entry(NamedTuple):
     line: int
     ids: list[str]
     others: list[str]
-    """The names and addresses in this row. The folder need not know them. A row about a team has neither."""
+    """The names and addresses in this row. Unknown ones are ignored. A row about a team has neither."""
     team: str
     values: dict[str, str]
     """The cells that are not empty, by the meaning of their column."""
@@ -53,22 +55,29 @@ class StaffTable(NamedTuple):
     entries: list[Entry]
     notes: list[str]
     doubts: list[str]
-    """About columns that look meant for us. These need attention."""
+    """Notes about unread columns and sheets that seem to be meant for us. These need attention."""
 
 
 def read(file: Path, values: Sequence[str], optional: Sequence[str] = ()) -> StaffTable:
     """Read the rows that have one of `values`. These and `optional` are keys of `HEADINGS`. Raises `BadUsage`."""
-    sheet = _sheet(file, [_PEOPLE, [name for value in values for name in HEADINGS[value]]])
+    value_headings = [name for value in values for name in HEADINGS[value]]
+    sheet = _sheet(file, [_PEOPLE, value_headings])
     if not sheet.rows:
-        names = [name for row in _sheet(file, [_PEOPLE]).rows[:1] for name in row.cells if name.strip()]
-        found = f", but has {', '.join(map(repr, names))}" if names else ""
+        rows = _sheet(file, [_PEOPLE]).rows
+        names = [repr(name) for name in rows[0].cells if name.strip()] if rows else []
+        instead = f", but has {', '.join(names)}" if names else ""
         wanted = " or ".join(map(repr, values))
-        raise BadUsage(f"{file} needs a column 'student' or 'team', and a column {wanted}{found}")
+        raise BadUsage(f"{file} needs a column 'student' or 'team', and a column {wanted}{instead}")
     head = sheet.rows[0].cells
-    columns, people = _columns(file, head, (*values, *optional)), _positions(head, _PEOPLE)
+    columns = _columns(file, head, (*values, *optional))
+    people = _positions(head, _PEOPLE)
     _check_cells(file, sheet, columns)
     rows = roster.Roster(sheet).rows
-    entries = [entry for row in rows if (entry := _entry(sheet, row, columns)) and entry.values.keys() & set(values)]
+    entries = []
+    for row in rows:
+        entry = _entry(sheet, row, columns)
+        if entry and any(value in entry.values for value in values):
+            entries.append(entry)
     where = f"the sheet {sheet.title!r} of {file}" if sheet.workbook else str(file)
     table = StaffTable(entries, [f"Rows with a value in {where}: {len(entries)}"], [])
     for title in sheet.other_titles:
@@ -94,7 +103,7 @@ def _sheet(file: Path, kinds: list[Sequence[str]]) -> Sheet:
     """Read a file from the first row that has a heading of each kind. A title such as "Extensions" has only one."""
 
     def from_headings(rows: list[Row]) -> list[Row]:
-        for number, row in enumerate(rows[:50]):
+        for number, row in enumerate(rows[:MOST_TITLE_ROWS]):
             if all(_positions(row.cells, names) for names in kinds):
                 return rows[number:]
         return []
@@ -120,7 +129,8 @@ def _columns(file: Path, head: list[str], meanings: Sequence[str]) -> dict[str, 
 
 def _check_cells(file: Path, sheet: Sheet, columns: Mapping[str, int]) -> None:
     """Raise `BadUsage` if a value would get lost."""
-    head, cells_in = sheet.rows[0].cells, dict(sheet.rows)
+    head = sheet.rows[0].cells
+    cells_in = dict(sheet.rows)
     for line, cells in sheet.rows:
         if any(map(str.strip, cells[len(head) :])):  # for example -1,5 without quotes
             raise BadUsage(
@@ -133,14 +143,14 @@ def _check_cells(file: Path, sheet: Sheet, columns: Mapping[str, int]) -> None:
 
 
 def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> Entry | None:
-    """Return what a row says, or None if it repeats the headings."""
+    """Return the content of a row, or None if it repeats the headings."""
     head = sheet.rows[0].cells
     if row.cells == head:
         return None
 
     def cells(names: Sequence[str]) -> list[str]:
-        found = (row.cells[position].strip() for position in _positions(head, names))
-        return [cell for cell in found if not roster.is_empty(cell)]
+        texts = (row.cells[position].strip() for position in _positions(head, names))
+        return [cell for cell in texts if not roster.is_empty(cell)]
 
     team = next(iter(cells(_TEAMS)), "")
     ids = cells([name for name in (*IDS, "student") if name not in _ADDRESSES])
@@ -159,12 +169,15 @@ def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> Entry | None:
     return Entry(row.line, ids, others, team, values)
 
 
+def _suggests(words: str, meaning: str) -> bool:
+    """Whether the words of an unknown heading suggest that its column has this meaning."""
+    return bool(re.search(_SIGNS[meaning], words) or get_close_matches(words, [meaning], cutoff=_SIMILAR_ENOUGH))
+
+
 def _report(table: StaffTable, heading: str, meanings: Sequence[str]) -> None:
     """Add a line about a column that is not read."""
     words = " ".join(re.findall(r"[^\W_]+", heading.casefold()))
-    like = [
-        each for each in meanings if re.search(_SIGNS[each], words) or get_close_matches(words, [each], cutoff=0.75)
-    ]
+    like = [meaning for meaning in meanings if _suggests(words, meaning)]
     if re.fullmatch(r"(lab|assignment|project|homework|exercise|aufgabe)( name| id| number)?", words):
         advice = "Keep only the rows of this lab, and remove the column"
         table.doubts.append(f"The column {heading!r} is not read, so every row counts for this lab. {advice}")

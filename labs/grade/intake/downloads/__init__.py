@@ -36,7 +36,7 @@ class Download:
     has_lab: Callable[[str], bool]
     """Whether one of `names` is or contains a lab or an archive."""
     above: str = ""
-    """The folder in the archive that contains `names`, with a last slash."""
+    """The folder in the archive that contains `names`, with a slash at its end."""
 
     def read(self) -> tuple[list[StudentEntry], set[str]]:
         """Return an entry for each student or group, and the names that are not from the platform."""
@@ -46,7 +46,9 @@ class Download:
         for part in readings[platform]:
             if part.id:
                 owned[part.id].append(part)
-        entries = [self._entry(platform, each) for parts in owned.values() for each in self._by_owner(parts)]
+        entries = []
+        for same_id in owned.values():
+            entries += [self._entry(platform, parts) for parts in self._by_owner(same_id)]
         return entries, set(self.names) - {part.path for part in readings[platform]}
 
     def _content(self, name: str) -> bytes:
@@ -62,13 +64,18 @@ class Download:
             if not part.unclear:
                 named[part.name].append(part)
         unclear = [part for part in parts if part.unclear]
-        without_lab = {name for name in named if unclear and not any(self.has_lab(each.path) for each in named[name])}
-        for part in unclear if named else ():
+        if not named:
+            yield unclear
+            return
+        without_lab = set()
+        if unclear:
+            without_lab = {name for name in named if not any(self.has_lab(part.path) for part in named[name])}
+        for part in unclear:
             if part.name in without_lab:  # such as 00123_lab1.zip beside report.pdf
                 named[part.name].append(part)
             else:
                 print(f"Left out, because it is not clear whose file this is: {part.path}")
-        yield from named.values() or [unclear]
+        yield from named.values()
 
     def _entry(self, platform: str, parts: list[DownloadPart]) -> StudentEntry:
         first = parts[0]
@@ -76,16 +83,21 @@ class Download:
         kept, remarks = self._newest([part for part in parts if part not in folders])
         remarks += [f"the archive counts, and not the folder {part.path}, which is not from Canvas" for part in folders]
         upload = self._upload(kept)
-        others = sorted(
-            {part.attempt or 0 for part in parts if part not in (*kept, *folders) and self.has_lab(part.path)}
-        )
+        unused = [part for part in parts if part not in kept and part not in folders]
+        other_attempts = {part.attempt or 0 for part in unused if self.has_lab(part.path)}
+        others = []
+        for attempt in sorted(other_attempts):
+            of_attempt = [part for part in parts if part.attempt == attempt]
+            others.append(self._upload(of_attempt))
+        # The name in an unclear part could be that of another student.
+        name = first.name if first.name and not first.unclear else first.id
         entry = StudentEntry(
             first.id,
-            first.id if first.unclear else first.name or first.id,  # it could be the name of another student
+            name,
             self.source,
             only=upload.only,
             upload=upload,
-            others=tuple(self._upload([part for part in parts if part.attempt == each]) for each in others),
+            others=tuple(others),
             late=any(part.late for part in parts),
             team=first.team,
             remark="; ".join(remarks),
@@ -116,7 +128,8 @@ class Download:
         series = defaultdict(list)
         for part in parts:
             series[part.series].append(part)
-        older, remarks = set(), []
+        older = set()
+        remarks = []
         for versions in series.values():
             attempts = {part.attempt for part in versions}
             if len(attempts) == 1 or None in attempts:
@@ -134,5 +147,8 @@ def _doubt(parts: list[DownloadPart]) -> str:
     path, count = Counter(part.path for part in parts).most_common(1)[0]
     if count > 1:  # the names differ only in unusual characters, so both would be copied to the same place
         return f"several files or folders have a name like {path}. Staff can remove all but one"
-    other = next((part for part in parts if (part.name, part.team) != (parts[0].name, parts[0].team)), None)
-    return f"it is not clear whose files {parts[0].path} and {other.path} are" if other else ""
+    first = parts[0]
+    for part in parts:
+        if (part.name, part.team) != (first.name, first.team):
+            return f"it is not clear whose files {first.path} and {part.path} are"
+    return ""

@@ -9,7 +9,7 @@ from datetime import datetime
 from os.path import commonprefix
 from typing import Final
 
-from labs.grade.intake.downloads.part import Content, DownloadPart
+from labs.grade.intake.downloads.part import Content, DownloadPart, full_matches
 
 _NAME: Final = re.compile(r"(?P<head>[^_]*_.+?)_[^\W\d_]+_(?P<time>\d{4}(-\d\d){5})(_.*|\.txt)")
 
@@ -20,15 +20,16 @@ def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
     Both the title and a username may contain `_`. The title is the beginning that all names have in common. In a small
     download, this may include a piece of the usernames, so the class list is searched for the longer readings first.
     """
-    matches = list(filter(None, map(_NAME.fullmatch, names)))
-    title_words = max(1, commonprefix([match["head"] for match in matches]).count("_"))  # noqa: RUF071 (no paths)
+    matches = full_matches(_NAME, names)
+    beginning = commonprefix([match["head"] for match in matches])  # noqa: RUF071 (no paths)
+    title_words = max(1, beginning.count("_"))
     for match in matches:
         words = match["head"].split("_")
         users = tuple("_".join(words[start:]) for start in range(1, title_words + 1))
         yield DownloadPart(
-            match[0],
-            users[-1],
-            users[-1],
+            path=match[0],
+            id=users[-1],
+            name=users[-1],
             attempt=int(match["time"].replace("-", "")),
             aliases=users,
             time=_time(match["time"]),

@@ -11,19 +11,23 @@ from datetime import datetime
 from typing import Final
 
 from labs.grade.intake import dates
-from labs.grade.intake.downloads.part import Content, DownloadPart
+from labs.grade.intake.downloads.part import Content, DownloadPart, full_matches
 
 _NAME: Final = re.compile(r"(?P<id>\d+-\d+) - (?P<name>.+?) ?- (?P<time>((?!- ).)*\d{4}\S* \d.*?)( - .*)?")
 
 
 def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
     """Yield the parts of a download."""
-    matches = list(filter(None, map(_NAME.fullmatch, names)))
+    matches = full_matches(_NAME, names)
     for match in matches:
         time = _time(match["time"])
-        attempt = int(f"{time:%Y%m%d%H%M}") if time else None
         yield DownloadPart(
-            match[0], match["id"], match["name"], attempt=attempt, time=str(time or ""), written_time=match["time"]
+            path=match[0],
+            id=match["id"],
+            name=match["name"],
+            attempt=int(f"{time:%Y%m%d%H%M}") if time else None,
+            time=str(time) if time else "",
+            written_time=match["time"],
         )
     if matches and "index.html" in names:
         yield DownloadPart("index.html", "")

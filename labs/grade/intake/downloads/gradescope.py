@@ -13,7 +13,7 @@ METADATA: Final = "submission_metadata.yml"
 
 
 class _FolderMetadata(NamedTuple):
-    """What the metadata says about one folder."""
+    """The metadata of one folder."""
 
     created: str
     students: list[list[str]]
@@ -31,12 +31,14 @@ def read(names: Sequence[str], content: Content) -> Iterator[DownloadPart]:
     submissions = _submissions(content(METADATA))
     for folder in folders:
         created, students, history = submissions.get(folder, _FolderMetadata("", [], []))
-        for name, number, email in students or [["", "", ""]]:
+        if not students:  # the folder still becomes a part, whose id is the folder's name
+            students = [["", "", ""]]
+        for name, number, email in students:
             yield DownloadPart(
-                folder,
-                number or email or name or folder,
-                name,
-                aliases=tuple(filter(None, (email, number))),
+                path=folder,
+                id=number or email or name or folder,
+                name=name,
+                aliases=tuple(alias for alias in (email, number) if alias),
                 team=folder if len(students) > 1 else "",
                 time=_time(created),
                 written_time=created,
@@ -45,12 +47,13 @@ def read(names: Sequence[str], content: Content) -> Iterator[DownloadPart]:
 
 
 def _time(text: str) -> str:
-    """Convert a time of Ruby's, such as "2026-03-02 21:14:03.123456000 Z". Return "" if it is none."""
+    """Convert a time in Ruby's format, such as "2026-03-02 21:14:03.123456000 Z". Return "" for any other text."""
     try:
         time = datetime.fromisoformat(re.sub(r" (?=Z$|[-+][\d:]+$)", "", text.replace(" UTC", " Z")))
     except ValueError:
         return ""
-    return (time.astimezone(UTC) if time.tzinfo else time.replace(tzinfo=UTC)).isoformat(" ", "seconds")
+    in_utc = time.astimezone(UTC) if time.tzinfo else time.replace(tzinfo=UTC)
+    return in_utc.isoformat(" ", "seconds")
 
 
 def _created(submission: dict[str, Any]) -> str:

@@ -7,15 +7,20 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from labs.grade.intake.downloads.part import Content, DownloadPart
+from labs.grade.intake.downloads.part import Content, DownloadPart, full_matches
 
 _NAME: Final = re.compile(r"(?P<name>.*?)(_(?P<id>\d+))?_assignsubmission_.*", re.ASCII)
 
 
 def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
     """Yield the parts of a download."""
-    for match in filter(None, map(_NAME.fullmatch, names)):
-        unclear = match[0].count("_assignsubmission_") > 1
-        yield DownloadPart(
-            match[0], match["id"] or (not unclear and match["name"]) or match[0], match["name"], unclear=unclear
-        )
+    for match in full_matches(_NAME, names):
+        path = match[0]
+        unclear = path.count("_assignsubmission_") > 1
+        if match["id"]:
+            owner = match["id"]
+        elif match["name"] and not unclear:
+            owner = match["name"]
+        else:
+            owner = path
+        yield DownloadPart(path, owner, match["name"], unclear=unclear)

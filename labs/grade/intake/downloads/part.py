@@ -1,5 +1,6 @@
 """The interface between the readers of the platforms and the rest of the grader."""
 
+import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
@@ -13,18 +14,18 @@ class DownloadPart(NamedTuple):
     name: str = ""
     late: bool = False
     attempt: int | None = None
-    """Greater for a later attempt. None if the platform does not tell."""
+    """Greater for a later attempt. None if the platform does not give their order."""
     series: str = ""
     """An attempt replaces only the earlier ones of the same series."""
     aliases: tuple[str, ...] = ()
-    """As in `StudentEntry`."""
+    """See `StudentEntry.aliases`."""
     team: str = ""
     unclear: bool = False
     """Whether the id could also be at another place in the path. Students choose its beginning and its end."""
     time: str = ""
     """When it was handed in, in ISO format, or ""."""
     written_time: str = ""
-    """This time as the platform wrote it. If only this is there, we could not read it."""
+    """The same time as the platform wrote it. If this is set and `time` is "", we could not read it."""
     other_times: tuple[str, ...] = ()
     """The times of other uploads, whose files are not in the download. One that cannot be read is ""."""
 
@@ -33,3 +34,9 @@ Content = Callable[[str], bytes]
 """Returns the content of a file at the top of the download."""
 Reader = Callable[[Sequence[str], Content], Iterable[DownloadPart]]
 """Gets the names at the top of a download. Returns a part for each owner of each name that it recognises."""
+
+
+def full_matches(pattern: re.Pattern[str], names: Iterable[str]) -> list[re.Match[str]]:
+    """Return the match for each name that fits the pattern as a whole."""
+    matches = (pattern.fullmatch(name) for name in names)
+    return [match for match in matches if match]
