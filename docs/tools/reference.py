@@ -96,8 +96,12 @@ def function_entries(function: Function) -> Iterator[Entry]:
     elif decorators & {"property", "cached_property"}:
         yield Entry(name, f"{name}: {result}", doc)
     elif "overload" not in decorators:
-        code = "async " * isinstance(function, ast.AsyncFunctionDef) + name + signature(function)
-        yield Entry(name, code + f" -> {result}" * (result != "None"), doc)
+        code = name + signature(function)
+        if isinstance(function, ast.AsyncFunctionDef):
+            code = f"async {code}"
+        if result != "None":
+            code += f" -> {result}"
+        yield Entry(name, code, doc)
 
 
 def definition(module: str, name: str) -> Entry:
@@ -136,7 +140,14 @@ def describe(module: str, name: str, listed: set[object]) -> Iterator[str]:
             raise ValueError(f"{name} in {module} is public. Write a docstring for `{each.code}`.")
     yield from (f"#### `{name}`", f"```python\n{code}\n```", entry.doc)
     if shown:
-        yield "\n".join(f"- `{each.code}`" + indent(f"\\\n{each.doc}", "  ")[2:] * bool(each.doc) for each in shown)
+        yield "\n".join(bullet(each) for each in shown)
+
+
+def bullet(member: Entry) -> str:
+    """Return a member as an item of a list, with its docstring on the next line."""
+    if not member.doc:
+        return f"- `{member.code}`"
+    return f"- `{member.code}`\\\n{indent(member.doc, '  ')}"
 
 
 def exported(module: str) -> Iterator[str]:

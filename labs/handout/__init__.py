@@ -58,8 +58,8 @@ def handout(
     source code. `workflow` is the text of a workflow for GitHub that grades each push. Raises `BadUsage` if the folder
     contains anything else.
     """
-    there = [file.name for file in folder.iterdir()] if folder.is_dir() else []
-    if set(there) - {".git"} and not (folder / LIST).is_file():
+    has_files = folder.is_dir() and any(file.name != ".git" for file in folder.iterdir())
+    if has_files and not (folder / LIST).is_file():
         raise BadUsage(f"{folder} contains other files. Choose an empty folder or an earlier handout")
     for lab in course.labs:
         if lab.solution.is_relative_to(folder.resolve()):
@@ -120,7 +120,8 @@ def project_folder() -> Path:
 
 def filled(template: Path, blanks: dict[str, str]) -> str:
     """Return the text of a file, with each blank replaced by its value."""
-    return re.sub("|".join(map(re.escape, blanks)), lambda blank: blanks[blank[0]], template.read_text())
+    any_blank = "|".join(re.escape(blank) for blank in blanks)
+    return re.sub(any_blank, lambda match: blanks[match[0]], template.read_text())
 
 
 def _harness(course: Course, left_out: Sequence[str]) -> dict[Path, Path]:
@@ -133,24 +134,34 @@ def _harness(course: Course, left_out: Sequence[str]) -> dict[Path, Path]:
     # Staff may keep their labs in the harness's folder, also labs that are not in this course.
     skipped |= {file.parent for file in sources["labs"].glob(f"*/**/{MANIFEST}")}
     skipped |= {lab.solution / lab.package for lab in course.known.values()}
-    return {
-        name / file.relative_to(source): file
-        for name, source in sources.items()
-        for file in (all_files(source) if source.is_dir() else [source])
-        if name in REPOSITORY or skipped.isdisjoint((file, *file.parents))
-    }
+    files = {}
+    for name, source in sources.items():
+        for file in all_files(source) if source.is_dir() else [source]:
+            if name in REPOSITORY or skipped.isdisjoint((file, *file.parents)):
+                files[name / file.relative_to(source)] = file
+    return files
 
 
 def _row(lab: Lab, folder: Path) -> str:
-    """Return a lab's row in the README's table. An optional part links to the page that shows how to test it."""
+    """Return a lab's row in the README's table."""
+    name = f"`{lab.name}`, optional" if lab.optional else f"`{lab.name}`"
+    page = _page_of(lab, folder)
+    kind = "tutorial" if lab.tutorial else "assignment"
+    link = f"[the {kind}]({page.relative_to(folder)})" if page else ""
+    return f"| {name} | {lab.title} | {link} |"
+
+
+def _page_of(lab: Lab, folder: Path) -> Path | None:
+    """Return a lab's assignment in a handout. An optional part shares its package, and has a page of its own there."""
     homes = (place(lab), f"mine/{lab.package}", lab.package)
     pages = [page for home in homes for page in sorted(folder.glob(f"{home}/*.md"))]
-    own = [page for page in pages if page.stem != "README" and f"test {lab.name}".encode() in page.read_bytes()]
-    pages.sort(
-        key=lambda page: (page.stem != lab.name.upper(), lab.optional and page not in own, page.stem != "README")
-    )
-    link = f"[the {'tutorial' if lab.tutorial else 'assignment'}]({pages[0].relative_to(folder)})" if pages else ""
-    return f"| `{lab.name}`{', optional' * lab.optional} | {lab.title} | {link} |"
+
+    def rank(page: Path) -> tuple[bool, bool, bool]:
+        is_readme = page.stem == "README"
+        shows_its_tests = lab.optional and not is_readme and f"test {lab.name}".encode() in page.read_bytes()
+        return page.stem == lab.name.upper(), shows_its_tests, is_readme
+
+    return max(pages, key=rank, default=None)
 
 
 def _messages(lab: Lab) -> str:
@@ -162,8 +173,12 @@ def _messages(lab: Lab) -> str:
 def _adapt_tools(settings: Path) -> None:
     """Let pytest, pyright and mypy find the labs' helpers and their own files of messages."""
     for lab in sorted(settings.parent.glob("tests/graded/*/")):
-        path, mypy = lab.relative_to(settings.parent), '"$MYPY_CONFIG_FILE_DIR'
-        settings.write_text(filled(settings, {'"."]': f'"{path}", "."]', f'{mypy}"]': f'{mypy}/{path}", {mypy}"]'}))
+        path = lab.relative_to(settings.parent)
+        longer_lists = {  # each list of folders in the template ends with the handout's own folder
+            '"."]': f'"{path}", "."]',
+            '"$MYPY_CONFIG_FILE_DIR"]': f'"$MYPY_CONFIG_FILE_DIR/{path}", "$MYPY_CONFIG_FILE_DIR"]',
+        }
+        settings.write_text(filled(settings, longer_lists))
 
 
 def _adapt_setup(course: Course, folder: Path) -> None:
@@ -172,13 +187,13 @@ def _adapt_setup(course: Course, folder: Path) -> None:
     setup.read(folder / "setup.cfg")
     moved = dict(line.split(" = ") for line in setup["options"]["package_dir"].strip().splitlines())
     tops = {name: name for name in ("common", "labs", *course.packages)} | moved
-    starts = list(folder.glob("tests/graded/*/start"))  # these are data
-    packages = {  # by folder, so that a moved package keeps only its new name
-        file.parent: ".".join((name, *file.parent.relative_to(folder / top).parts))
-        for name, top in tops.items()
-        for file in all_files(folder / top)
-        if file.suffix in (".py", ".pyc", ".toml") and not any(file.is_relative_to(start) for start in starts)
-    }
+    starts = list(folder.glob("tests/graded/*/start"))
+    packages: dict[Path, str] = {}  # by folder, so that a moved package keeps only its new name
+    for name, top in tops.items():
+        for file in all_files(folder / top):
+            is_data = any(file.is_relative_to(start) for start in starts)
+            if file.suffix in (".py", ".pyc", ".toml") and not is_data:
+                packages[file.parent] = ".".join((name, *file.parent.relative_to(folder / top).parts))
     setup["options"]["packages"] = "\n".join(["", *sorted(packages.values())])
     setup["metadata"]["version"] += f"+{version(course)}"
     with (folder / "setup.cfg").open("w") as out:

@@ -63,8 +63,11 @@ def gradescope(
         project = Path(scratch, "project")
         build(course, project, references, grading=True, language=language)
         seconds = _fit_gradescope(seconds or GRADESCOPE_SECONDS)
-        told = {
-            "@OPTIONS@": _options(labs, references) + ' --tests "$root/source/hidden"' * bool(hidden),
+        options = _options(labs, references)
+        if hidden:
+            options += ' --tests "$root/source/hidden"'
+        blanks = {
+            "@OPTIONS@": options,
             "@SECONDS@": f"{seconds:g}",
             "@LANGUAGE@": language,
             "@DEADLINE@": str(math.ceil(seconds + OVERTIME)),
@@ -72,9 +75,10 @@ def gradescope(
         folder.mkdir(parents=True, exist_ok=True)
         with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
             for script in sorted((HERE / "gradescope").iterdir()):
-                _add(archive, script.name, filled(script, told).encode(), executable=True)
-            for name, each in matching(hidden).items() if hidden else ():
-                _add(archive, f"hidden/{name}", each.read_bytes(), executable=False)
+                _add(archive, script.name, filled(script, blanks).encode(), executable=True)
+            if hidden:
+                for name, each in matching(hidden).items():
+                    _add(archive, f"hidden/{name}", each.read_bytes(), executable=False)
             for each in all_files(project):
                 executable = os.access(each, os.X_OK)
                 _add(archive, str(each.relative_to(scratch)), each.read_bytes(), executable)
@@ -91,14 +95,14 @@ def github(
     """Return the workflow for a repository for students. Raises `BadUsage`."""
     _check(course, labs)
     seconds = seconds or GITHUB_SECONDS
-    told = {
+    blanks = {
         "@OPTIONS@": _options(labs, references),
         "@SECONDS@": f"{seconds:g}",
         "@MINUTES@": f"{min(seconds / 60 + 10, 360):.0f}",  # GitHub allows six hours
-        "# @GO@\n": SETUP_GO * (language == "go"),
+        "# @GO@\n": SETUP_GO if language == "go" else "",
         "@PYTHON@": f"{sys.version_info.major}.{sys.version_info.minor}",  # a compiled reference needs this version
     }
-    return filled(HERE / "github" / "classroom.yml", told)
+    return filled(HERE / "github" / "classroom.yml", blanks)
 
 
 def _fit_gradescope(seconds: float) -> float:
@@ -113,7 +117,9 @@ def _fit_gradescope(seconds: float) -> float:
 
 
 def _options(labs: Sequence[str], references: Sequence[str]) -> str:
-    return " ".join([*(f"--lab {shlex.quote(lab)}" for lab in labs), *(f"--reference {lab}" for lab in references)])
+    options = [f"--lab {shlex.quote(lab)}" for lab in labs]
+    options += [f"--reference {lab}" for lab in references]
+    return " ".join(options)
 
 
 def _check(course: Course, labs: Sequence[str]) -> None:
@@ -124,7 +130,8 @@ def _check(course: Course, labs: Sequence[str]) -> None:
             raise BadUsage(f"an autograder cannot use the name {lab!r}. Choose another one in course.toml")
         if lab.partition("::")[0].endswith(".py"):
             raise BadUsage(f"the autograder will not have the file in {lab}. Name tests by their lab or suite")
-        if {item.suite for item in select(course, [lab], strict=True)} - {*course.for_students().suites}:
+        suites = {item.suite for item in select(course, [lab], strict=True)}
+        if not suites.issubset(course.for_students().suites):
             raise BadUsage(f"{lab} is only handed out if a course.toml names it in `labs`. Write one, and add --course")
 
 

@@ -54,47 +54,60 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
         elif chosen := starter.language_of(lab, language):
             copy_for(course, starter.files_for(course, lab, chosen), folder / "mine")
         _state_points(course, lab, [folder / home / lab.package for home in (f"{place(lab)}/start", "mine", ".")])
-    for page in (page for top in ("mine", "tests", "examples") for page in folder.glob(f"{top}/**/*.md")):
-        page.write_bytes(
-            for_handout(page.read_bytes().decode(errors="surrogateescape")).encode(errors="surrogateescape")
-        )
+    for top in ("mine", "tests", "examples"):
+        for page in folder.glob(f"{top}/**/*.md"):
+            text = page.read_bytes().decode(errors="surrogateescape")  # staff may have saved it in any encoding
+            page.write_bytes(for_handout(text).encode(errors="surrogateescape"))
     if edition := course.settings.edition:
         copy(editions.file_of(edition), folder / "tests/graded" / edition / COURSE)
     if course.file:
-        names = [lab.name for lab in course.labs]
-        settings = msgspec.to_builtins(course.settings, enc_hook=str) | {"labs": names}
-        places: dict[Path, str] = {}
-        for name, given in course.settings.given.items():
-            settings["given"][name]["skeleton"] = places.setdefault(given.skeleton, f"tests/given/{name}")
-            copy_all(given.files, folder / places[given.skeleton])
-            if name not in references:  # these files must stay as they are, so they come last
-                files = starter.files_for(course, course.known[name], language).items()
-                copy_all({name: file for name, file in files if file.is_relative_to(given.skeleton)}, folder / "mine")
-        _write_toml(folder / COURSE, settings)
+        _add_settings(course, folder, references, language)
+
+
+def _add_settings(course: Course, folder: Path, references: Sequence[str], language: Language) -> None:
+    """Add the course.toml, and the skeletons that it gives to students."""
+    settings = msgspec.to_builtins(course.settings, enc_hook=str)
+    settings["labs"] = [lab.name for lab in course.labs]
+    places: dict[Path, str] = {}  # labs that share a skeleton share its copy, too
+    for name, given in course.settings.given.items():
+        settings["given"][name]["skeleton"] = places.setdefault(given.skeleton, f"tests/given/{name}")
+        copy_all(given.files, folder / places[given.skeleton])
+        if name not in references:  # these files must stay as they are, so they come last
+            files = starter.files_for(course, course.known[name], language)
+            from_staff = {path: file for path, file in files.items() if file.is_relative_to(given.skeleton)}
+            copy_all(from_staff, folder / "mine")
+    _write_toml(folder / COURSE, settings)
 
 
 def _state_points(course: Course, lab: Lab, packages: list[Path]) -> None:
     """If the course changes a lab's points, say so below the heading of each of its assignments."""
     tests = course_tests(course)
-    suites = {
-        suite.name: graded_items(course, suite).values() for suite in course.suites if suite.package == lab.package
-    }
-    if not any(tests.is_left_out(item) or tests.grade(item) != item.grade for each in suites.values() for item in each):
+    grades = {}
+    is_changed = False
+    for suite in course.suites:
+        if suite.package == lab.package:
+            items = graded_items(course, suite).values()
+            grades[suite.name] = [tests.grade(item) for item in items if not tests.is_left_out(item)]
+            is_changed |= grades[suite.name] != [item.grade for item in items]
+    if not is_changed:
         return
-    grades = {
-        name: [tests.grade(item) for item in items if not tests.is_left_out(item)] for name, items in suites.items()
-    }
     totals = {name: rounded(sum(grade.points for grade in each)) for name, each in grades.items() if each}
     correction = ["> **Your course has its own points.** They replace all that this page says about points.", ">"]
     for name, total in totals.items():
         essential = "; ".join(grade.title for grade in grades[name] if grade.essential) or "none"
         correction.append(f"> - `{name}`: {total} points. Essential tests: {essential}.")
     summary = ["> Points: " + ", ".join(f"{total} for `{name}`" for name, total in totals.items()) + "."]
-    for page in (page for package in packages for page in package.glob("*.md")):
-        note = summary if page.name == "README.md" and has_passages(lab) else correction  # that page is right already
-        text = page.read_bytes()
-        start = text.find(b"\n") + 1 if text.startswith(b"#") else 0
-        page.write_bytes(text[:start] + "\n".join(["", *note, "", ""]).encode() + text[start:].lstrip(b"\r\n"))
+    for package in packages:
+        for page in package.glob("*.md"):
+            is_right_already = page.name == "README.md" and has_passages(lab)
+            _insert_below_heading(page, summary if is_right_already else correction)
+
+
+def _insert_below_heading(page: Path, lines: list[str]) -> None:
+    text = page.read_bytes()
+    start = text.find(b"\n") + 1 if text.startswith(b"#") else 0
+    paragraph = "\n".join(["", *lines, "", ""]).encode()
+    page.write_bytes(text[:start] + paragraph + text[start:].lstrip(b"\r\n"))
 
 
 def place(lab: Lab) -> str:
@@ -110,8 +123,9 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
     if not lab.tutorial:
         manifest |= {"solution": "{project}", "assignment": []}
     files = [file for suite in lab.suites for file in suite.files if lab in course.labs]
-    for file in (file for file in files if not file.is_file()):
-        raise BadUsage(f"{file} is missing. Write it, or correct the suites in {lab.folder / MANIFEST}")
+    for file in files:
+        if not file.is_file():
+            raise BadUsage(f"{file} is missing. Write it, or correct the suites in {lab.folder / MANIFEST}")
     for key in ("messages", "layout", "table", "history"):
         if code := lab.file(manifest[key]):
             manifest[key] = code.name
@@ -120,7 +134,9 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
     copy_all(matching(lab.folder, ["order.toml"]), target)
     modules = (manifest[key] for key in ("messages", "layout", "table", "history"))
     for file in helpers.needed_by([*files, *helpers.files_of(modules, course.helper_folders)], course.helper_folders):
-        copied = (target if file in files and file.parent != lab.edition else folder / _home(course, file)) / file.name
+        is_own = file in files and file.parent != lab.edition
+        home = target if is_own else folder / _home(course, file)
+        copied = home / file.name
         if copied.exists() and copied.read_bytes() != file.read_bytes():
             raise BadUsage(f"{lab.name} needs two files called {file.name}. Rename {file}")
         copy(file, copied)
@@ -128,8 +144,10 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
 
 def _home(course: Course, helper: Path) -> str:
     """Return the folder of a helper module in a handout: that of its own lab, even if the course lacks this lab."""
-    labs = (lab for lab in (*course.labs, *built_in()) if helper.parent.resolve() in (lab.tests, lab.folder))
-    return next(map(place, labs), f"tests/graded/{helper.parent.name}")
+    for lab in (*course.labs, *built_in()):
+        if helper.parent.resolve() in (lab.tests, lab.folder):
+            return place(lab)
+    return f"tests/graded/{helper.parent.name}"
 
 
 def _add_tutorial(lab: Lab, start: dict[Path, Path], target: Path) -> None:
@@ -146,7 +164,8 @@ def _add_solution(course: Course, lab: Lab, target: Path, compiled: bool) -> Non
         raise BadUsage(f"--reference {lab.name} needs a solution in {lab.solution / lab.package}")
     copy_for(course, starter.assignment(course, lab), target)
     for name, source in solution.items():
-        if not compiled or (name in start and start[name].read_bytes() == source.read_bytes()):
+        is_given = name in start and start[name].read_bytes() == source.read_bytes()
+        if is_given or not compiled:
             copy_for(course, {name: source}, target)
         elif name.suffix == ".py":
             py_compile.compile(str(source), f"{target / name}c", dfile=source.name, doraise=True, optimize=2)

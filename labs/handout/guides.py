@@ -13,10 +13,11 @@ _COMMAND: Final = re.compile(rf"(?<=lab )([^`#\n]*){_OPTION}(?![\w/-])([^`#\n]*)
 
 def add_guides(project: Path, folder: Path) -> None:
     """Write the guides from the folder `project` into a handout."""
-    for page in (page for pattern in PAGES for page in project.glob(pattern)):
-        target = folder / page.relative_to(project)
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(for_handout(page.read_text(encoding="utf-8")), encoding="utf-8")
+    for pattern in PAGES:
+        for page in project.glob(pattern):
+            target = folder / page.relative_to(project)
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.write_text(for_handout(page.read_text(encoding="utf-8")), encoding="utf-8")
 
 
 def for_handout(text: str) -> str:
@@ -24,6 +25,8 @@ def for_handout(text: str) -> str:
 
     def shortened(command: re.Match[str]) -> str:
         before, after, comment = command.groups()
-        return before + after + (" " * len(_OPTION) + comment if comment else "")  # comments stay in their column
+        if comment:
+            return before + after + " " * len(_OPTION) + comment  # the comment stays in its column
+        return before + after
 
     return _COMMAND.sub(shortened, _CHECKOUT_ONLY.sub("", text))
