@@ -18,6 +18,9 @@ _KEPT = re.compile(
     r"|PYTHON(UNBUFFERED|IOENCODING|UTF8)"  # these are for the user's terminal
 )
 
+_RESTARTED = "LAB_RESTARTED"
+"""This variable tells the new program that `drop_settings` has started it."""
+
 
 def _without_settings() -> dict[str, str]:
     return {name: text for name, text in os.environ.items() if _KEPT.fullmatch(name) or not _OF_TOOLS.fullmatch(name)}
@@ -29,7 +32,11 @@ def for_servers() -> dict[str, str]:
 
 
 def drop_settings() -> None:
-    """Drop the variables from this process. If Python has read one of them at its start, start the program again."""
+    """Drop the variables from this process. If Python has read one of them at its start, start the program again.
+
+    It starts again only once, because a sitecustomize.py may set such a variable at each start.
+    """
+    is_restarted = os.environ.pop(_RESTARTED, None) is not None
     dropped = os.environ.keys() - _without_settings().keys()
     for name in dropped:
         del os.environ[name]
@@ -38,5 +45,7 @@ def drop_settings() -> None:
         os.environ["PYTHONUTF8"] = "1"
         os.environ.setdefault("PYTHONIOENCODING", sys.getfilesystemencoding())  # that of the terminal
         has_read_one = True
-    if has_read_one and "pydevd" not in sys.modules:  # an editor's debugger would lose the process
+    is_debugged = "pydevd" in sys.modules  # an editor's debugger would lose the process
+    if has_read_one and not is_restarted and not is_debugged:
+        os.environ[_RESTARTED] = "1"
         os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])

@@ -30,6 +30,13 @@ def test_a_stale_read_is_not_linearizable(tmp_path):
     assert "not linearizable" in lab("linearizable", "history.jsonl", folder=tmp_path, status=1).stdout
 
 
+def test_the_command_restarts_only_once_if_each_start_of_python_sets_a_variable(tmp_path):
+    (tmp_path / "sitecustomize.py").write_text(
+        "import os\nos.environ['PYTHONDEVMODE'] = '1'\nprint('start', flush=True)"
+    )
+    assert lab("--version", status=0, PYTHONPATH=str(tmp_path)).stdout.count("start") == 2
+
+
 @pytest.mark.command("doctor")
 def test_the_doctor_finds_python(tmp_path):
     assert "Python" in lab("doctor", folder=tmp_path, status=0).stdout
