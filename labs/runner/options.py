@@ -36,18 +36,22 @@ class _Factor(click.FloatRange):
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         factor = super().convert(value, param, ctx)
-        return factor if math.isfinite(factor) else self.fail(f"{value} is not a number above 0.", param, ctx)
+        if not math.isfinite(factor):
+            self.fail(f"{value} is not a number above 0.", param, ctx)
+        return factor
 
 
 class _Duration(click.ParamType):  # type: ignore[type-arg]  # it takes no type argument before click 8.4
     """A time in seconds, minutes or hours, such as 90, 90s, 5m or 2h. Its value is in seconds."""
 
     name = "time"
+    SECONDS: Final = {"": 1, "s": 1, "m": 60, "h": 3600}
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
-        found = re.fullmatch(r"(\d+(?:\.\d+)?)([smh]?)", value)
-        seconds = float(found[1]) * {"": 1, "s": 1, "m": 60, "h": 3600}[found[2]] if found else 0.0
-        return seconds or self.fail(f"{value!r} is not a time above 0. Write for example 90s, 5m or 2h.", param, ctx)
+        match = re.fullmatch(r"(?P<number>\d+(?:\.\d+)?)(?P<unit>[smh]?)", value)
+        if not match or float(match["number"]) == 0:
+            self.fail(f"{value!r} is not a time above 0. Write for example 90s, 5m or 2h.", param, ctx)
+        return float(match["number"]) * self.SECONDS[match["unit"]]
 
 
 class _EpisodeName(click.types.StringParamType):
@@ -62,7 +66,17 @@ class _EpisodeName(click.types.StringParamType):
 
 def lab_names(reference: str | None) -> tuple[str, ...]:
     """Return the labs in a value of `--reference`."""
-    return tuple(filter(None, (reference or "").split(",")))
+    if not reference:
+        return ()
+    return tuple(name for name in reference.split(",") if name)
+
+
+def _joined(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> str | None:
+    """Return the labs of all `--reference` options as one value, or None if there is no such option."""
+    if not values:
+        return None
+    names = set(lab_names(",".join(values)))
+    return ",".join(sorted(names))
 
 
 class _BaseLabs(click.types.StringParamType):
@@ -93,9 +107,12 @@ class TestOptions:
     """Labs, suites, or files of graded tests. If empty, all labs are tested, or all labs in the submission."""
     course: Course = field(kw_only=True)
     keyword: str | None = _option(
-        "-k", "keyword", metavar="EXPR", help="Only these tests: a title, or parts of names with and, or, not."
+        "-k",
+        "keyword",
+        metavar="EXPR",
+        help="Only these tests: a title, a part of a name or title, or several with and, or, not.",
     )
-    original: bool = _option("--original", default=False, is_flag=True, help="Only the tests of MIT 6.824 (2015).")
+    original: bool = _option("--original", default=False, is_flag=True, help="Only the original course's own tests.")
     first: bool = _option("-x", "first", default=False, is_flag=True, help="Stop after the first test that fails.")
     table: bool = _option("--table", "-v", "table", default=False, is_flag=True, help="Show a table of all tests.")
     show_output: bool = _option(
@@ -188,7 +205,7 @@ class TestOptions:
         "--reference",
         type=_BaseLabs(),
         multiple=True,
-        callback=lambda _context, _option, values: ",".join(sorted({*lab_names(",".join(values))})) if values else None,
+        callback=_joined,
         metavar="LAB",
         help="Let a submission without this lab build on its reference solution, and read it. Repeat it for more labs.",
     )
@@ -211,7 +228,8 @@ class TestOptions:
         """The number of processes that share the runs of `--world sim`."""
         from labs.processes import quota  # other commands need not import it
 
-        return max(1, int(quota.cores()) if self.workers is None else self.workers)
+        workers = int(quota.cores()) if self.workers is None else self.workers
+        return max(1, workers)
 
     @property
     def seeds_by_time(self) -> bool:
@@ -220,8 +238,11 @@ class TestOptions:
 
     def seeds_from(self, repeat: int = 0) -> range:
         """Return the seeds of each test. Every repeat starts one seed later, so that the repeats differ."""
-        first = (1 if self.seed is None else self.seed) + repeat
-        return range(first, first + (self.seeds or (DEFAULT_SEEDS if self.seed is None else 1)))
+        if self.seed is None:
+            first, count = 1, self.seeds or DEFAULT_SEEDS
+        else:
+            first, count = self.seed, self.seeds or 1
+        return range(first + repeat, first + repeat + count)
 
     def words(self, *names: str) -> list[str]:
         """Write these options as arguments of `lab test`: all of them, or only those with the given names."""
@@ -229,7 +250,8 @@ class TestOptions:
         for name in names or OPTIONS:
             option, value = OPTIONS[name], getattr(self, name)
             if isinstance(value, bool):
-                words += (option.opts if value else option.secondary_opts)[:1]
+                flags = option.opts if value else option.secondary_opts  # most flags have no spelling for False
+                words += flags[:1]
             elif value not in (None, option.default):
                 words += [option.opts[0], str(value)]
         return words

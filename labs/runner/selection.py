@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from labs.course import Course
 from labs.course.manifest import MANIFEST, Lab, Suite, suggestion
@@ -24,6 +25,9 @@ from labs.support.paths import command, short
 from labs.support.text import counted
 from labs.support.usage import BadUsage
 
+_WORD: Final = r"[^\s()]+"
+_OPERATORS: Final = ("and", "or", "not", "(", ")")
+
 
 def select(
     course: Course, targets: Sequence[str], keyword: str | None = None, original: bool = False, strict: bool = False
@@ -34,20 +38,34 @@ def select(
     the name of a student's folder. And each test in the files must be fit for grading (see `check_tests`).
     """
     names = targets or [lab.name for lab in course.main_labs]
-    meant = [_meant(course, name, strict) for name in names]
-    check_tests(course, (file for files, _ in meant for file in files), strict)
-    items = list({item.id: item for _, items in meant for item in items}.values())
-    items = [item for item in items if not original or item.grade.is_original]
+    files: list[Path] = []
+    by_id: dict[str, GradedItem] = {}
+    for name in names:
+        named_files, named_items = _resolve(course, name, strict)
+        files += named_files
+        by_id |= {item.id: item for item in named_items}
+    check_tests(course, files, strict)
+    items = list(by_id.values())
+    if original:
+        items = [item for item in items if item.grade.is_original]
     if keyword and keyword.strip():
         items = called(course, items, keyword) or _matching(course, items, keyword)
     if not items:
-        wanted = [f"matches -k {keyword!r}"] if keyword else []
-        if original:
-            wanted.append("is from 2015")
-        if course.settings.leave_out or course.settings.without_rules or course.settings.edition:
-            wanted.append("is in this course")
-        raise BadUsage(f"no test of {' '.join(targets) or 'any lab'} {' and '.join(wanted) or 'was found'}")
+        raise BadUsage(_why_none(course, targets, keyword, original))
     return items
+
+
+def _why_none(course: Course, targets: Sequence[str], keyword: str | None, original: bool) -> str:
+    """Return the message for a selection without tests. It lists all conditions that a test has to meet."""
+    conditions = []
+    if keyword:
+        conditions.append(f"matches -k {keyword!r}")
+    if original:
+        conditions.append("is from the original course")
+    if course.settings.leave_out or course.settings.without_rules or course.settings.edition:
+        conditions.append("is in this course")
+    scope = " ".join(targets) or "any lab"
+    return f"no test of {scope} {' and '.join(conditions) or 'was found'}"
 
 
 def select_for(options: TestOptions) -> list[GradedItem]:
@@ -58,8 +76,10 @@ def select_for(options: TestOptions) -> list[GradedItem]:
         names = ", ".join(lab.name for lab in course.labs)
         raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
     items = select(course, targets, options.keyword, options.original)
-    if options.episode and not (items := [item for item in items if item.grade.episodes]):
-        raise BadUsage("--episode needs a sweep, but none of these tests is one")
+    if options.episode:
+        items = [item for item in items if item.grade.episodes]
+        if not items:
+            raise BadUsage("--episode needs a sweep, but none of these tests is one")
     return items
 
 
@@ -78,17 +98,22 @@ def titles(options: TestOptions) -> list[str]:
 def are_whole_labs(course: Course, items: Sequence[GradedItem]) -> bool:
     """Whether these are exactly the tests that the course has for their labs."""
     labs = {item.suite.lab for item in items}
-    there = (item for suite in course.suites if suite.lab in labs for item in graded_items(course, suite).values())
-    return {item.id for item in items} == {item.id for item in there if is_in_course(course, item)}
+    all_ids: set[str] = set()
+    for suite in course.suites:
+        if suite.lab in labs:
+            all_ids |= {item.id for item in graded_items(course, suite).values() if is_in_course(course, item)}
+    return {item.id for item in items} == all_ids
 
 
 def select_one(course: Course, target: str) -> GradedItem:
     """Return the only test that a target names. Raises `BadUsage`."""
-    first, *others = items = _meant(course, target, strict=False)[1] or select(course, [target])
-    if others:
+    _, items = _resolve(course, target, strict=False)
+    if not items:
+        items = select(course, [target])  # this says why there is none
+    if len(items) > 1:
         choices = ", ".join(item.key for item in items[:5]) + (", …" if len(items) > 5 else "")
         raise BadUsage(f"{target!r} names {counted(len(items), 'test')}. Choose one of {choices}")
-    return first
+    return items[0]
 
 
 def catalogue(
@@ -121,7 +146,7 @@ def refuse_foreign(course: Course, path: Path) -> None:
         raise BadUsage(reason)
 
 
-def _meant(course: Course, target: str, strict: bool) -> tuple[list[Path], list[GradedItem]]:
+def _resolve(course: Course, target: str, strict: bool) -> tuple[list[Path], list[GradedItem]]:
     """Return the files that a target looks into, and its tests. Raises `BadUsage`."""
     tests = course_tests(course)
     if target in tests.checkpoints:
@@ -137,11 +162,14 @@ def _meant(course: Course, target: str, strict: bool) -> tuple[list[Path], list[
     items = [item for file in files for item in read_tests(course, file).items.values()]
     if word and not among(target, items) and len(files) == 1:  # the test may have moved to another file of its suite
         suite = read_tests(course, files[0]).suite
-        items = [*graded_items(course, suite).values()] if files[0].resolve() in suite.files else items
+        if files[0].resolve() in suite.files:
+            items = list(graded_items(course, suite).values())
     # Late work runs the tests of its grading folder by name, also those that the course has left out since.
     kept = [item for item in tests.checkpoints.get(scope, items) if is_in_course(course, item)]
     items = [item for item in existing(target, items) if item.is_called(word) or item in kept]
-    return [item.file for item in items] if word else files, items
+    if word:
+        files = [item.file for item in items]
+    return files, items
 
 
 def _without_suite(course: Course, name: str) -> GradedItem | None:
@@ -165,8 +193,10 @@ def _files(course: Course, target: str, strict: bool) -> list[Path]:
     try:
         suites: Iterable[Suite] = course.find_suites(scope)
     except BadUsage:
-        if files := [] if strict or not path.is_dir() else _in_folder(course, path):
-            return files
+        if path.is_dir() and not strict:
+            files = _in_folder(course, path)
+            if files:
+                return files
         # A suite may be named by one of its files or by its folder in a run, as in `pbservice_data::test_x`.
         stem = path.stem.removeprefix("test_").partition("_")[0]
         suites = [suite for suite in course.suites if word and suite.name == stem]
@@ -180,8 +210,8 @@ def _files(course: Course, target: str, strict: bool) -> list[Path]:
 def _in_folder(course: Course, folder: Path) -> list[Path]:
     """Return the files of graded tests in a folder. Raises `BadUsage` if it has a submission, or only other tests."""
     if any((folder / name).exists() for name in (*course.packages, LAB_TOML)):
-        there = packages(course, folder)
-        labs = " ".join(dict.fromkeys(suite.lab for suite in course.main_suites if suite.package in there))
+        offered = packages(course, folder)
+        labs = " ".join(dict.fromkeys(suite.lab for suite in course.main_suites if suite.package in offered))
         raise BadUsage(f"{folder} is a folder. To test your code in it: {command()} test {labs} --submission {folder}")
     if (folder / MANIFEST).is_file() and all(folder.resolve() != lab.folder for lab in course.labs):
         return []
@@ -190,8 +220,9 @@ def _in_folder(course: Course, folder: Path) -> list[Path]:
     graded = [file for file in files if b"SUITE" in file.read_bytes()]
     if files and not graded:
         raise BadUsage(f"{folder} has no graded tests, which need a line SUITE = …. Run unit tests with pytest")
-    for file in (file for file in files if file not in graded):
-        remark(f"Left out: {short(file)} has no SUITE. Run unit tests with pytest.")
+    for file in files:
+        if file not in graded:
+            remark(f"Left out: {short(file)} has no SUITE. Run unit tests with pytest.")
     return graded
 
 
@@ -199,36 +230,52 @@ def _in_folder(course: Course, folder: Path) -> list[Path]:
 
 
 def called(course: Course, items: Sequence[GradedItem], keyword: str) -> list[GradedItem]:
-    """Return the tests that the value of `-k` names, or of whose title it is some words."""
+    """Return the tests that the value of `-k` names. If it is more than one word, it may be a part of their titles."""
     keyword = keyword.strip()
     scope, _, word = keyword.partition("::")
     with suppress(BadUsage):
         if word:
             suites = course.find_suites(scope)
             return among(keyword, [item for item in items if item.suite in suites])
-    return [item for item in items if item.is_called(keyword)] or [
-        item for item in items if " " in keyword and keyword.lower() in item.grade.title.lower()
-    ]
+    exact = [item for item in items if item.is_called(keyword)]
+    if exact or re.fullmatch(_WORD, keyword):
+        return exact
+    return _with_title(items, keyword)
+
+
+def _with_title(items: Sequence[GradedItem], part: str) -> list[GradedItem]:
+    return [item for item in items if part.lower() in item.grade.title.lower()]
+
+
+def _with_word(course: Course, items: Sequence[GradedItem], word: str) -> list[GradedItem]:
+    """Return the tests for which one word of an expression is true.
+
+    As in pytest, these are the tests that have the word in a name. If there are none, it may be in their titles. A word
+    with `::` is one of the `names`.
+    """
+    if "::" in word:
+        return called(course, items, word) or named(course, word)
+    by_name = []
+    for item in items:
+        names = " ".join([item.suite.lab, item.file.parent.name, item.file.name, item.name, *item.marks])
+        if word.lower() in names.lower():
+            by_name.append(item)
+    return by_name or _with_title(items, word)
 
 
 def _matching(course: Course, items: Sequence[GradedItem], expression: str) -> list[GradedItem]:
-    """Return the tests for which an expression such as `basic and not lab1::A` is true. Raises `BadUsage`.
+    """Return the tests for which an expression such as `basic and not lab1::A` is true. Raises `BadUsage`."""
+    tokens = re.findall(rf"[()]|{_WORD}", expression)
+    true_for = {word: _with_word(course, items, word) for word in tokens if word not in _OPERATORS}
 
-    As in pytest, a word is true if it is a part of a test's name. A word with `::` is one of the `names`.
-    """
-    words = re.findall(r"[()]|[^\s()]+", expression)
-    meant = {word: called(course, items, word) or named(course, word) for word in words if "::" in word}
+    def as_python(item: GradedItem) -> str:
+        """Return the expression with True or False in the place of each word."""
+        return " ".join(token if token in _OPERATORS else str(item in true_for[token]) for token in tokens)
 
-    def value(word: str, item: GradedItem) -> str:
-        if word in ("and", "or", "not", "(", ")"):
-            return word
-        text = " ".join([item.suite.lab, item.file.parent.name, item.file.name, item.name, *item.marks])
-        return str(item in meant[word] if word in meant else word.lower() in text.lower())
-
-    codes = [" ".join(value(word, item) for word in words) for item in items]
-    with suppress(SyntaxError):
-        if not any(re.search(r"[e)] \(|\( \)", code) for code in codes):  # Python would see a call or a tuple
-            # The code has only truth values, brackets and the three operators.
+    codes = [as_python(item) for item in items]
+    has_call_or_tuple = any(re.search(r"(True|False|\)) \(|\( \)", code) for code in codes)
+    if not has_call_or_tuple:
+        with suppress(SyntaxError):
             return [item for item, code in zip(items, codes, strict=True) if eval(code)]
     raise BadUsage(
         f"-k {expression!r} is no title of a test, and no expression such as 'basic and not unreliable'."

@@ -82,6 +82,23 @@ def test_a_keyword_is_a_name_some_words_of_a_title_or_an_expression(keyword, exp
     assert keys(select(COURSE, [str(FILE)], keyword)) == [f"viewservice::test_{each}" for each in expected]
 
 
+@pytest.mark.parametrize(
+    ("keyword", "titles"),
+    [
+        ("uninitialized", ["Uninitialized server can't become primary"]),
+        ("Append()s", ["Concurrent Append()s to the same key"]),
+        ("at-most-once and not with_backup", ["at-most-once Append; unreliable"]),
+    ],
+)
+def test_a_word_that_is_in_no_name_may_be_in_a_title(keyword, titles):
+    assert [item.grade.title for item in select(COURSE, ["lab1"], keyword, original=True)] == titles
+
+
+def test_titles_do_not_count_for_a_word_that_is_in_a_name():
+    assert all("unreliable" in item.name for item in select(COURSE, ["pbservice"], "unreliable"))
+    assert "unreliable" in select_one(COURSE, "pbservice::test_at_most_once").grade.title
+
+
 def test_the_full_name_of_a_test_selects_only_that_test():
     assert keys(select(COURSE, ["pbservice"], "test_at_most_once")) == ["pbservice::test_at_most_once"]
     assert "pbservice::test_at_most_once_with_backup" in keys(select(COURSE, ["pbservice"], "at_most_once"))
@@ -94,7 +111,7 @@ def test_the_full_name_of_a_test_selects_only_that_test():
         ("viewservice::test_frist_backup", None, "Did you mean 'viewservice::test_first_backup'"),
         ("mine/test_viewservice.py::test_first_backup", None, "there is no file mine/test_viewservice.py"),
         ("lab1", "not lab1::Z9", "'lab1::Z9' names no test"),
-        *(("lab1", each, "no title of a test, and no expression") for each in ("a and", "a (b)", "()", "(a", "a z")),
+        *(("lab1", each, "no title of a test, and no expression") for each in ("a and", "a (b)", "( )", "(a", "a z")),
     ],
 )
 def test_a_wrong_name_gets_a_hint(name, keyword, complaint):
