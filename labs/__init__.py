@@ -1,16 +1,27 @@
 """The harness: starts servers in a real or a simulated world, breaks them, and checks what they answer.
 
-Labs import only `testing` and `layout`. These are the packages. Each one imports only those above it:
+Labs import only `testing` and `layout`. These are the packages. Each one imports only those above it.
+
+Foundations:
 
 * `support`: Helpers for all other packages: paths, files, exit statuses, text, HTML.
 * `course`: The course and its labs, as `course.toml` and the manifests describe them, and the labs of a submission.
 * `building`: Builds a submission in a compiled language, and explains a build that fails.
+
+Evidence:
+
 * `traces`: What happened in a run: events, the clients' history, and exports for other tools.
 * `linearizability`: Checks whether a history is linearizable. If not, it finds the answers that prove this.
+
+The two worlds:
+
 * `cluster`: What a graded test uses: servers, links, faults and clerks, the same in both worlds.
 * `processes`: The real world: one operating-system process per server, links, lost messages.
 * `sandbox`: Confines the servers of a submission for grading. A student's `lab test` does not import it.
 * `simulation`: The simulated world: servers as coroutines, virtual time, one seed.
+
+Students' commands:
+
 * `scoring`: The points of a test, and how certain its result is. `grade` adds up the points for a class.
 * `story`: Explains a failed run: the events about its subject, and the state table at the failure.
 * `report`: The page that shows a run, with a picture of each failure.
@@ -20,9 +31,12 @@ Labs import only `testing` and `layout`. These are the packages. Each one import
 * `live`: `lab up` starts a live cluster to play with.
 * `starter`: A student's first files, from `lab new`, and `lab update`.
 * `archives`: `lab pack` makes the archive to hand in, and the grader unpacks it.
+
+Staff's commands:
+
 * `grade`: `lab grade` and `lab regrade` grade a class.
 * `handout`: `lab handout` makes a repository for students, and `lab new-lab` a first lab for staff.
-* `mistakes`: `lab mistakes` and `lab freedoms` test the tests, with wrong solutions and with correct ones.
+* `mistakes`: `lab mistakes` and `lab freedoms` test the tests, with wrong and with correct solutions. Also `lab demo`.
 * `benchmark`: The measurements of `lab bench`.
 
 The `lab` command itself is `cli.py`. Each server starts in `common/main.py`, which imports the code of a submission.

@@ -1,41 +1,43 @@
-"""`lab check`: lint, types and the quick tests. With `--full`, which CI runs, all tests. And `lab mutants`."""
+"""The commands that need a checkout: `lab check`, `lab manual` and `lab mutants`."""
 
 import os
 import subprocess
 import sys
 import time
 from collections.abc import Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from rich.console import Console
 from rich.text import Text
 
 from labs.course import built_in
-from labs.support.paths import root
+from labs.report.showing import open_in_browser
+from labs.support.paths import root, short
 from labs.support.usage import FAILED, PASSED, BadUsage
 
 
 def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
     """Return the commands in order. The tests come last, because their last line is the most interesting one."""
     tests = f"pytest -q -rfEs -n {workers} --dist worksteal --world both --seeds {seeds} tests"
-    examples = [lab.tests for lab in built_in() if lab.optional and lab.tests.is_relative_to(root() / "examples")]
-    return {
-        "lint": ["ruff", "check", "."],
-        "format": ["ruff", "format", "--check", "."],
-        "types": ["mypy"],
-        # An example with the same package name as a reference solution needs a run of its own.
-        **{
-            f"types of {file.parent.relative_to(root())}": ["mypy", "--config-file", str(file.relative_to(root()))]
-            for file in sorted([*root().glob("examples/*/mypy.ini"), *root().glob("tests/graded/*/solution/mypy.ini")])
-        },
-        "tests": [*tests.split(), *map(str, examples)] + (["--quick"] if quick else []),
-    }
+    examples = [str(lab.tests) for lab in built_in() if lab.optional and lab.tests.is_relative_to(root() / "examples")]
+    commands = {"lint": ["ruff", "check", "."], "format": ["ruff", "format", "--check", "."], "types": ["mypy"]}
+    # An example with the same package name as a reference solution needs a run of its own.
+    for file in sorted([*root().glob("examples/*/mypy.ini"), *root().glob("tests/graded/*/solution/mypy.ini")]):
+        settings = file.relative_to(root())
+        commands[f"types of {settings.parent}"] = ["mypy", "--config-file", str(settings)]
+    commands["tests"] = [*tests.split(), *examples]
+    if quick:
+        commands["tests"].append("--quick")
+    return commands
 
 
 def run(workers: int, seeds: int, quick: bool) -> int:
     """Run all steps, even after one has failed. Return the exit status. Raises `BadUsage` outside of a checkout."""
     _prepare("check")
     console = Console(highlight=False)
-    _install_tools(console)
+    _install(console, "requirements-manual.txt")
+    _install(console, "requirements-dev.txt")
     failed: list[str] = []
     # Compile the tests while the types are checked. Otherwise, each of pytest's workers would compile all of them.
     with _start(["pytest", "--collect-only", "tests"], subprocess.DEVNULL):
@@ -43,13 +45,41 @@ def run(workers: int, seeds: int, quick: bool) -> int:
             console.print(Text(f"{name}: {' '.join(words)}", "bold"))
             started = time.monotonic()
             with _start(words) as step:
-                said, colour = ("failed", "red") if step.wait() else ("passed", "green")
-            failed += [name] * (said == "failed")
-            console.print(Text(f"{name} {said} after {time.monotonic() - started:.1f} s\n", colour))
-    console.print(
-        Text(f"lab check: {', '.join(failed)} failed", "red") if failed else Text("lab check: all passed", "green")
-    )
-    return FAILED if failed else PASSED
+                status = step.wait()
+            seconds = time.monotonic() - started
+            if status == 0:
+                console.print(Text(f"{name} passed after {seconds:.1f} s\n", "green"))
+            else:
+                console.print(Text(f"{name} failed after {seconds:.1f} s\n", "red"))
+                failed.append(name)
+    if failed:
+        console.print(Text(f"lab check: {', '.join(failed)} failed", "red"))
+        return FAILED
+    console.print(Text("lab check: all passed", "green"))
+    return PASSED
+
+
+def manual(out: Path | None, opens: bool) -> int:
+    """Build the manual as a site, by default in `build/manual`. Return the exit status. Raises `BadUsage`."""
+    _prepare("manual")
+    console = Console(highlight=False)
+    _install(console, "requirements-manual.txt")
+    site = (out or root() / "build/manual").absolute()
+    console.print("building the manual")
+    if not build_site(root(), site):
+        console.print(Text("lab manual: failed (see above)", "red"))
+        return FAILED
+    print(f"manual  {short(site / 'index.html')}")
+    if opens and not open_in_browser(site / "index.html"):
+        print("There is no screen here. Open the manual in a browser.")
+    return PASSED
+
+
+def build_site(project: Path, site: Path) -> bool:
+    """Run Sphinx on the pages of a project. Return False if it has printed an error, such as a broken link."""
+    with TemporaryDirectory() as cache:  # with an old cache, Sphinx would not check the links of unchanged pages
+        options = ["--quiet", "--fail-on-warning", "--conf-dir", str(root() / "docs/tools"), "--doctree-dir", cache]
+        return _start(["sphinx", *options, str(project), str(site)]).wait() == 0
 
 
 def mutants(words: Sequence[str]) -> int:
@@ -65,15 +95,18 @@ def _prepare(command: str) -> None:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # each of hundreds of commands would compile the project anew
 
 
-def _install_tools(console: Console) -> None:
-    """Install the tools into the .venv of ./lab. Any other environment belongs to the user. Raises `BadUsage`."""
-    wanted, installed = root() / "requirements-dev.txt", root() / ".venv/tools"
+def _install(console: Console, requirements: str) -> None:
+    """Install a list of tools into the .venv of ./lab, if it has changed. Raises `BadUsage`."""
     is_ours = (root() / ".venv/stamp").is_file() and (root() / ".venv").samefile(sys.prefix)
-    if is_ours and not (installed.is_file() and installed.read_bytes() == wanted.read_bytes()):
-        console.print(f"installing the tools in {wanted.name}")
-        if _start(["pip", "-qq", "--disable-pip-version-check", "install", "--no-compile", "-r", wanted.name]).wait():
-            raise BadUsage(f"cannot install the tools in {wanted.name} (see above)")
-        installed.write_bytes(wanted.read_bytes())
+    if not is_ours:
+        return  # any other environment belongs to the user
+    wanted, installed = root() / requirements, root() / ".venv" / requirements
+    if installed.is_file() and installed.read_bytes() == wanted.read_bytes():
+        return
+    console.print(f"installing the tools in {requirements}")
+    if _start(["pip", "-qq", "--disable-pip-version-check", "install", "--no-compile", "-r", requirements]).wait():
+        raise BadUsage(f"cannot install the tools in {requirements} (see above)")
+    installed.write_bytes(wanted.read_bytes())
 
 
 def _start(words: Sequence[str], output: int | None = None) -> "subprocess.Popen[bytes]":

@@ -2,38 +2,22 @@
 
 import errno
 import io
-import os
 import sys
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from typing import Any, NoReturn
 
 import click
 
-from labs.course import VARIABLE, Course, choose, editions, inherited_course, parameters
-from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, C, TestOptions, with_options
+from labs.course import Course, choose
+from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, TestOptions, with_options
+from labs.subcommands import LabCommand, chosen_course, course_options
 from labs.support import paths
-from labs.support.usage import BAD_USAGE, INTERRUPTED, NO_READER, PASSED, BadUsage, discard
+from labs.support.usage import BAD_USAGE, INTERRUPTED, PASSED, BadUsage, discard
 
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 EXISTING_FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 hidden_patience = click.option("--patience", type=PATIENCE, default=1.0, metavar="F", hidden=True)
-
-
-def _choose(context: click.Context, option: click.Parameter, value: Any) -> None:
-    if value:
-        if context.meta.setdefault("course from", option.name) != option.name:
-            raise BadUsage('choose either --course or --edition. Your course.toml can have a line edition = "NAME"')
-        choose(editions.file_of(value) if option.name == "edition" else value)
-
-
-def course_option(command: C) -> C:
-    """Add the options that choose the course."""
-    option = partial(click.option, is_eager=True, expose_value=False, callback=_choose)
-    own = f"For staff: a course.toml, or the folder of your own lab. You can also set {VARIABLE}."
-    command = option("--course", type=FOLDER, help=own)(command)
-    return option("--edition", metavar="NAME", help="For staff: the rules and tests of eecs491 or mit2015.")(command)
 
 
 language_option = click.option(
@@ -41,17 +25,21 @@ language_option = click.option(
     type=click.Choice(["python", "go"]),
     help="That of the skeletons. By default, that of the code in DIR, or else that of the course.",
 )
+open_option = click.option(
+    "--open/--no-open", "opens", default=True, help="Whether to open the browser, if there is a screen."
+)
 STEPS = "Stop a search after this many steps. Without this option it continues until it has a result."
 
 
 SECTIONS = {
-    "For students": ("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "pack", "update", "doctor"),
-    "For a course": ("handout", "grade", "regrade", "new-lab", "mistakes", "freedoms"),
-    "For any key/value store": ("linearizable", "recheck"),
-    "For this project": ("check", "mutants", "bench"),
+    "Every day": ("test", "show", "new", "pack", "update"),
+    "To find a mistake": ("debug", "trace", "shrink", "replay", "up", "linearizable", "doctor"),
+    "For a course": ("demo", "handout", "grade", "regrade", "new-lab", "mistakes", "freedoms"),
+    "For this project": ("manual", "check", "mutants", "bench"),
 }
 """The commands, grouped as in `lab --help`."""
 STAFF = {
+    "demo": "mistakes",
     "handout": "handout",
     "new-lab": "handout",
     "grade": "grade",
@@ -59,94 +47,45 @@ STAFF = {
     "mistakes": "mistakes",
     "freedoms": "mistakes",
     "check": "checking.py",
+    "manual": "checking.py",
     "mutants": "checking.py",
     "bench": "benchmark",
 }
 """Commands that students' repositories do not have, and the part of `labs` that each command needs."""
 
 
-def _chosen_course() -> Course:
-    path = os.environ.get(VARIABLE)  # child processes may start in another folder, so `choose` makes it absolute
-    return choose(Path(path)) if path else inherited_course()
-
-
-class Subcommand(click.Command):
-    """A command whose `--submission` may also name the package of one lab, and which accepts `--course`."""
-
-    def __init__(self, *args: Any, **kwargs: Any) -> None:
-        super().__init__(*args, **kwargs)
-        self.has_course = self.name not in ("linearizable", "update", "new-lab", *SECTIONS["For this project"])
-        if self.has_course:
-            course_option(self)
-
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """If the command needs a lab and has none, name the labs of the course."""
-        try:
-            return super().parse_args(ctx, args)
-        except click.MissingParameter as error:
-            if error.param is None or error.param.metavar != "LAB":
-                raise
-            course = _chosen_course()
-            names = ", ".join(each.name for each in course.main_labs or course.labs)
-            raise BadUsage(f"`lab {self.name}` needs the name of a lab. Choose one of {names}") from None
-
-    def invoke(self, ctx: click.Context) -> Any:
-        """Pass the course. For such a package, use the folder around it, and by default the package's tests."""
-        if not self.has_course:
-            return super().invoke(ctx)
-        course = ctx.params["course"] = _chosen_course()
-        for warning in parameters.warnings(course):
-            click.echo(f"Warning: {course.file}: {warning}", err=True)
-        given = ctx.params.get("submission")
-        if given and not ctx.params.get("sandbox"):  # a sandbox must not open more than the user has named
-            from labs.course.submission import submission_around
-
-            if around := submission_around(course, given):
-                ctx.params["submission"] = around
-                if ctx.params.get("targets") == ():
-                    ctx.params["targets"] = (os.path.basename(os.path.abspath(given)),)
-        return super().invoke(ctx)
-
-
-class Sections(click.Group):
-    """A command whose help lists its subcommands in the groups of `SECTIONS`."""
-
-    command_class = Subcommand
-
-    def invoke(self, ctx: click.Context) -> Any:
-        """End quietly if nobody reads the output any more. Click would exit with 1, as if a test had failed."""
-        try:
-            return super().invoke(ctx)
-        except BrokenPipeError:
-            discard(sys.stdout.fileno())
-            return NO_READER
-
-    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the groups of commands. The summaries of the commands are not shortened."""
-        for title, names in SECTIONS.items():
-            there = [self.commands[name] for name in names if name in self.commands]
-            if there:
-                with formatter.section(title):
-                    formatter.write_dl([(str(each.name), each.get_short_help_str(limit=200)) for each in there])
-
-
-@click.group(cls=Sections, context_settings={"help_option_names": ["-h", "--help"]}, invoke_without_command=True)
-@course_option
+@click.group(
+    cls=LabCommand,
+    sections=SECTIONS,
+    context_settings={"help_option_names": ["-h", "--help"]},
+    invoke_without_command=True,
+)
+@course_options(hidden=False)
 @click.version_option(package_name="distributed-systems-labs")
 @click.pass_context
 def lab(context: click.Context) -> None:
     """The distributed-systems labs: run, break and check your servers.
 
-    Exit status: 0 all passed, 1 some test failed, 2 bad usage or an error, 3 inconclusive.
+    `lab COMMAND --help` explains a command. --edition and --course may also come after it. Exit status: 0 all passed,
+    1 some test failed, 2 bad usage or an error, 3 inconclusive.
     """
     if context.invoked_subcommand is None:
         click.echo(context.get_help())
 
 
-@lab.command()
+@lab.command(
+    headings={
+        "Every day": "--submission --world --watch -k -x --list --table --show-output",
+        "Simulation": "--seeds --seed --for --episode --coverage",
+        "Real processes": "--repeat --until-confident --policy --trace --race",
+        "As in grading": "--original --sandbox --limits --reference",
+        "A slow machine": "-n --patience",
+        "Files": "--out --json --junit",
+    }
+)
 @click.argument("targets", nargs=-1, metavar="[TESTS]...")
 @with_options()
-@click.option("--list", "lists", is_flag=True, help="Only show the titles of the tests.")
+@click.option("--list", "lists", is_flag=True, help="List the tests, and run none.")
 @click.option("--watch", is_flag=True, help="Run the tests again after each change of the code, failed ones first.")
 @click.option(
     "--for",
@@ -164,6 +103,7 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
     \b
     lab test viewservice --submission mine --world sim --watch   simulate the tests again after each save
     lab test lab1 --submission mine                              real processes: this gives the points
+    lab test lab1 --list                                         which tests are there?
     lab test viewservice -k "First backup"                       one test, by its title or a part of it
     lab test viewservice --world sim --seeds 1000                a thousand schedules
     lab test viewservice --world sim --seed 1742                 repeat one of them
@@ -224,7 +164,7 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
     return PASSED
 
 
-@lab.command("new-lab")
+@lab.command("new-lab", has_course=False)
 @click.argument("folder", type=FOLDER, metavar="DIR")
 def new_lab_(folder: Path) -> int:
     """Write a small working lab, from which you can start your own.
@@ -271,6 +211,7 @@ def handout_(
     \b
     lab handout course                              a folder to publish for students
     lab handout course --reference lab2 --compiled  for lab 3, with a lab 2 that works
+    lab handout course --edition eecs491            with the rules and tests of EECS 491
     lab handout course --language go                with skeletons in Go
     lab handout course --github --lab lab1          with .github/workflows/classroom.yml
     lab handout staff --gradescope --lab lab1       staff/autograder.zip, to upload to Gradescope
@@ -312,11 +253,12 @@ def handout_(
     return PASSED
 
 
-def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
+def grading_options(command: Callable[..., int]) -> Callable[..., int]:
     """Add the options that `grade` and `regrade` share."""
     options = (
         click.option(
-            *("-n", "at_once"),
+            "-n",
+            "at_once",
             type=click.IntRange(min=1),
             metavar="AT_ONCE",
             help="Grade this many submissions at once.  [default: as many as this machine can run]",
@@ -334,7 +276,8 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
         ),
         with_options("limits"),
         click.option(
-            *("--no-sandbox", "sandbox"),
+            "--no-sandbox",
+            "sandbox",
             is_flag=True,
             callback=lambda _context, _option, given: not given,  # with flag_value=False, click 8.3.0 always sets False
             help="Do not use the sandbox.",
@@ -350,7 +293,25 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
     return command
 
 
-@lab.command()
+def _bundled(options: dict[str, Any]) -> dict[str, Any]:
+    """Replace the values of `grading_options` by the two objects that `grade` and `regrade` take."""
+    from labs.grade.lateness import DeadlineOptions
+    from labs.grade.running.grader import GradingResources
+
+    options["deadline"] = DeadlineOptions(options.pop("due"), options.pop("late_penalty"), options.pop("late_days"))
+    options["plan"] = GradingResources.taken_from(options)
+    return options
+
+
+@lab.command(
+    headings={
+        "Every time": "--out --lab --roster --column --dry-run",
+        "Late work": "--due --late-penalty --late-days --handed-in",
+        "Which tests, and how often": "--tests -k --original --reference --repeat --until-confident --policy",
+        "Machines and limits": "-n --workers --cluster --seconds --patience --limits --no-sandbox",
+        "In an autograder": "--gradescope --github",
+    }
+)
 @click.argument("sources", nargs=-1, type=click.Path(readable=False, path_type=Path), metavar="[SUBMISSION]...")
 @click.option("--out", type=FOLDER, required=True, metavar="DIR", help="Folder for all results.")
 @click.option(
@@ -369,7 +330,7 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
 @click.option("--column", metavar="NAME", help="Column of the class list for the points.  [default: that of the lab]")
 @click.option("--dry-run", is_flag=True, help="Only show the matches, days late, the column and a rough time.")
 @with_options("keyword", "original", "repeat", "until_confident", "policy", "patience", "reference")
-@by_these_means
+@grading_options
 @click.option("--gradescope", type=NEW_FILE, metavar="FILE", help="Save the results of one submission for Gradescope.")
 @click.option("--github", is_flag=True, help="Report one submission's points to GitHub Actions or Classroom 50.")
 def grade(**options: Any) -> int:
@@ -385,15 +346,19 @@ def grade(**options: Any) -> int:
     docs/staff/grading.md describes the files.
     """
     from labs.grade import grading_run
-    from labs.grade.lateness import DeadlineOptions
-    from labs.grade.running.grader import GradingResources
 
-    options["deadline"] = DeadlineOptions(*map(options.pop, ("due", "late_penalty", "late_days")))
-    plan = GradingResources.taken_from(options)
-    return grading_run.grade(grading_run.GradeOptions(plan=plan, **options))
+    return grading_run.grade(grading_run.GradeOptions(**_bundled(options)))
 
 
-@lab.command()
+@lab.command(
+    headings={
+        "Which students and tests": "--student --team -k --only --dry-run",
+        "After a change of tests or points": "--points --best --tests",
+        "Points by hand": "--add --reason --corrections",
+        "Late work": "--hand-ins --choose --extension --extensions --due --late-penalty --late-days --handed-in",
+        "Machines and limits": "-n --workers --cluster --seconds --limits --no-sandbox",
+    }
+)
 @click.argument("out", type=FOLDER, metavar="DIR")
 @click.option(
     "--student",
@@ -425,7 +390,7 @@ def grade(**options: Any) -> int:
 @click.option("--extension", metavar="DAYS|TIME", help="Give the student or team a later due date. 0 removes it.")
 @click.option("--extensions", type=EXISTING_FILE, metavar="FILE", help="A table of extensions and times of hand-ins.")
 @click.option("--tests", type=EXISTING_FOLDER, metavar="DIR", help="Add these hidden tests, or name their new place.")
-@by_these_means
+@grading_options
 def regrade(**options: Any) -> int:
     """Grade some submissions or tests again.
 
@@ -440,13 +405,9 @@ def regrade(**options: Any) -> int:
     lab regrade grades --student alice --add -10% --reason "no report"
     lab regrade grades --student alice --choose 1           her first hand-in counts
     """
-    from labs.grade import regrade as again
-    from labs.grade.lateness import DeadlineOptions
-    from labs.grade.running.grader import GradingResources
+    from labs.grade.regrade import RegradeOptions, regrade
 
-    options["deadline"] = DeadlineOptions(*map(options.pop, ("due", "late_penalty", "late_days")))
-    plan = GradingResources.taken_from(options)
-    return again.regrade(again.RegradeOptions(plan=plan, **options))
+    return regrade(RegradeOptions(**_bundled(options)))
 
 
 @lab.command()
@@ -531,7 +492,7 @@ def debug(course: Course, **options: Any) -> int:
     return debugging.debug(course, **options)
 
 
-@lab.command()
+@lab.command(has_course=False)
 @click.option("-n", "workers", type=click.IntRange(min=0), default=5, show_default=True, help="Tests to run at once.")
 @click.option("--seeds", type=click.IntRange(min=1), default=1, show_default=True, help="Seeds for each graded test.")
 @click.option("--full", is_flag=True, help="Run all tests, as CI does.")
@@ -547,7 +508,20 @@ def check(workers: int, seeds: int, full: bool, quick: bool) -> int:
     return checking.run(workers, seeds, quick or not full)
 
 
-@lab.command(context_settings={"ignore_unknown_options": True}, add_help_option=False)
+@lab.command(has_course=False)
+@click.option("--out", type=FOLDER, metavar="DIR", help="Folder for the site.  [default: build/manual]")
+@open_option
+def manual(out: Path | None, opens: bool) -> int:
+    """Build the manual as a site with search, which works offline.
+
+    Exit status: 1 if a link is broken, or if docs/README.md does not list a page.
+    """
+    from labs import checking
+
+    return checking.manual(out, opens)
+
+
+@lab.command(context_settings={"ignore_unknown_options": True}, add_help_option=False, has_course=False)
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 def mutants(words: tuple[str, ...]) -> int:
     """Find changes of the reference that no test notices."""
@@ -642,7 +616,7 @@ def pack(course: Course, **options: Any) -> int:
     return pack.pack(course, **options)
 
 
-@lab.command()
+@lab.command(has_course=False)
 @click.argument("source", metavar="HANDOUT")
 def update(source: str) -> int:
     """Bring newer tests and guides into this repository. Your own code stays as it is.
@@ -655,9 +629,7 @@ def update(source: str) -> int:
 
 
 @lab.command()
-def doctor(
-    course: Course,
-) -> int:
+def doctor(course: Course) -> int:
     """Check this machine, and show what is missing."""
     from rich.console import Console
     from rich.table import Table
@@ -674,7 +646,7 @@ def doctor(
     return PASSED
 
 
-@lab.command(context_settings={"allow_interspersed_args": False, "ignore_unknown_options": True})
+@lab.command(context_settings={"allow_interspersed_args": False, "ignore_unknown_options": True}, has_course=False)
 @click.argument("words", nargs=-1, metavar="[NAME [OPTION]...]", type=click.UNPROCESSED)
 def bench(words: tuple[str, ...]) -> int:
     """Measure the services, the simulation and the checker.
@@ -688,13 +660,14 @@ def bench(words: tuple[str, ...]) -> int:
     return run(words)
 
 
-@lab.command()
-@click.argument("files", type=EXISTING_FILE, metavar="FILE...", nargs=-1, required=True)
+@lab.command(has_course=False)
+@click.argument("files", type=click.Path(path_type=Path), metavar="FILE... or RUN", nargs=-1, required=True)
 @click.option("--json", "json", is_flag=True, help="Print the result as JSON.")
 @click.option("--html", type=NEW_FILE, metavar="FILE", help="Save a picture of the history as an HTML page.")
 @click.option("--steps", type=click.IntRange(min=1), help=STEPS)
 @click.option("--initial", metavar="VALUE", help="The value that each key starts with, spelled as in FILE, such as 0.")
 @click.option("--verdict-only", is_flag=True, help="Do not explain what is wrong. This is faster.")
+@course_options(hidden=True)
 def linearizable(files: tuple[Path, ...], **options: Any) -> int:
     """Check whether a history is linearizable.
 
@@ -714,10 +687,23 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
     history of Jepsen, Elle, Knossos, Maelstrom or Porcupine in EDN or JSON. Transactions are checked for strict
     serializability.
 
+    RUN is the folder of a run of `lab test`, or its name in `runs`, such as `latest`. All its histories are checked. A
+    lab with its own check uses that one.
+
     Exit status: 0 all are linearizable, 1 one is not, 2 one could not be checked, 3 stopped by --steps.
     """
     from labs.linearizability.files import judging
 
+    is_run = not files[0].is_file() and (files[0].is_dir() or (paths.runs_folder() / files[0]).is_dir())
+    if is_run and len(files) == 1:
+        if options["html"] or options["initial"] is not None or options["verdict_only"]:
+            raise BadUsage(f"--html, --initial and --verdict-only are for files. Name a history.jsonl in {files[0]}")
+        return judging.judge_run(chosen_course(), str(files[0]), options["json"], options["steps"])
+    for file in files:
+        if file.is_dir():
+            raise BadUsage(f"{file} is a folder. Name either files, or one run")
+        if not file.exists():
+            raise BadUsage(f"there is no file or run {file}")
     return judging.judge_files(files, judging.LinearizableOptions(**options))
 
 
@@ -753,7 +739,7 @@ def trace(
     effects: int | None,
     shiviz: Path | None,
     perfetto: Path | None,
-    **wish: Any,
+    **filters: Any,
 ) -> int:
     """Print what happened in a run: messages, operations, faults, logs.
 
@@ -763,27 +749,24 @@ def trace(
 
     \b
     lab trace runs/latest                                     the only trace, or a list of them
-    lab trace runs/latest/kvpaxos/test_basic --brief        show one of them, shortened
+    lab trace runs/latest/kvpaxos/test_basic --brief          show one of them, shortened
     lab trace small/1 --server pb-1 --key k --after 2.5       events of pb-1 that are about k
     lab trace small/1 --causes 42                             everything that may have led to message #42
     """
     from labs.traces import printing
     from labs.traces.filters import TraceFilter
 
-    wish["methods"] = tuple(method.lower() for method in wish["methods"])
-    options = printing.TraceOptions(place, TraceFilter(**wish), follow, causes, effects, shiviz, perfetto, course)
+    filters["methods"] = tuple(method.lower() for method in filters["methods"])
+    options = printing.TraceOptions(place, TraceFilter(**filters), follow, causes, effects, shiviz, perfetto, course)
     return printing.run(options)
 
 
-@lab.command()
+@lab.command(hidden=True)
 @click.argument("run", metavar="RUN")
 @click.option("--json", "json", is_flag=True, help="Print the results as JSON.")
 @click.option("--steps", type=click.IntRange(min=1), help=STEPS)
 def recheck(course: Course, run: str, json: bool, steps: int | None) -> int:
-    """Check the histories of a saved run again.
-
-    RUN is its folder, or its name in `runs`, such as `latest`. A lab with its own check uses that one.
-    """
+    """The earlier name of `lab linearizable RUN`."""
     from labs.linearizability.files.judging import judge_run
 
     return judge_run(course, run, json, steps)
@@ -791,7 +774,7 @@ def recheck(course: Course, run: str, json: bool, steps: int | None) -> int:
 
 @lab.command()
 @click.argument("run", metavar="[RUN or FILE]", default="latest")
-@click.option("--open/--no-open", "opens", default=True, help="Whether to open the browser, if there is a screen.")
+@open_option
 def show(course: Course, run: str, opens: bool) -> int:
     """Show a run in the browser, with a picture of each failure.
 
@@ -800,6 +783,18 @@ def show(course: Course, run: str, opens: bool) -> int:
     from labs.report import showing
 
     return showing.show(run, opens, course)
+
+
+@lab.command(has_course=False)
+@open_option
+def demo(opens: bool) -> int:
+    """Show a mistake that the tests of 2015 miss, and how ours find it.
+
+    It puts the mistake into a copy of a reference solution, in runs/demo, and runs `lab test` on this copy.
+    """
+    from labs.mistakes import demo
+
+    return demo.run(opens)
 
 
 for name, part in STAFF.items():

@@ -13,6 +13,7 @@ from typing import Final, Literal, NamedTuple
 from playwright.sync_api import Browser, FloatRect, Page
 
 from labs.course import mistakes
+from labs.mistakes import demo
 from labs.report.browser import MISSING, chromium, program, settle, until
 
 ROOT: Final = Path(__file__).parents[2]
@@ -20,6 +21,8 @@ FOLDER: Final = ROOT / "docs" / "pictures"
 LIMIT: Final = 300_000
 """The maximum size of a screenshot, in bytes."""
 WIDTH: Final = 1400
+README_WIDTH: Final = 880
+"""About the width of a README on the web, so that the text in its picture keeps its size."""
 HEIGHT: Final = 900
 MARGIN: Final = 8
 
@@ -41,6 +44,7 @@ LAB1: Final = Example(
     "pbservice",
     "old_primary_serves_no_gets or get_after_put or basic_fail",
 )
+DEMO: Final = LAB1._replace(mistake=demo.MISTAKE, tests=demo.OUR_TEST)
 LAB3: Final = Example(
     "lab3_shardkv",
     "tests/graded/lab3/mistakes/shardkv.py",
@@ -53,8 +57,7 @@ LAB3: Final = Example(
 def failing_run(folder: Path, example: Example) -> Path:
     """Run the tests of an example in the simulation, and return the report."""
     (mistake,) = (each for each in mistakes.load(ROOT / example.table) if each.name == example.mistake)
-    folder = folder / example.package
-    folder.mkdir()
+    folder = Path(tempfile.mkdtemp(dir=folder))
     mistakes.plant(mistake, ROOT / example.package, folder / "mine")
     command = [sys.executable, "-m", "labs", "test", example.suite, "-k", example.tests, "--world", "sim"]
     command += ["--submission", str(folder / "mine"), "--out", str(folder / "latest")]
@@ -68,10 +71,15 @@ def failing_run(folder: Path, example: Example) -> Path:
 
 
 def picture(
-    browser: Browser, name: str, file: Path, part: Callable[[Page], FloatRect], scheme: Literal["light", "dark"]
+    browser: Browser,
+    name: str,
+    file: Path,
+    part: Callable[[Page], FloatRect],
+    scheme: Literal["light", "dark"],
+    width: int = WIDTH,
 ) -> None:
     """Open the report, and take a screenshot. `part` prepares the page, and returns the area to show."""
-    opened = browser.new_page(viewport={"width": WIDTH, "height": HEIGHT}, color_scheme=scheme)
+    opened = browser.new_page(viewport={"width": width, "height": HEIGHT}, color_scheme=scheme)
     opened.goto(file.as_uri())
     opened.evaluate("report.ready")
     target = FOLDER / name
@@ -89,7 +97,13 @@ def area(opened: Page, first: str, last: str) -> FloatRect:
     assert top
     assert bottom
     y = max(0, top["y"] - MARGIN)
-    return {"x": 0, "y": y, "width": WIDTH, "height": bottom["y"] + bottom["height"] + MARGIN - y}
+    assert opened.viewport_size
+    return {
+        "x": 0,
+        "y": y,
+        "width": opened.viewport_size["width"],
+        "height": bottom["y"] + bottom["height"] + MARGIN - y,
+    }
 
 
 def overview(opened: Page) -> FloatRect:
@@ -104,6 +118,12 @@ def story(opened: Page) -> FloatRect:
         opened.get_by_role("link", name="Old primary does not serve Gets (").click()
     until(opened, lambda: opened.evaluate("report.diagram?.trace.length > 0"), "the picture of the failure")
     return area(opened, "header", ".account")
+
+
+def glance(opened: Page) -> FloatRect:
+    """Show only the failure's message and its story."""
+    story(opened)
+    return area(opened, "pre.message", ".story")
 
 
 def timeline(opened: Page) -> FloatRect:
@@ -122,6 +142,7 @@ def main() -> None:
         folder = Path(place)
         lab1, lab3 = failing_run(folder, LAB1), failing_run(folder, LAB3)
         with chromium() as browser:
+            picture(browser, "demo.png", failing_run(folder, DEMO), glance, "light", README_WIDTH)
             picture(browser, "report-overview.png", lab1, overview, "light")
             picture(browser, "report-failure.png", lab1, story, "light")
             picture(browser, "report-timeline.png", lab1, timeline, "light")

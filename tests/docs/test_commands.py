@@ -25,7 +25,7 @@ PAGES = {"checkout": (*GUIDES, "lab?_*/*.md"), "python": (*GUIDES, "mine/*/*.md"
 CODE = re.compile(r"(?ms)^ *```(\w*)[^\n]*\n(.*?)^ *```$|`([^`]+)`")
 COMMAND = re.compile(r"(\w+=\S+ )*(\./lab|\.venv/bin/(?!python$)|(lab|cd|git|go|mypy|node|pip|pytest|python3?)\s)")
 SAVED_FILE = re.compile(r"(?s)Save this[^`]* as `(\S+)`.*?```python\n(.*?)```")
-SKIPPED = re.compile(r"lab check( --full)?$|pip install ")
+SKIPPED = re.compile(r"lab check( --full)?$|lab manual$|pip install |pip wheel ")
 
 FAILURE = "example/pbservice/test_old_primary_serves_no_gets/1"
 BLANKS = {
@@ -35,6 +35,7 @@ BLANKS = {
     r"DIR": "original",
     r"(?<=--seeds )\d\d+": "1",
     r"(?<=lab )test --world sim$": "test --world sim --seeds 1",
+    r"(?<=--out grades --lab )lab1": "viewservice::test_first_primary",
     r"(?<=lab )handout$": "handout course",
     r"(?<=lab )new-lab$": "new-lab lock",
     r"(?<=lab )update$": "update ../published",
@@ -101,12 +102,11 @@ def create(place, project):
 
 
 def prepare(project):
-    """Add what readers have from earlier work: the tutorial, a run, submissions, and a lab of the original course."""
+    """Add what readers have from earlier work: the tutorial, a run, and a lab of the original course."""
     starter.new(read_course(""), "counter", project / "mine")
     shutil.copytree(ROOT / "tests/graded/lab1/go/start", project / "original/src")
     wrong = planted("lab1_pbservice", "Gets do not ask the backup", project / "wrong")
     starter.new(read_course(""), "lab2", wrong)
-    shutil.make_archive(project / "submissions/student", "zip", project / "mine", "lab1_pbservice")
     tests = "pbservice::test_old_primary_serves_no_gets kvpaxos::test_basic"
     assert not run(project, f"lab test {tests} --world sim --seed 1 -n 0 --submission wrong --out example")
 

@@ -34,5 +34,5 @@ def test_all_relative_links_resolve() -> None:
     ]
 
 
-def test_the_readme_lists_every_guide() -> None:
-    assert not set(ROOT.glob("docs/*/*.md")) - {target for target, _ in links(ROOT / "README.md")}
+def test_the_manual_lists_every_guide() -> None:
+    assert not set(ROOT.glob("docs/*/*.md")) - {target for target, _ in links(ROOT / "docs/README.md")}

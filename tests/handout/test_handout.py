@@ -185,8 +185,8 @@ def test_a_repository_contains_no_commands_for_staff(repository: Path) -> None:
     assert there == here - {"benchmark", "grade", "handout", "mistakes"}
     shown = lab_of(repository, "--help")
     assert re.findall(r"^  ([a-z]+)  ", shown.stdout, re.MULTILINE) == [
-        *("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "pack", "update", "doctor"),
-        *("linearizable", "recheck"),
+        *("test", "show", "new", "pack", "update"),
+        *("debug", "trace", "shrink", "replay", "up", "linearizable", "doctor"),
     ]
     assert "No such command 'grade'" in lab_of(repository, "grade").stderr
 

@@ -118,6 +118,8 @@ def test_a_lab_is_handed_out_and_graded_with_only_a_wheel(tmp_path, monkeypatch)
     monkeypatch.chdir(tmp_path)
     subprocess.run([sys.executable, "-m", "pip", "-q", "wheel", "--no-deps", "--no-build-isolation", ROOT], check=True)
     shutil.unpack_archive(next(tmp_path.glob("*.whl")), "wheel", "zip")
+    assert not list(Path("wheel").rglob("__pycache__"))
+    assert "which had been overwritten" in lab("wheel", "demo --no-open")
     assert version(inherited_course()) in lab("wheel", "handout student --course lock")
     assert handout(inherited_course(), Path("student")).changed == [], "a checkout makes the same files"
 

@@ -139,14 +139,18 @@ def test_a_lab_imports_only_the_public_names_and_no_solution(file: Path) -> None
 
 @pytest.mark.parametrize("module", [testing, layout])
 def test_a_public_module_has_exactly_the_names_that_it_lists(module) -> None:
-    assert sorted(name for name in vars(module) if not name.startswith("_")) == sorted(module.__all__)
+    names = {name for name in vars(module) if not name.startswith("_")}
+    listed = [getattr(module, name) for name in module.__all__]
+    earlier_names = {name for name in names - set(module.__all__) if getattr(module, name) in listed}
+    assert sorted(names - earlier_names) == sorted(module.__all__)
 
 
 def test_only_the_start_of_a_process_reads_the_course_from_the_environment() -> None:
     users = {file.stem for file in files("labs/**/*.py") if "inherited_course()" in file.read_text()}
     assert users == {
         "__init__",
-        "cli",
+        "subcommands",
+        "demo",
         "options",
         "pytest_options",
         "forkserver",

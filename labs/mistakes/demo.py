@@ -1,0 +1,81 @@
+"""`lab demo`: plant one mistake that the tests of 2015 miss, and let one of our tests find it.
+
+The demo runs `lab test` as a user would. It checks both results, so it never claims what has not happened.
+"""
+
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from typing import Final
+
+import click
+
+from labs.course import VARIABLE, built_in, choose, inherited_course, mistakes
+from labs.course.manifest import Lab
+from labs.report import showing
+from labs.support.paths import command, python_path, runs_folder, short
+from labs.support.usage import FAILED, PASSED, BadUsage
+
+LAB: Final = "lab1"
+MISTAKE: Final = "Gets do not ask the backup, and a server gives up its part when a Ping fails"
+ORIGINAL_TESTS: Final = ("pbservice", "--original")
+OUR_TEST: Final = "pbservice::test_pings_that_hang"
+SIMULATED: Final = ("--world", "sim", "--seed", "1")
+EXPLANATION: Final = """\
+This primary/backup service has a mistake that public solutions have, too: the primary answers a Get
+without asking its backup. It stops serving when a Ping to the view service fails, so that looks safe.
+But a Ping can also hang, and meanwhile another server can become primary."""
+
+
+def run(opens: bool) -> int:
+    """Show the demo, and open its report if `opens` is true. Return the exit status. Raises `BadUsage`."""
+    (lab,) = (each for each in built_in() if each.name == LAB)
+    os.environ.pop(VARIABLE, None)
+    if inherited_course().file:  # the course.toml of this checkout may have other labs, tests or rules
+        choose(lab.folder)
+    folder = runs_folder() / "demo"
+    _plant(lab, folder)
+    submission = ("--submission", short(folder))
+    _heading("1. A wrong solution")
+    click.echo(f"{EXPLANATION}\nThe code is in {short(folder)}.")
+
+    _heading("2. The tests of MIT 6.824 (2015) for this service, replayed in the simulation")
+    if _test(*ORIGINAL_TESTS, *submission) != PASSED:
+        raise BadUsage(f"these tests should have passed. `{command()} doctor` checks this machine")
+
+    _heading("3. One of the tests that this project adds")
+    if _test(OUR_TEST, *submission) != FAILED:
+        raise BadUsage(f"this test should have failed. `{command()} doctor` checks this machine")
+
+    _heading("4. The tests of 2015 give full points. Ours finds a stale read, and the report draws it")
+    showing.show(str(runs_folder() / "latest"), opens)
+    click.echo(f"The same test in real processes: {command()} test {OUR_TEST} {shlex.join(submission)}")
+    return PASSED
+
+
+def _plant(lab: Lab, folder: Path) -> None:
+    """Write the wrong solution into `folder`, in the place of an earlier one. Raises `BadUsage`."""
+    (mistake,) = (each for each in mistakes.load(lab.mistakes / f"{LAB}.py") if each.name == MISTAKE)
+    try:
+        if (folder / lab.package).exists():
+            shutil.rmtree(folder / lab.package)
+        mistakes.plant(mistake, lab.solution / lab.package, folder)
+    except OSError as error:
+        raise BadUsage(f"cannot write {short(folder)}: {error.strerror or error}") from None
+    except ValueError:
+        raise BadUsage(f"the demo needs the unchanged reference solution in {lab.solution / lab.package}") from None
+
+
+def _heading(text: str) -> None:
+    click.secho(f"\n{text}", bold=True)
+
+
+def _test(*words: str) -> int:
+    """Show a command of `lab test`, and run it in the simulation. Return its exit status."""
+    arguments = ["test", *words, *SIMULATED]
+    click.secho(f"$ {command()} {shlex.join(arguments)}", dim=True)
+    environment = os.environ | {"PYTHONPATH": python_path()}
+    return subprocess.run([sys.executable, "-P", "-m", "labs", *arguments], env=environment, check=False).returncode

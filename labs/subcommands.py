@@ -1,0 +1,127 @@
+"""What all subcommands of `lab` share: the choice of the course, and a help that has headings."""
+
+import os
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import click
+
+from labs.course import VARIABLE, Course, choose, editions, inherited_course, parameters
+from labs.runner.options import FOLDER, C
+from labs.support.usage import NO_READER, BadUsage, discard
+
+
+def course_options(hidden: bool) -> Callable[[C], C]:
+    """Return a decorator that adds `--edition` and `--course`."""
+    option = partial(click.option, is_eager=True, expose_value=False, callback=_choose, hidden=hidden)
+    edition = option("--edition", metavar="NAME", help="For staff: the rules and tests of eecs491 or mit2015.")
+    course = option(
+        "--course",
+        type=FOLDER,
+        help=f"For staff: a course.toml, or the folder of your own lab. You can also set {VARIABLE}.",
+    )
+    return lambda command: edition(course(command))
+
+
+def _choose(context: click.Context, option: click.Parameter, value: Any) -> None:
+    if not value:
+        return
+    first_option = context.meta.setdefault("course from", option.name)
+    if first_option != option.name:
+        raise BadUsage('choose either --course or --edition. Your course.toml can have a line edition = "NAME"')
+    choose(editions.file_of(value) if option.name == "edition" else value)
+
+
+def chosen_course() -> Course:
+    """Return the course that the options or the environment name, or else the default one. Raises `BadUsage`."""
+    path = os.environ.get(VARIABLE)  # child processes may start in another folder, so `choose` makes it absolute
+    return choose(Path(path)) if path else inherited_course()
+
+
+class Subcommand(click.Command):
+    """A subcommand of `lab`. With `has_course`, its function gets the chosen course as the argument `course`.
+
+    `headings` groups the options in the help. Each heading has their flags, separated by spaces.
+    """
+
+    def __init__(
+        self, *args: Any, has_course: bool = True, headings: Mapping[str, str] | None = None, **kwargs: Any
+    ) -> None:
+        super().__init__(*args, **kwargs)
+        self.has_course = has_course
+        self.headings = headings or {}
+        if has_course:
+            course_options(hidden=True)(self)  # `lab --help` shows them once for all commands
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the options below their headings."""
+        if not self.headings:
+            super().format_options(ctx, formatter)
+            return
+        records = {flag: option.get_help_record(ctx) for option in self.params for flag in option.opts}
+        for heading, flags in self.headings.items():
+            with formatter.section(heading):
+                formatter.write_dl([record for flag in flags.split() if (record := records[flag])])
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """If the command needs a lab and has none, name the labs of the course."""
+        try:
+            return super().parse_args(ctx, args)
+        except click.MissingParameter as error:
+            if error.param is None or error.param.metavar != "LAB":
+                raise
+            course = chosen_course()
+            names = ", ".join(lab.name for lab in course.main_labs or course.labs)
+            raise BadUsage(f"`lab {self.name}` needs the name of a lab. Choose one of {names}") from None
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Call the command's function, with the course if it has one."""
+        if self.has_course:
+            course = ctx.params["course"] = chosen_course()
+            for warning in parameters.warnings(course):
+                click.echo(f"Warning: {course.file}: {warning}", err=True)
+            _accept_package_as_submission(course, ctx.params)
+        return super().invoke(ctx)
+
+
+def _accept_package_as_submission(course: Course, params: dict[str, Any]) -> None:
+    """If `--submission` names the package of one lab, use the folder around it, and by default that package's tests."""
+    given = params.get("submission")
+    if not given or params.get("sandbox"):  # a sandbox must not open more than the user has named
+        return
+    from labs.course.submission import submission_around
+
+    if around := submission_around(course, given):
+        params["submission"] = around
+        if params.get("targets") == ():
+            params["targets"] = (os.path.basename(os.path.abspath(given)),)
+
+
+class LabCommand(click.Group):
+    """The `lab` command. `sections` groups the names of the subcommands in the help."""
+
+    command_class = Subcommand
+
+    def __init__(self, *args: Any, sections: Mapping[str, Sequence[str]], **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self.sections = sections
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """End quietly if nobody reads the output any more. Click would exit with 1, as if a test had failed."""
+        try:
+            return super().invoke(ctx)
+        except BrokenPipeError:
+            discard(sys.stdout.fileno())
+            return NO_READER
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the commands, with their whole summaries, and then the options."""
+        for title, names in self.sections.items():
+            available = [name for name in names if name in self.commands]  # a handout has no commands for staff
+            if available:
+                with formatter.section(title):
+                    formatter.write_dl([(name, self.commands[name].get_short_help_str(200)) for name in available])
+        click.Command.format_options(self, ctx, formatter)

@@ -1,0 +1,27 @@
+"""The guide that starts a lab's servers without the harness."""
+
+import os
+import re
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+from tests.commands import LIMIT, ROOT
+
+
+def test_the_commands_print_what_their_comments_say(tmp_path):
+    script = "".join(re.findall(r"(?ms)^```sh\n(.*?)^```$", (ROOT / "docs/anyone/by-hand.md").read_text()))
+    expected = re.findall(r"(?m)# (\[.*\])$", script)
+    assert len(expected) == 3
+    path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+    environment = os.environ | {"PATH": path, "TMPDIR": str(tmp_path)}
+    with (tmp_path / "output").open("w") as output:
+        shell = subprocess.Popen(["bash", "-c", script], cwd=ROOT, env=environment, stdout=output, process_group=0)
+    try:
+        shell.wait(LIMIT)
+    finally:
+        with suppress(ProcessLookupError):
+            os.killpg(shell.pid, signal.SIGKILL)
+    assert re.findall(r"(?m)^\[.*\]$", (tmp_path / "output").read_text()) == expected

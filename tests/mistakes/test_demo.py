@@ -1,0 +1,48 @@
+"""`lab demo`. Each test has its own copy of the checkout, because the demo writes into `runs`."""
+
+import json
+import shutil
+
+import pytest
+
+from tests.commands import ROOT, lab_of
+
+
+@pytest.fixture
+def checkout(tmp_path):
+    for name in ("common", "labs", "lab1_pbservice", "lab2_kvpaxos", "lab3_shardkv", "tests/graded"):
+        shutil.copytree(ROOT / name, tmp_path / name)
+    shutil.copy(ROOT / "pyproject.toml", tmp_path)
+    return tmp_path
+
+
+def statuses(checkout):
+    """Return the statuses of the tests in each run, the run with most tests first."""
+    runs = [json.loads(file.read_text())["tests"] for file in checkout.glob("runs/2*/result.json")]
+    return sorted(([test["status"] for test in tests] for tests in runs), key=len, reverse=True)
+
+
+@pytest.mark.command("demo")
+def test_the_tests_of_2015_pass_the_mistake_and_ours_finds_it(checkout):
+    done = lab_of(checkout, "demo", "--no-open")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert statuses(checkout) == [["passed"] * 15, ["failed"]]
+    assert 'Get("a") by ck-old gave "1", which had been overwritten' in done.stdout
+    assert "had been overwritten" in (checkout / "runs/latest/report.html").read_text()
+
+
+def test_the_demo_runs_again_and_whatever_the_course_is(checkout):
+    (checkout / "course.toml").write_text('edition = "eecs491"\nlabs = ["lab2"]')
+    (checkout / "runs/demo/lab1_pbservice").mkdir(parents=True)
+    done = lab_of(checkout, "demo", "--no-open")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert statuses(checkout) == [["passed"] * 15, ["failed"]]
+
+
+def test_the_demo_claims_nothing_if_the_tests_do_not_show_it(checkout):
+    with (checkout / "lab1_pbservice/roles.py").open("a") as roles:
+        roles.write("del ROLES['clerk']\n")
+    done = lab_of(checkout, "demo", "--no-open")
+    assert done.returncode == 2
+    assert "these tests should have passed" in done.stderr
+    assert "full points" not in done.stdout
