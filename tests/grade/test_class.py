@@ -220,7 +220,7 @@ def test_the_median_leaves_out_missing_students(capsys):
 
 
 def test_piped_output_shows_progress_before_a_submission_is_finished(today, monkeypatch, capsys):
-    monkeypatch.setattr(local, "TELL_EVERY", 0)
+    monkeypatch.setattr(local, "PROGRESS_EVERY", 0)
     monkeypatch.setattr(progress, "LINE_EVERY", 0)
     lab_grade("id\nann\n")
     assert f"0 of 1 submissions, {9 / len(today):.0%} of the tests" in capsys.readouterr().out

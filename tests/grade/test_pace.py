@@ -18,16 +18,16 @@ class SimulatedMachine:
     def sleep(self, seconds):
         self.now += seconds
 
-    def begin(self, entry, job, slot):
+    def begin(self, work, job, slot):
         self.running += 1
         self.most = max(self.most, self.running)
         end = self.now + 60
         return SimpleNamespace(poll=lambda: "result" if self.now >= end else None, attempts=[])
 
-    def progress(self, entry, attempts):
+    def progress(self, work, attempts):
         pass
 
-    def finish(self, entry, came, slot):
+    def finish(self, work, result, slot):
         self.running -= 1
         self.finished += 1
         return False

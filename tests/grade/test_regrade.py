@@ -193,12 +193,12 @@ def test_a_correction_by_hand_stays_and_is_shown(graded: Path) -> None:
     correct_bob(graded)
     assert "+2" in lab("regrade", graded, "--student", "bob", "--only", "failed").stdout
     assert (results(graded)["bob"]["points"], results(graded)["bob"]["before"]) == (4.5, 2.5)
-    told = "corrected by -1.5 points: two days <late>"
+    remark = "corrected by -1.5 points: two days <late>"
     rows = {row["id"]: row["note"] for row in csv.DictReader((graded / "grades.csv").read_text().splitlines())}
-    assert rows == {"alice": "", "bob": told}
-    assert told in json.loads((graded / "gradescope" / "bob.json").read_text())["output"]
+    assert rows == {"alice": "", "bob": remark}
+    assert remark in json.loads((graded / "gradescope" / "bob.json").read_text())["output"]
     for page in ("students/bob.html", "index.html"):
-        assert html.escape(told) in (graded / page).read_text()
+        assert html.escape(remark) in (graded / page).read_text()
     assert results(graded)["alice"]["corrections"] == []
 
 
@@ -312,7 +312,7 @@ def test_a_lab_2_that_is_graded_cannot_use_the_reference_that_lab_3_borrows(tmp_
     grader = new_grader(tmp_path, tests, "lab2")
     folder = grader.folder(WORK)
     folder.mkdir(parents=True)
-    labs = ["lab3_shardkv", *["lab2_kvpaxos"] * has_lab_2]
+    labs = ["lab3_shardkv", "lab2_kvpaxos"] if has_lab_2 else ["lab3_shardkv"]
     (folder / "lab.toml").write_text("".join(f'[{lab}]\ncommand = ["sh"]\n' for lab in labs))
     job = grader._job(PlannedRun([WORK], tests[-1:], 0.0, must_prove=False), 1)
     assert ({test.lab for test in job.tests}, job.reference) == ({"lab3"}, None if has_lab_2 else "lab2")
@@ -403,4 +403,4 @@ def test_students_see_no_details_of_a_test_that_was_repeated_after_the_hidden_on
     grader._runs, grader._began = {"x": PlannedRun([WORK], [A_TEST], 0.0, must_prove=True)}, {"x": 0.0}
     failed = msgspec.structs.replace(entry("a", 0), status="failed", message="a secret", logs={"vs": "a secret"})
     grader.finish(WORK, GradingResult("graded", "", [failed], 1.0), 0)
-    assert b"secret" not in msgspec.json.encode(grader._desk.save.call_args.args)
+    assert b"secret" not in msgspec.json.encode(grader._receiver.save.call_args.args)

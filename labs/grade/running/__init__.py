@@ -1,6 +1,6 @@
 """Run the tests whose results are missing.
 
-* `submissions`: Unpacks the work, and decides whose it is. `shelf` keeps its files.
+* `submissions`: Unpacks the work, and decides whose it is. `shelf` keeps the files of all hand-ins.
 * `grader`: Starts the jobs, and shows their `progress`.
 * `job`: Grades one submission: it starts `lab test` as a process, watches it, and reads its results.
 * `local`: Runs jobs on this machine. `budget` decides how many at once.

@@ -36,18 +36,19 @@ def share(submissions: int, at_once: int | None, workers: int | None) -> Paralle
     return Parallelism(at_once, workers or max(1, tests // at_once))
 
 
-def limit(seconds: float, shared: Parallelism, busy: float | None, done: Sequence[Grade]) -> str:
+def limit(seconds: float, parallelism: Parallelism, busy: float | None, done: Sequence[Grade]) -> str:
     """Explain in one sentence what limited the speed. `busy` is None if it is not known, as on a cluster."""
-    used = sum(grade.seconds for grade in done) / (seconds * shared.at_once) if seconds else 1.0
+    grading_seconds = sum(grade.seconds for grade in done)
+    slots_in_use = grading_seconds / (seconds * parallelism.at_once) if seconds else 1.0
     if busy is not None and busy >= BUSY:
         return f"The processors: they were busy {busy:.0%} of the time."
-    if len(done) > 1 and used < IDLE_SLOTS:
+    if len(done) > 1 and slots_in_use < IDLE_SLOTS:
         slowest = max(done, key=lambda grade: grade.seconds)
         return (
             f"The slowest submission: {slowest.id} took {slowest.seconds:.0f} s of {seconds:.0f} s, and was still "
             f"running when most others were finished."
         )
-    tests = shared.at_once * shared.workers
-    one = "One test ran at a time" if tests == 1 else f"{tests} tests ran at the same time"
+    tests = parallelism.at_once * parallelism.workers
+    how_many = "One test ran at a time" if tests == 1 else f"{tests} tests ran at the same time"
     load = "" if busy is None else f", and the processors were busy {busy:.0%} of the time"
-    return f"Waiting: tests spend most of their time waiting. {one}{load}."
+    return f"Waiting: tests spend most of their time waiting. {how_many}{load}."

@@ -38,58 +38,61 @@ LOOK_EVERY: Final = 0.5
 class SubmissionSource(Protocol):
     """The interface of `grader.Grader`: it provides submissions, and receives their results."""
 
-    def folder(self, entry: Work) -> Path:
+    def folder(self, work: Work) -> Path:
         """Return the folder with the files of a submission."""
 
-    def begun(self, entry: Work, run: str) -> None:
+    def begun(self, work: Work, run: str) -> None:
         """Record that a submission was sent. `run` is empty, because this machine has no folder for the run."""
 
-    def finish(self, entry: Work, came: GradingResult, slot: int) -> bool:
+    def finish(self, work: Work, result: GradingResult, slot: int) -> bool:
         """Receive the result of a finished job. Return whether the job has to run once more."""
 
 
-def run(course: Course, address: str, work: Sequence[tuple[Work, GradingJob]], desk: SubmissionSource) -> Parallelism:
+def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], source: SubmissionSource) -> Parallelism:
     """Run all jobs. Return how many jobs ran at the same time. Raises `BadUsage` if the cluster cannot run them."""
     try:
         client = Client(address, timeout=CONNECT_SECONDS, set_as_default=False)
     except (OSError, ValueError) as error:
         raise BadUsage(f"no Dask scheduler answers at {address}: {error}") from None
     with client:
-        places = _check(course, client, address)
-        if any(job.limits for _, job in work):
+        slots = _check(course, client, address)
+        if any(job.limits for _, job in jobs):
             _check_sandboxes(client)
         tasks = {}
         try:
-            for entry, job in work:
-                tasks[_submit(client, entry, job, desk)] = (entry, job)
-                desk.begun(entry, "")
-            coming = as_completed(list(tasks), loop=client.loop)
-            for slot, future in enumerate(coming):
-                entry, job = tasks[future]
-                if desk.finish(entry, _came(future, job), slot % places):
-                    again = _submit(client, entry, job, desk)
-                    tasks[again] = (entry, job)
-                    coming.add(again)
+            for work, job in jobs:
+                tasks[_submit(client, work, job, source)] = (work, job)
+                source.begun(work, "")
+            completed = as_completed(list(tasks), loop=client.loop)
+            for slot, future in enumerate(completed):
+                work, job = tasks[future]
+                if source.finish(work, _result_of(future, job), slot % slots):
+                    again = _submit(client, work, job, source)
+                    tasks[again] = (work, job)
+                    completed.add(again)
         finally:
             client.cancel(list(tasks))
-    return Parallelism(min(places, len(work)), max(job.workers for _, job in work))
+    return Parallelism(min(slots, len(jobs)), max(job.workers for _, job in jobs))
 
 
-def _submit(client: Client, entry: Work, job: GradingJob, desk: SubmissionSource) -> "Future[bytes]":
+def _submit(client: Client, work: Work, job: GradingJob, source: SubmissionSource) -> "Future[bytes]":
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w:gz") as packed:
-        packed.add(desk.folder(entry), "")
-    key = f"lab-grade-{entry.folder}-{uuid.uuid4().hex}"
+        packed.add(source.folder(work), "")
+    key = f"lab-grade-{work.folder}-{uuid.uuid4().hex}"
     return client.submit(work_on, msgspec.json.encode(job), archive.getvalue(), _hidden_files(job), key=key, pure=False)
 
 
 def _hidden_files(job: GradingJob) -> dict[str, bytes]:
     """Return the content of the folder with the job's hidden tests, if it has any."""
     folders = {Path(test.test).parent for test in job.tests if is_hidden(test.test)}
-    return {str(name): file.read_bytes() for folder in folders for name, file in matching(folder).items()}
+    files: dict[str, bytes] = {}
+    for folder in folders:
+        files |= {str(name): file.read_bytes() for name, file in matching(folder).items()}
+    return files
 
 
-def _came(future: "Future[bytes]", job: GradingJob) -> GradingResult:
+def _result_of(future: "Future[bytes]", job: GradingJob) -> GradingResult:
     """Return the result of a task. If the cluster failed, the outcome is "broken", and the submission is not judged."""
     error = future.exception()
     if error is None:
@@ -106,10 +109,10 @@ def _check(course: Course, client: Client, address: str) -> int:
             f"the Dask scheduler at {address} has no workers: start some with dask worker {address}"
         ) from None
     try:
-        told = client.run(own_identity)
+        identities = client.run(own_identity)
     except Exception as error:  # for example, the worker does not have this module
         raise BadUsage(f"a Dask worker cannot grade, since it lacks this project or a part of it: {error!r}") from None
-    others = [worker for worker, found in told.items() if found != identity(course)]
+    others = [worker for worker, worker_identity in identities.items() if worker_identity != identity(course)]
     if others:
         raise BadUsage(
             f"the Dask worker at {others[0]} has another version of the project, or another course. Install the same "
@@ -179,25 +182,27 @@ def work_on(job: bytes, archive: bytes, hidden: dict[str, bytes] | None = None) 
             task.layers = _sandbox().layers
         ids = _place_hidden(task, hidden or {}, Path(scratch, "hidden").resolve())
         running = Running(course, task, folder, Path(scratch, "run"))
-        wanted = _is_wanted()
-        while (came := running.poll()) is None:
-            if not wanted():
+        is_wanted = _is_wanted()
+        while (result := running.poll()) is None:
+            if not is_wanted():
                 running.stop()
             time.sleep(LOOK_EVERY)
-        for test in came.tests:
+        for test in result.tests:
             test.id = ids.get(test.id, test.id)
-        return msgspec.json.encode(came)
+        return msgspec.json.encode(result)
 
 
 def _place_hidden(job: GradingJob, files: dict[str, bytes], folder: Path) -> dict[str, str]:
-    """Write the hidden tests, and let the job name them there. Return the grader's id for each new one."""
+    """Write the hidden tests to `folder`, and change their ids in the job. Return the grader's id for each new id."""
     for name, content in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(content)
     ids = {}
-    for test in (test for test in job.tests if is_hidden(test.test)):
-        ids[moved := str(folder / Path(test.test).name)] = test.test
-        test.test = moved
+    for test in job.tests:
+        if is_hidden(test.test):
+            new_id = str(folder / Path(test.test).name)
+            ids[new_id] = test.test
+            test.test = new_id
     return ids
 
 

@@ -13,24 +13,24 @@ from labs.scoring.results import Attempt
 
 LOOK_EVERY: Final = 0.1
 """Seconds between two checks whether a submission is finished."""
-TELL_EVERY: Final = 1.0
+PROGRESS_EVERY: Final = 1.0
 """Seconds between two reads of the results so far."""
 ALWAYS_PER_CORE: Final = 2
 """This many jobs on each core start even on a crowded machine."""
 WARM_UP: Final = 4.0
-"""Further jobs start one by one, one for each core in this many seconds. A new job needs time until its load shows."""
+"""In this many seconds, at most one further job starts for each core. A new job needs time until its load shows."""
 
 
 class JobSource(Protocol):
     """The interface of `grader.Grader`: it starts jobs, and receives their results."""
 
-    def begin(self, entry: Work, job: GradingJob, slot: int) -> Running:
+    def begin(self, work: Work, job: GradingJob, slot: int) -> Running:
         """Start a job."""
 
-    def progress(self, entry: Work, attempts: list[Attempt]) -> None:
+    def progress(self, work: Work, attempts: list[Attempt]) -> None:
         """Receive the results so far."""
 
-    def finish(self, entry: Work, came: GradingResult, slot: int) -> bool:
+    def finish(self, work: Work, result: GradingResult, slot: int) -> bool:
         """Receive the result of a finished job. Return whether the job has to run once more."""
 
 
@@ -41,47 +41,48 @@ class Pace:
         self._next_look = 0.0
 
     def admits(self, running: int) -> bool:
-        """Whether a job may start now, beside so many others."""
-        is_needed = running < ALWAYS_PER_CORE * cores()
-        if not is_needed and time.monotonic() < self._next_look:
+        """Whether a job may start now, while this many others are running."""
+        is_always_allowed = running < ALWAYS_PER_CORE * cores()
+        if not is_always_allowed and time.monotonic() < self._next_look:
             return False
         self._next_look = time.monotonic() + WARM_UP / cores()
-        return is_needed or not is_crowded()
+        return is_always_allowed or not is_crowded()
 
 
-def run(work: Iterable[tuple[Work, GradingJob]], at_once: int, desk: JobSource, pace: Pace | None = None) -> None:
+def run(jobs: Iterable[tuple[Work, GradingJob]], at_once: int, source: JobSource, pace: Pace | None = None) -> None:
     """Run all jobs, at most `at_once` of them together. If an exception interrupts this, stop all of them first."""
-    waiting = deque(work)
+    waiting = deque(jobs)
     running: dict[int, tuple[Work, GradingJob, Running]] = {}
-    told = time.monotonic()
+    progress_at = time.monotonic()
     try:
         while waiting or running:
             for slot in range(at_once):
                 if waiting and slot not in running and (pace is None or pace.admits(len(running))):
-                    entry, job = waiting.popleft()
-                    running[slot] = (entry, job, desk.begin(entry, job, slot))
-            tell = time.monotonic() - told >= TELL_EVERY
-            told = time.monotonic() if tell else told
-            for slot, (entry, job, one) in list(running.items()):
-                came = one.poll()
-                if came is not None:
+                    work, job = waiting.popleft()
+                    running[slot] = (work, job, source.begin(work, job, slot))
+            is_progress_due = time.monotonic() - progress_at >= PROGRESS_EVERY
+            if is_progress_due:
+                progress_at = time.monotonic()
+            for slot, (work, job, started) in list(running.items()):
+                result = started.poll()
+                if result is not None:
                     del running[slot]
-                    if desk.finish(entry, came, slot):
-                        waiting.append((entry, job))
-                elif tell:
-                    desk.progress(entry, one.attempts)
+                    if source.finish(work, result, slot):
+                        waiting.append((work, job))
+                elif is_progress_due:
+                    source.progress(work, started.attempts)
             time.sleep(LOOK_EVERY)
     except BaseException:
-        _end([one for _, _, one in running.values()])
+        _end([started for _, _, started in running.values()])
         raise
 
 
 def _end(running: list[Running]) -> None:
     """Ask all jobs to stop, and kill those that do not."""
-    for one in running:
-        one.stop()
+    for started in running:
+        started.stop()
     deadline = time.monotonic() + GRACE
-    while time.monotonic() < deadline and any(one.poll() is None for one in running):
+    while time.monotonic() < deadline and any(started.poll() is None for started in running):
         time.sleep(LOOK_EVERY)
-    for one in running:
-        one.kill()
+    for started in running:
+        started.kill()

@@ -38,7 +38,7 @@ class _RunningSubmission:
     """A submission that is being graded."""
 
     tests: int
-    since: float
+    began: float
     attempts: list[Attempt] = field(default_factory=list)
 
 
@@ -51,12 +51,12 @@ class ProgressTable:
         self._heading = heading
         self._todo = todo
         self._tests = tests
-        self._total = max(sum(tests.values()), 1)
+        self._total = max(sum(tests.values()), 1)  # it is a divisor
         self._running: dict[str, _RunningSubmission] = {}
         self._interrupted: dict[str, int] = {}
         """The number of finished tests of each submission that waits for its remaining tests."""
         self._done: dict[str, Grade] = {}
-        self._began = self._printed = time.monotonic()
+        self._began = self._printed_at = time.monotonic()
 
     @contextmanager
     def shown(self) -> Iterator[None]:
@@ -65,27 +65,27 @@ class ProgressTable:
             self._print_head()
             yield
             return
-        with Live(get_renderable=self._now, console=self._console, transient=True, refresh_per_second=4):
+        with Live(get_renderable=self._render, console=self._console, transient=True, refresh_per_second=4):
             yield
 
-    def begin(self, entry: Work, tests: int) -> None:
+    def begin(self, work: Work, tests: int) -> None:
         """Record that a submission was started."""
-        self._running[entry.id] = _RunningSubmission(tests, time.monotonic())
+        self._running[work.id] = _RunningSubmission(tests, time.monotonic())
 
-    def progress(self, entry: Work, attempts: list[Attempt]) -> None:
+    def progress(self, work: Work, attempts: list[Attempt]) -> None:
         """Save the results of a submission so far."""
-        if entry.id in self._running:
-            self._running[entry.id].attempts = attempts
-        if not self._console.is_terminal and time.monotonic() - self._printed >= LINE_EVERY:
+        if work.id in self._running:
+            self._running[work.id].attempts = attempts
+        if not self._console.is_terminal and time.monotonic() - self._printed_at >= LINE_EVERY:
             self._print_head()
 
-    def interrupt(self, entry: Work) -> None:
+    def interrupt(self, work: Work) -> None:
         """Record that some tests of a submission are finished, and that the others run later."""
-        self._interrupted[entry.id] = self._running.pop(entry.id).tests
+        self._interrupted[work.id] = self._running.pop(work.id).tests
 
-    def say(self, what: str) -> None:
+    def say(self, line: str) -> None:
         """Print a line above the table."""
-        self._console.print(what, markup=False, highlight=False, soft_wrap=True)
+        self._console.print(line, markup=False, highlight=False, soft_wrap=True)
 
     def finish(self, grade: Grade) -> None:
         """Record that a submission is finished."""
@@ -95,7 +95,7 @@ class ProgressTable:
             self._console.print(_line(grade), soft_wrap=True)
 
     def _print_head(self) -> None:
-        self._printed = time.monotonic()
+        self._printed_at = time.monotonic()
         self._console.print(self._head(), soft_wrap=True)
 
     def _head(self) -> Text:
@@ -109,31 +109,36 @@ class ProgressTable:
             f", about {_clock(left)} to go" if left else "",
         )
 
-    def _now(self) -> RenderableType:
+    def _render(self) -> RenderableType:
         bar = Table.grid()  # without the table, no line break would follow the progress bar
         bar.add_row(ProgressBar(total=self._total, completed=self._finished(), width=60))
         table = Table("Submission", "Tests", "", "Points so far", "Seconds", box=None, padding=(0, 2, 0, 0))
-        for name, row in self._running.items():
-            table.add_row(*_running(name, row))
-        lines = [_line(grade) for grade in [*self._done.values()][-LATEST:]]
+        for name, submission in self._running.items():
+            table.add_row(*_cells(name, submission))
+        latest = list(self._done.values())[-LATEST:]
+        lines = [_line(grade) for grade in latest]
         for line in lines:
-            line.no_wrap, line.overflow = True, "ellipsis"
+            line.no_wrap = True
+            line.overflow = "ellipsis"
         return Group(self._head(), bar, table, *lines)
 
     def _finished(self) -> float:
-        begun = Counter(self._interrupted)
-        begun.update({name: len({each.test for each in row.attempts}) for name, row in self._running.items()})
-        return sum(tests if name in self._done else begun[name] for name, tests in self._tests.items())
+        """Return the number of finished tests of all submissions."""
+        finished = Counter(self._interrupted)
+        for name, submission in self._running.items():
+            finished[name] += len({attempt.test for attempt in submission.attempts})
+        return sum(tests if name in self._done else finished[name] for name, tests in self._tests.items())
 
 
-def _running(name: str, row: _RunningSubmission) -> Iterator[RenderableType]:
-    ran = len({attempt.test for attempt in row.attempts})
-    failed = len({attempt.test for attempt in row.attempts if attempt.status in ("failed", "error")})
+def _cells(name: str, submission: _RunningSubmission) -> Iterator[RenderableType]:
+    ran = len({attempt.test for attempt in submission.attempts})
+    failed = len({attempt.test for attempt in submission.attempts if attempt.status in ("failed", "error")})
+    points = sum(attempt.points for attempt in submission.attempts if attempt.status == "passed")
     yield Text(name)
-    yield f"{ran} of {row.tests}"
+    yield f"{ran} of {submission.tests}"
     yield Text(f"{failed} failed" if failed else "", "red")
-    yield f"{sum(attempt.points for attempt in row.attempts if attempt.status == 'passed'):g}"
-    yield f"{time.monotonic() - row.since:.0f}"
+    yield f"{points:g}"
+    yield f"{time.monotonic() - submission.began:.0f}"
 
 
 def _line(grade: Grade) -> Text:
@@ -150,10 +155,11 @@ def _line(grade: Grade) -> Text:
     )
 
 
-def _plain(words: str) -> str:
+def _plain(text: str) -> str:
     """Remove line breaks and control characters, because the text comes from a submission."""
-    return "".join(each if each.isprintable() else " " for each in words)
+    return "".join(each if each.isprintable() else " " for each in text)
 
 
 def _clock(seconds: float) -> str:
-    return "{}:{:02d}".format(*divmod(round(seconds), 60))
+    minutes, rest = divmod(round(seconds), 60)
+    return f"{minutes}:{rest:02d}"

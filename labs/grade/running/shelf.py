@@ -26,36 +26,35 @@ def shelved(work: Work, out: Path) -> Path:
 
 @contextmanager
 def switching(old: Mapping[str, Work], new: Mapping[str, Work], out: Path) -> Iterator[None]:
-    """Let other files count. The body records that in the journal."""
-    same = {name for name in old.keys() & new.keys() if old[name].digest == new[name].digest}
-    for work in (work for name, work in old.items() if name not in same and work.digest):
-        if files_of(work, out).is_dir():
+    """Put the files of the `new` works in place of the `old` ones. The body must record this change in the journal."""
+    unchanged = {name for name in old.keys() & new.keys() if old[name].digest == new[name].digest}
+    for name, work in old.items():
+        if name not in unchanged and work.digest and files_of(work, out).is_dir():
             unpacking.discard(shelved(work, out))
             move(files_of(work, out), shelved(work, out))
     yield
-    works = sorted(
-        (work for work in new.values() if work.digest),
-        key=lambda work: (work.id not in same, not shelved(work, out).is_dir()),
-    )
+    works = [work for work in new.values() if work.digest]
+    # A team gets the files of its first member here. So unchanged work comes first, and then work that is on the shelf.
+    works.sort(key=lambda work: (work.id not in unchanged, not shelved(work, out).is_dir()))
     _restore(works, out)
 
 
 def _restore(works: Iterable[Work], out: Path) -> None:
-    """Bring the files of these hand-ins into place. A new member of a team gets those that its results are from."""
-    of_team: dict[tuple[str, str], Path] = {}
+    """Bring the files of these hand-ins into place. A new member of a team gets a copy of a partner's files."""
+    files_of_team: dict[tuple[str, str], Path] = {}
     for work in works:
-        files, spare = files_of(work, out), shelved(work, out)
-        if not files.is_dir() and (partner := of_team.get((work.team, work.digest))):
-            unpacking.discard(spare)
-            shutil.copytree(partner, spare)
-        if not files.is_dir() and spare.is_dir():
-            move(spare, files)
+        files, on_shelf = files_of(work, out), shelved(work, out)
+        if not files.is_dir() and (partner := files_of_team.get((work.team, work.digest))):
+            unpacking.discard(on_shelf)
+            shutil.copytree(partner, on_shelf)
+        if not files.is_dir() and on_shelf.is_dir():
+            move(on_shelf, files)
         if work.team and files.is_dir():
-            of_team.setdefault((work.team, work.digest), files)
-        unpacking.discard(spare)
-        with suppress(OSError):  # there are other hand-ins
-            spare.parent.rmdir()
-            spare.parents[1].rmdir()
+            files_of_team.setdefault((work.team, work.digest), files)
+        unpacking.discard(on_shelf)
+        with suppress(OSError):  # the folders are not empty if there are other hand-ins
+            on_shelf.parent.rmdir()
+            on_shelf.parents[1].rmdir()
 
 
 def move(source: Path, target: Path) -> None:

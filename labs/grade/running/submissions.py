@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from dataclasses import replace as changed
+from dataclasses import replace as replace_fields
 from os.path import abspath, lexists
 from pathlib import Path, PurePath
 
@@ -56,25 +56,27 @@ class Submission:
     def work(self, graded: Collection[str] = ()) -> Work:
         """Return what the journal records about it, if these packages are graded."""
         entry = self.entry
-        source, remark = readable(str(entry.source or "")), joined(entry.remark, self.remark)
-        labels = entry.late, entry.team, entry.unmatched
+        longest_part = max(entry.only, key=len, default="")
+        other_labs = tuple(package for package in self.begun if package not in graded)
         return Work(
-            entry.id,
-            entry.name,
-            entry.folder,
-            source,
-            self.digest,
-            joined(self.refused),
-            remark,
-            *labels,
+            id=entry.id,
+            name=entry.name,
+            folder=entry.folder,
+            source=readable(str(entry.source or "")),
+            digest=self.digest,
+            refused=joined(self.refused),
+            remark=joined(entry.remark, self.remark),
+            late=entry.late,
+            team=entry.team,
+            unmatched=entry.unmatched,
             by=entry.by,
             platform=entry.platform,
-            attempt=entry.upload.attempt % 2**63,
+            attempt=entry.upload.attempt % 2**63,  # so that it fits into a signed 64-bit integer
             time=entry.upload.time,
-            part=PurePath(max(entry.only, key=len, default="")).name,
-            labs=tuple(each for each in self.begun if each in graded) if self.digest else None,
-            has_other_lab=any(each not in graded for each in self.begun),
-            other_labs=tuple(each for each in self.begun if each not in graded),
+            part=PurePath(longest_part).name,
+            labs=tuple(package for package in self.begun if package in graded) if self.digest else None,
+            has_other_lab=bool(other_labs),
+            other_labs=other_labs,
         )
 
 
@@ -86,12 +88,15 @@ def take_in(course: Course, entry: StudentEntry, out: Path) -> Submission:
     unpacking.discard(scratch)
     try:
         submission = _unpack(course, entry, scratch / "files")
-        if submission.digest and not (place := shelf.shelved(submission.work(), out)).exists():
-            shelf.move(scratch / "files", place)
+        if submission.digest:
+            place = shelf.shelved(submission.work(), out)
+            if not place.exists():
+                shelf.move(scratch / "files", place)
     finally:
         unpacking.discard(scratch)
-    others = (changed(entry, only=each.only, upload=each, others=(), remark="") for each in entry.others)
-    submission.others = [take_in(course, each, out) for each in others]
+    for upload in entry.others:
+        other_entry = replace_fields(entry, only=upload.only, upload=upload, others=(), remark="")
+        submission.others.append(take_in(course, other_entry, out))
     return submission
 
 
@@ -102,8 +107,10 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
         submission = Submission(entry, unpacking.digest(folder), remark=remark)
     except SubmissionRefused as error:
         files = ", ".join(shown_part(part.rstrip("/")) for part in entry.only[: unpacking.MOST_SHOWN])
-        several = f" ({len(entry.only)} files have the name of this student: {files})" * (len(entry.only) > 1)
-        return Submission(entry, refused=f"{error}{several}")
+        refused = str(error)
+        if len(entry.only) > 1:
+            refused += f" ({len(entry.only)} files have the name of this student: {files})"
+        return Submission(entry, refused=refused)
     with suppress(BadUsage):  # its grade will show this error
         submission.packages = tuple(packages(course, folder))
         submission.begun = tuple(each for each in submission.packages if not starter.is_skeleton(course, each, folder))
@@ -124,13 +131,13 @@ def with_platform_teams(found: Works, ledger: Ledger) -> dict[str, Work]:
     works = dict(found)
     for members in by_team(ledger.works.values(), lambda work: work):
         team, platform = members[0].team, members[0].team_platform
-        theirs = [found[each.id] for each in members if each.id in found]
-        if not platform or platform in platforms or any(work.team or work.unmatched for work in theirs):
+        team_works = [found[each.id] for each in members if each.id in found]
+        if not platform or platform in platforms or any(work.team or work.unmatched for work in team_works):
             continue
-        works |= {work.id: replace(work, team=team, team_from=platform) for work in theirs}
-        givers = [works[work.id] for work in theirs if not work.is_missing]
-        if len({work.content for work in givers}) == 1:
-            shared = replace(givers[0], by=givers[0].id)
+        works |= {work.id: replace(work, team=team, team_from=platform) for work in team_works}
+        handed_in = [works[work.id] for work in team_works if not work.is_missing]
+        if len({work.content for work in handed_in}) == 1:
+            shared = replace(handed_in[0], by=handed_in[0].id)
             works |= {each.id: _handed_to(each, shared) for each in members if not ledger.students[each.id].dropped}
     return works
 
@@ -143,15 +150,20 @@ def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: b
     `has_labels` is false if the names and teams of the folder come from a class list that this call could not use.
     """
     teams = {name: work.team for name, work in found.items()} if has_labels else {}
-    works, known = {}, ledger.works
+    known = ledger.works
+    works = {}
     for name, new in found.items():
         old = known.get(name)
         if old and _is_absent(new) and not _is_absent(old) and sources:
             is_gone = _is_reassigned(old, found, known, sources)
             works[name] = _without(new, ledger) if is_gone else _kept(old, new, known, teams)
         elif stays := staying(new, ledger, teams):
-            kept = _handed_to(new, stays[0]) if has_labels else stays[0]
-            works[name] = _kept(kept, new, known, teams) if has_labels and not _names_team(kept, new) else kept
+            kept, _ = stays
+            if has_labels:
+                kept = _handed_to(new, kept)
+                if not _names_team(kept, new):
+                    kept = _kept(kept, new, known, teams)
+            works[name] = kept
         elif old and _spoils(new, old):
             doubt = f"the later work in {new.source} cannot be used: {new.refused}. Staff can mend or remove it"
             works[name] = replace(old, doubt=doubt)
@@ -165,42 +177,53 @@ def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: b
 def staying(new: Work, ledger: Ledger, teams: Teams) -> tuple[Work, hand_ins.Objection] | None:
     """If the student or the team has work that this hand-in does not replace, return that work and the reason."""
     partners = (ledger.students[name] for name in ledger.members(new.team) if teams.get(name, new.team) == new.team)
-    for student in filter(None, (ledger.students.get(new.id), *partners)):
-        now = student.work
-        if now.is_missing or now.unmatched or (_spoils(new, now) and now.doubt and not student.is_chosen):
+    own = [ledger.students[new.id]] if new.id in ledger.students else []
+    for student in (*own, *partners):
+        counting = student.work
+        if counting.is_missing or counting.unmatched:
             continue
-        if now.team not in ("", new.team) and now.team in teams.values():  # this work stays with the former team
+        if _spoils(new, counting) and counting.doubt and not student.is_chosen:
             continue
-        why = hand_ins.objection(new, now, student.history, student.places) or _by_time(new, student, ledger)
-        if why and (_names_team(now, new) or not _is_parted(_handed_to(new, now), ledger.works, teams)):
-            return now, why
+        if counting.team not in ("", new.team) and counting.team in teams.values():
+            continue  # this work stays with the former team
+        why = hand_ins.objection(new, counting, student.history, student.places) or _by_time(new, student, ledger)
+        if why and (_names_team(counting, new) or not _is_parted(_handed_to(new, counting), ledger.works, teams)):
+            return counting, why
     return None
 
 
-def _names_team(now: Work, new: Work) -> bool:
+def _names_team(counting: Work, new: Work) -> bool:
     """Whether each of these hand-ins names its own students. An old download then says nothing about today's team."""
-    return bool(now.team_platform) and new.platform == now.team_platform and bool(new.team_platform or not new.team)
+    if not counting.team_platform or new.platform != counting.team_platform:
+        return False
+    return bool(new.team_platform or not new.team)
 
 
 def _by_time(new: Work, student: Student, ledger: Ledger) -> hand_ins.Objection | None:
     """Compare a new hand-in with the one that counts, if no platform has received both."""
-    now, deadline = student.work, ledger.deadline
-    if (
-        not (new.digest and now.is_usable)
-        or new.content == now.content
-        or (new.platform and new.platform == now.platform)
-    ):
+    counting, deadline = student.work, ledger.deadline
+    if not new.digest or not counting.is_usable or new.content == counting.content:
         return None
-    came = arrival(ledger, student, student.number)
-    times = new.time or new.dated, came.time
-    if deadline.due and all(times):
-        is_earlier = deadlines.local(times[0], deadline) < deadlines.local(times[1], deadline)
+    if new.platform and new.platform == counting.platform:
+        return None
+    arrived = arrival(ledger, student, student.number)
+    new_time = new.time or new.dated
+    if deadline.due and new_time and arrived.time:
+        is_earlier = deadlines.local(new_time, deadline) < deadlines.local(arrived.time, deadline)
         return hand_ins.Objection("was handed in earlier") if is_earlier else None
-    platforms = (work.platform for each in ledger.students.values() for work in each.history)
-    is_first_download = new.platform and now.platform is not None and {new.platform, None}.isdisjoint(platforms)
-    if is_first_download or (new.platform == "Canvas" and not new.late and came.days_late):
+    is_first_download = new.platform and counting.platform is not None and _is_new_platform(new.platform, ledger)
+    is_punctual_after_late = new.platform == "Canvas" and not new.late and arrived.days_late
+    if is_first_download or is_punctual_after_late:
         return hand_ins.Objection("may be older than the work that counts", is_certain=False)
     return None
+
+
+def _is_new_platform(platform: str, ledger: Ledger) -> bool:
+    """Whether we know that no hand-in has come from this platform yet. Earlier releases recorded no platforms."""
+    for student in ledger.students.values():
+        if any(work.platform in (platform, None) for work in student.history):
+            return False
+    return True
 
 
 def set_aside(
@@ -210,8 +233,10 @@ def set_aside(
     teams = {name: work.team for name, work in found.items()} if has_labels else {}
     for name, new in found.items():
         if not (new.is_missing or new.unmatched or hand_ins.are_same(new, works[name])):
-            stays = staying(new, ledger, teams)
-            yield new, stays[1] if stays else hand_ins.Objection("cannot be used")
+            objection = hand_ins.Objection("cannot be used")
+            if stays := staying(new, ledger, teams):
+                _, objection = stays
+            yield new, objection
 
 
 def _is_absent(work: Work) -> bool:
@@ -229,30 +254,37 @@ def _were_team(one: Work, other: Work) -> bool:
 
 
 def _is_parted(work: Work, known: Works, teams: Teams) -> bool:
-    """Whether a student has this work from a partner who is no longer in the same team, or may have."""
+    """Whether a student has, or may have, this work from a partner who is no longer in the same team."""
     if not work.team or work.by == work.id or work.id not in teams:
         return False
     givers = [work.by] if work.by else [name for name, other in known.items() if _were_team(work, other)]
+    partners = [name for name in givers if name != work.id]
     team = teams[work.id]
-    return any(name != work.id and (not team or teams.get(name, team) != team) for name in givers)
+    if not team:
+        return bool(partners)
+    return any(name in teams and teams[name] != team for name in partners)
 
 
 def _is_reassigned(old: Work, found: Works, known: Works, sources: Sequence[Path]) -> bool:
     """Whether staff have cleared up the work of a student, or given it to somebody else."""
     if not is_from(old, sources):
         return False
-    others = ((new, known.get(new.id)) for new in found.values() if new.digest and new.digest == old.digest)
-    return old.unmatched or any(had is None or had.digest != new.digest or _were_team(old, had) for new, had in others)
+    if old.unmatched:
+        return True
+    for new in found.values():
+        if new.digest and new.digest == old.digest:
+            earlier = known.get(new.id)
+            if earlier is None or earlier.digest != new.digest or _were_team(old, earlier):
+                return True
+    return False
 
 
 def _without(new: Work, ledger: Ledger) -> Work:
     """Return the work of a student who has lost the newest one. Earlier work must be named again, to get its files."""
-    for earlier in reversed(ledger.students[new.id].history):
-        if (
-            earlier.digest
-            and earlier.source != ledger.students[new.id].work.source
-            and (not earlier.team or earlier.by in ("", new.id))
-        ):
+    student = ledger.students[new.id]
+    for earlier in reversed(student.history):
+        may_be_own = not earlier.team or earlier.by in ("", new.id)
+        if earlier.digest and earlier.source != student.work.source and may_be_own:
             why = f"the earlier work in {earlier.source} may count. Staff can grade it again"
             return replace(new, source=earlier.source, refused=why, unmatched=True, team="")
     return new
@@ -270,12 +302,14 @@ def _kept(old: Work, new: Work, known: Works, teams: Teams) -> Work:
         return replace(old, doubt=doubt)
     by = old.by if old.team else old.id
     team = old.team if new.team_platform else new.team
-    return replace(old, name=old.name if new.name == new.id else new.name, team=team, doubt="", by=by)
+    name = old.name if new.name == new.id else new.name
+    return replace(old, name=name, team=team, doubt="", by=by)
 
 
 def _with_team(work: Work, everybody: Works, known: Works) -> Work:
     """Give a student without work that of the team, which may be from an earlier call. A team has only one work."""
-    partners = [each for each in everybody.values() if _were_team(work, each) and not (_is_absent(each) or each.doubt)]
+    members = [each for each in everybody.values() if _were_team(work, each)]
+    partners = [each for each in members if not _is_absent(each) and not each.doubt]
     if len({each.content for each in partners}) <= 1:
         return _handed_to(work, partners[0]) if partners and _is_absent(work) else work
     why = f"team {work.team} has several submissions. Staff can grade the one that counts again"
@@ -287,6 +321,7 @@ def _with_team(work: Work, everybody: Works, known: Works) -> Work:
 
 
 def _handed_to(student: Work, work: Work) -> Work:
+    """Return `work` with the id, name and folder of `student`."""
     return replace(work, id=student.id, name=student.name, folder=student.folder)
 
 
