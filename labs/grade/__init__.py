@@ -3,9 +3,9 @@
 * `grading_run`: The command `lab grade`. `receiving` turns its submissions into facts, `clues` adds what else is known
   about their times, and `other_lab` refuses those of another lab. `dry_run` only shows them.
 * `regrade`: The command `lab regrade`. `names` finds its students, `corrections` reads its corrections by hand,
-  `lateness` its times, and `choosing` is for its hand-ins.
+  `lateness` its times, and `choosing` lists hand-ins and lets another one count.
 
-Each folder imports only those above it:
+Each folder imports only those above it in this list:
 
 * `ledger`: The facts of an output folder, and the grades that follow from them.
 * `intake`: Downloads and class lists, and which work belongs to whom.

@@ -17,12 +17,17 @@ def show(ledger: Ledger, grades: Iterable[Grade]) -> None:
     """Print each student with the extension, and with the hand-ins."""
     for grade in grades:
         student = ledger.students[grade.id]
-        extension = grade.timing.extension and f"extension {grade.timing.extension_text}"
-        details = ["" if grade.hand_ins else "nothing was handed in", extension]
-        print(visible(f"{grade.label}: {'; '.join(filter(None, details))}" if any(details) else grade.label))
-        for each in grade.hand_ins:
-            print(visible(f"  {each.number}. {each}"))
-        for time in filter(None, student.uploads_without_files):
+        details = []
+        if not grade.hand_ins:
+            details.append("nothing was handed in")
+        if grade.timing.extension:
+            details.append(f"extension {grade.timing.extension_text}")
+        print(visible(f"{grade.label}: {'; '.join(details)}" if details else grade.label))
+        for hand_in in grade.hand_ins:
+            print(visible(f"  {hand_in.number}. {hand_in}"))
+        for time in student.uploads_without_files:
+            if not time:  # it could not be read
+                continue
             when = deadlines.shown(time, ledger.deadline) if ledger.deadline.due else time
             print(f"  also uploaded at {when}, but the download lacks these files")
 
@@ -32,13 +37,15 @@ def choice(ledger: Ledger, students: Sequence[str], team: Sequence[str], number:
 
     Raises `BadUsage`.
     """
-    if len({ledger.students[name].work.team or (name,) for name in students}) != 1:
+    teams = {ledger.students[name].work.team for name in students}
+    is_one_team = len(teams) == 1 and "" not in teams
+    if len(set(students)) != 1 and not is_one_team:
         raise BadUsage("--choose needs one --student or one --team")
     histories = [ledger.students[name].history for name in students]
-    meant = {history[number - 1].content if number <= len(history) else None for history in histories}
-    if len(meant) > 1:
+    contents = {history[number - 1].content if number <= len(history) else None for history in histories}
+    if len(contents) > 1:
         raise BadUsage("the members of this team have different lists of hand-ins. Name one of them with --student")
-    if None in meant:
+    if None in contents:
         raise BadUsage(visible(f"{students[0]} has no hand-in {number}. To see them, use --hand-ins"))
     chosen = histories[0][number - 1]
     fact = decisions.choice(ledger, chosen, team, now())

@@ -4,21 +4,25 @@ from msgspec.structs import replace
 
 from labs.grade.intake import dates
 from labs.grade.ledger import hand_ins
-from labs.grade.ledger.facts import Clues, Collected, ListedExtension
+from labs.grade.ledger.facts import Clues, Collected, ListedExtension, Work
 from labs.grade.ledger.rules import Ledger
 from labs.grade.ledger.student import Student
 from labs.grade.running.submissions import Submission
 from labs.support.text import shown_part
 
 
-def collected(before: Ledger, after: Ledger, there: list[Submission], names_list: bool, time: float) -> Collected:
-    """Return what is new in the submissions of a call. `after` has their hand-ins, and `before` does not.
+def collected(
+    before: Ledger, after: Ledger, submissions: list[Submission], names_class_list: bool, time: float
+) -> Collected:
+    """Return the new clues and extensions in the submissions of a call.
 
-    Unless the call names a class list, it uses the folder's copy. That says nothing about work which came later.
+    The ledger `after` has their hand-ins, and `before` does not. If the call names no class list, it uses the folder's
+    copy. The times in this copy say nothing about work that came later.
     """
-    with_files = sum(bool(student.work.digest) for student in after.students.values())
-    fact = Collected(time, is_whole_class=2 * sum(bool(each.digest) for each in there) > with_files)
-    for submission in there:
+    students_with_files = sum(bool(student.work.digest) for student in after.students.values())
+    submissions_with_files = sum(bool(submission.digest) for submission in submissions)
+    fact = Collected(time, is_whole_class=submissions_with_files > students_with_files / 2)
+    for submission in submissions:
         entry = submission.entry
         if (student := after.students.get(entry.id)) is None:
             continue
@@ -28,11 +32,12 @@ def collected(before: Ledger, after: Ledger, there: list[Submission], names_list
         number = hand_ins.number_of(hand_ins.as_known(submission.work(), student.history), student.history)
         if not (number and submission.digest):
             continue
-        clues = _with_submission(student.clues.get(number, Clues()), submission, student, number)
+        old_clues = student.clues.get(number, Clues())
+        clues = _with_submission(old_clues, submission, student, number)
         is_from_release = _is_from_release(before.students.get(entry.id), number)
-        if entry.listed_time and not entry.upload.time and (names_list or is_from_release):
+        if entry.listed_time and not entry.upload.time and (names_class_list or is_from_release):
             clues = _with_list(clues, entry.listed_time, student, number, may_count=not is_from_release)
-        if clues != student.clues.get(number, Clues()):
+        if clues != old_clues:
             fact.clues[entry.id] = {number: clues}
     return fact
 
@@ -47,7 +52,9 @@ def _extension(text: str) -> ListedExtension:
 
 def _is_from_release(student: Student | None, number: int) -> bool:
     """Whether an earlier release has recorded this hand-in. Its grade must not change without a question."""
-    return student is not None and number <= len(student.history) and student.history[number - 1].other_labs is None
+    if student is None or number > len(student.history):
+        return False
+    return student.history[number - 1].other_labs is None
 
 
 def _with_submission(clues: Clues, submission: Submission, student: Student, number: int) -> Clues:
@@ -56,10 +63,11 @@ def _with_submission(clues: Clues, submission: Submission, student: Student, num
     unreadable = f"its last commit ({submission.commit_error})" if submission.commit_error else ""
     if upload.unread_time:
         unreadable = f"the time {shown_part(upload.unread_time)!r} in the download"
+    in_download = "" if student.history[number - 1].time else upload.time
     return replace(
         clues,
         commit=clues.commit or submission.commit,
-        in_download=clues.in_download or ("" if student.history[number - 1].time else upload.time),
+        in_download=clues.in_download or in_download,
         unreadable=unreadable,
         other_uploads=tuple(sorted({*clues.other_uploads, *upload.other_times})),
     )
@@ -72,11 +80,16 @@ def _with_list(clues: Clues, written: str, student: Student, number: int, may_co
     except dates.UnclearTime:
         return replace(clues, unreadable_in_list=shown_part(written))
     clues = replace(clues, unreadable_in_list="")
-    others = [(work, student.clues_of(work)) for other, work in enumerate(student.history, 1) if other != number]
-    if time == clues.listed or any(time == each.listed for _, each in others):
+    others = [work for other_number, work in enumerate(student.history, 1) if other_number != number]
+    if time == clues.listed or any(time == student.clues_of(work).listed for work in others):
         return clues  # we have seen this list before
     if clues.listed:
         return replace(clues, relisted=time)
-    has_rival = any(time == each.relisted or (work.platform == "Moodle" and not each.listed) for work, each in others)
+    has_rival = any(_may_have_time(work, student.clues_of(work), time) for work in others)
     is_from_moodle = student.history[number - 1].platform == "Moodle"
     return replace(clues, listed=time, listed_counts=may_count and is_from_moodle and not has_rival)
+
+
+def _may_have_time(work: Work, clues: Clues, time: str) -> bool:
+    """Whether a time in the class list may be that of this hand-in."""
+    return time == clues.relisted or (work.platform == "Moodle" and not clues.listed)

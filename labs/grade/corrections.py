@@ -15,18 +15,19 @@ from labs.grade.names import Names
 from labs.support.usage import BadUsage
 
 _AMOUNT: Final = re.compile(r"'?([-+]?(?:\d+[.,]?\d*|[.,]\d+)(?:e[-+]?\d+)?)(?:(%)|points?|pts)?", re.IGNORECASE)
+"""A number (group 1), perhaps after a spreadsheet's apostrophe. A percent sign (group 2) or "points" may follow."""
 
 
 def amount(text: str, what: str = "a correction") -> tuple[float, bool]:
     """Read an amount such as "-2.5" or "-10%". Return its number, and whether it is a percentage. Raises `BadUsage`."""
-    plain = re.sub(
-        "[\N{MINUS SIGN}\N{EN DASH}]", "-", re.sub(r"(?<!\d)\s+|\s+(?!\d)", "", unicodedata.normalize("NFKC", text))
-    )
-    found = _AMOUNT.fullmatch(plain)
-    number = float(found[1].replace(",", ".")) if found else math.nan
-    if not found or not math.isfinite(number):
+    plain = unicodedata.normalize("NFKC", text)
+    plain = re.sub(r"(?<!\d)\s+|\s+(?!\d)", "", plain)  # remove white space, except between two digits
+    plain = re.sub("[\N{MINUS SIGN}\N{EN DASH}]", "-", plain)
+    match = _AMOUNT.fullmatch(plain)
+    number = float(match[1].replace(",", ".")) if match else math.nan
+    if not match or not math.isfinite(number):
         raise BadUsage(f"{what} needs a number of points, got {text}. Write it like -2.5 or -10%")
-    return number, bool(found[2])
+    return number, bool(match[2])
 
 
 def adjustment(grade: Grade, text: str, reason: str, team: str = "") -> Adjustment:
@@ -39,21 +40,22 @@ def from_table(
     file: Path, table: staff_table.StaffTable, reason: str | None, grades: Mapping[str, Grade], names: Names
 ) -> list[Adjustment]:
     """Return the corrections in a table. `reason` is for the rows without one. Raises `BadUsage`."""
-    found: dict[tuple[str, str], Adjustment] = {}
+    adjustments: dict[tuple[str, str], Adjustment] = {}
     for entry in table.entries:
         with in_line(file, entry.line):
             students, team = names.of_entry(entry)
             if not students:
                 continue
-            if not (why := entry.values.get("reason") or reason):
+            why = entry.values.get("reason") or reason
+            if not why:
                 raise BadUsage("a correction needs a student or a team, and a reason. You can also add --reason TEXT")
             for name in students:
-                if (name, reason_key(why)) in found:
+                if (name, reason_key(why)) in adjustments:
                     raise BadUsage(
                         f"{name} has a second correction with the reason {why!r}. Keep one, or change a reason"
                     )
-                found[name, reason_key(why)] = adjustment(grades[name], entry.values["add"], why, team)
-    return list(found.values())
+                adjustments[name, reason_key(why)] = adjustment(grades[name], entry.values["add"], why, team)
+    return list(adjustments.values())
 
 
 @contextmanager

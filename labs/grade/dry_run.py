@@ -29,25 +29,30 @@ SECONDS_PER_TEST: Final = 4.5
 
 def inspect(course: Course, entries: Iterable[StudentEntry]) -> list[Submission]:
     """Unpack each submission to see whether it can be graded. Only one is on the disk at a time."""
-    found = []
+    submissions = []
     with tempfile.TemporaryDirectory(prefix="lab-dry-run-") as folder:
         for entry in entries:
-            found.append(take_in(course, entry, Path(folder)))
+            submissions.append(take_in(course, entry, Path(folder)))
             unpacking.discard(Path(folder, HAND_INS))
-    return found
+    return submissions
 
 
-def show(there: list[Submission], works: Iterable[Work], ledger: Ledger) -> int:
+def show(submissions: list[Submission], works: Iterable[Work], ledger: Ledger) -> int:
     """Print a line for each student, and return the number of runs. Problems come last, so they stay on the screen."""
-    found = {each.entry.id: each for each in there}
-    without_lab = {name for name, each in found.items() if each.digest and not each.packages}
-    teams = {tuple(work.id for work in run.team) for stage in GradingStage for run in to_run(ledger, stage)}
-    todo = {name for team in teams for name in team}
+    by_id = {each.entry.id: each for each in submissions}
+    without_lab = {name for name, each in by_id.items() if each.digest and not each.packages}
+    teams = set()
+    todo: set[str] = set()
+    for stage in GradingStage:
+        for run in to_run(ledger, stage):
+            team = tuple(work.id for work in run.team)
+            teams.add(team)
+            todo.update(team)
     groups: dict[str, list[str]] = {
         title: [] for title in ("Graded already", "To grade", "Nothing handed in", "Cannot be graded", "Not matched")
     }
     for work in works:
-        groups[_state(work, todo, without_lab)].append(_line(work, found[work.id], ledger))
+        groups[_state(work, todo, without_lab)].append(_line(work, by_id[work.id], ledger))
     for title, lines in groups.items():
         if lines:
             print(f"{title}: {len(lines)}", *lines, sep="\n  ")
@@ -59,35 +64,47 @@ def _state(work: Work, todo: Collection[str], without_lab: Collection[str]) -> s
         return "Not matched"
     if work.refused or work.id in without_lab:
         return "Cannot be graded"
-    return "Nothing handed in" if work.is_missing else "To grade" if work.id in todo else "Graded already"
+    if work.is_missing:
+        return "Nothing handed in"
+    return "To grade" if work.id in todo else "Graded already"
 
 
-def _line(work: Work, found: Submission, ledger: Ledger) -> str:
+def _line(work: Work, submission: Submission, ledger: Ledger) -> str:
     student = work.id if work.name == work.id else f"{work.id} ({work.name})"
-    source = found.entry.source or work.source
     details = joined(
-        readable(", ".join(part.rstrip("/") for part in found.entry.only) or (short(Path(source)) if source else "")),
-        work.team and f"team {work.team}",
+        readable(_files(work, submission.entry)),
+        f"team {work.team}" if work.team else "",
         "marked as late" if work.late else "",
         times_of(ledger, ledger.students[work.id]),
-        "it has no lab that can be used" if found.digest and not found.packages else work.refused,
+        "it has no lab that can be used" if submission.digest and not submission.packages else work.refused,
         work.doubt,
         work.remark,
     )
     return visible(f"{student}: {details}" if details else student)
 
 
+def _files(work: Work, entry: StudentEntry) -> str:
+    """Return the student's parts of a download, or else the path of the whole submission, or else ""."""
+    if parts := ", ".join(part.rstrip("/") for part in entry.only):
+        return parts
+    source = entry.source or work.source
+    return short(Path(source)) if source else ""
+
+
 def show_effort(
-    course: Course, runs: int, opened: JournalHeader, grades: Iterable[Grade], plan: GradingResources
+    course: Course, runs: int, header: JournalHeader, grades: Iterable[Grade], plan: GradingResources
 ) -> None:
     """Print the tests and a rough time. The time comes from earlier grades, if the folder has some."""
-    shared = budget.share(runs, plan.at_once, plan.workers)
-    if earlier := [each.seconds for each in grades if each.seconds and each.before is None]:
-        seconds = statistics.mean(earlier) * math.ceil(runs / shared.at_once)
+    parallelism = budget.share(runs, plan.at_once, plan.workers)
+    earlier_seconds = [grade.seconds for grade in grades if grade.seconds and grade.before is None]
+    if earlier_seconds:
+        seconds = statistics.mean(earlier_seconds) * math.ceil(runs / parallelism.at_once)
     else:
-        tests = runs * len(opened.catalogue) * (opened.settings.repeat or 1)
-        seconds = tests * SECONDS_PER_TEST / min(shared.at_once * shared.workers, tests_at_once(TESTS_PER_CORE))
+        tests = runs * len(header.catalogue) * (header.settings.repeat or 1)
+        at_once = min(parallelism.at_once * parallelism.workers, tests_at_once(TESTS_PER_CORE))
+        seconds = tests * SECONDS_PER_TEST / at_once
     time = f"{seconds / 3600:.0f} h" if seconds > 2 * 3600 else f"{math.ceil(seconds / 60)} min"
-    print(f"{scale.name(course, opened)}: {scale.described(opened)}")
+    print(f"{scale.name(course, header)}: {scale.described(header)}")
     if runs:
-        print(f"{runs} run{'s' * (runs > 1)}: roughly {time} on this machine, and longer if many tests fail")
+        noun = "runs" if runs > 1 else "run"
+        print(f"{runs} {noun}: roughly {time} on this machine, and longer if many tests fail")

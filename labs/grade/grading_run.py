@@ -75,7 +75,7 @@ class GradeOptions:
     original: bool = False
     deadline: DeadlineOptions = field(default_factory=DeadlineOptions)
     handed_in: str | None = None
-    """The time of the work in this call that has none yet."""
+    """The time at which the work in this call was handed in. It is only for work without a time."""
 
     @property
     def commands(self) -> Commands:
@@ -92,23 +92,23 @@ def grade(request: GradeOptions) -> int:
         classroom.check()
     request = replace(request, course=resume_course(request.out) or request.course)
     entries, has_labels = _entries(request)
-    handed_in = list(finding.real_paths(request.sources, entries))
+    source_paths = list(finding.real_paths(request.sources, entries))
     entries = [_with_place(entry, request.sources) for entry in entries]
     if request.dry_run:
-        _check_folder(request.out, handed_in)
+        _check_folder(request.out, source_paths)
         return _preview(request, entries, has_labels)
-    _make_folder(request.out, handed_in)
-    with locked(request.out), unless_refused(journal := _journal(request), request.out):
-        if journal.opened:  # refuse wrong options before anything is unpacked
+    _make_folder(request.out, source_paths)
+    with locked(request.out), unless_refused(journal := _journal(request), request.out):  # read it under the lock
+        if journal.header:  # refuse wrong options before anything is unpacked
             _announce_column(journal, request, _header(journal, request, []))
-        there = [take_in(request.course, entry, request.out) for entry in entries]
-        if journal.opened is None:
-            header = _header(journal, request, there)
+        submissions = [take_in(request.course, entry, request.out) for entry in entries]
+        if journal.header is None:
+            header = _header(journal, request, submissions)
             _announce_column(journal, request, header)
             journal.add(header)
-        facts = _facts(journal.ledger, request, there, has_labels)
-        doubt = _column_doubt(journal, request, journal.opened)
-        _remember_options(journal, request, [*handed_in, *finding.repositories(entries)])
+        facts = _facts(journal.ledger, request, submissions, has_labels)
+        doubt = _column_doubt(journal, request, journal.header)
+        _remember_options(journal, request, [*source_paths, *finding.repositories(entries)])
         known = journal.ledger.works
         with shelf.switching(known, journal.ledger.after(*facts).works, request.out):
             for fact in facts:
@@ -116,14 +116,13 @@ def grade(request: GradeOptions) -> int:
         works = journal.ledger.works
         for name in known.keys() - works.keys():
             result_files.remove_student(request.out, known[name].folder)
-        status = run_missing(
-            journal, request, [name for name, work in works.items() if not work.digest and work != known.get(name)]
-        )
+        without_files = [name for name, work in works.items() if not work.digest and work != known.get(name)]
+        status = run_missing(journal, request, without_files)
     if doubt and status != INTERRUPTED:
         print(doubt)
         status = INCONCLUSIVE
-    if request.github and (only := rules.grade(journal.ledger, entries[0].id)):
-        classroom.write(only.for_student())
+    if request.github and (only_grade := rules.grade(journal.ledger, entries[0].id)):
+        classroom.write(only_grade.for_student())
     return status
 
 
@@ -134,35 +133,41 @@ def _journal(request: GradeOptions) -> Journal:
 @contextmanager
 def unless_refused(journal: Journal, out: Path) -> Iterator[None]:
     """If the body raises `BadUsage` before any test has begun, leave the folder's facts and options as they were."""
-    size, runs, class_list = (out / FILE).read_bytes().rfind(b"\n") + 1, dict(journal.runs), out / result_files.ROSTER
-    listed = class_list.read_bytes() if class_list.is_file() else None
+    size = (out / FILE).read_bytes().rfind(b"\n") + 1  # of the complete lines
+    runs = dict(journal.runs)
+    class_list = out / result_files.ROSTER
+    old_class_list = class_list.read_bytes() if class_list.is_file() else None
     try:
         yield
     except BadUsage:
         if journal.runs == runs:
             with shelf.switching(journal.ledger.works, journal.at_start.works, out):
                 os.truncate(out / FILE, size)
-            class_list.unlink(missing_ok=True) if listed is None else class_list.write_bytes(listed)
+            if old_class_list is None:
+                class_list.unlink(missing_ok=True)
+            else:
+                class_list.write_bytes(old_class_list)
         raise
 
 
 def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: bool) -> int:
     """Show what `grade` would do, and leave the output folder alone. Return the exit status."""
     journal = _journal(request)
-    there = dry_run.inspect(request.course, entries)
-    header = _header(journal, request, there)
+    submissions = dry_run.inspect(request.course, entries)
+    header = _header(journal, request, submissions)
     ledger = journal.ledger.after(header)
-    ledger = ledger.after(*_facts(ledger, request, there, has_labels))
+    ledger = ledger.after(*_facts(ledger, request, submissions, has_labels))
     students = (ledger.students.get(entry.id) for entry in entries)
-    works = [each.work for each in students if each and not each.dropped]
-    runs = dry_run.show(there, works, ledger)
+    works = [student.work for student in students if student and not student.dropped]
+    runs = dry_run.show(submissions, works, ledger)
     _check_removed(ledger, journal, request.commands)
     has_column = _announce_column(journal, request, header)
     if doubt := _column_doubt(journal, request, header):
         print(doubt)
     dry_run.show_effort(request.course, runs, header, journal.grades.values(), request.plan)
     known = journal.ledger.works
-    is_unclear = any(work.unmatched or work.doubt or not (has_labels or work.id in known) for work in works)
+    has_unknown_student = not has_labels and any(work.id not in known for work in works)
+    is_unclear = has_unknown_student or any(work.unmatched or work.doubt for work in works)
     has_doubts = summary.show_decisions(terminal(), None, journal.ledger, ledger, grades_with_questions(ledger))
     print("This was a dry run: no test has run, and nothing was written")
     return INCONCLUSIVE if is_unclear or has_doubts or doubt or not has_column else PASSED
@@ -178,13 +183,15 @@ class _ResultSaver:
         self.ledger = journal.ledger
         self._journal = journal
         self._request = request
-        self._reported = 0.0
+        self._reported_at = 0.0
 
     def progress(self, run: rules.PlannedRun, attempts: list[Attempt]) -> None:
-        """Update Gradescope's file, in case it stops us. The grade is the one that a timeout would give now."""
-        name, tests = run.team[0].id, test_grades(run.tests, attempts, {}, "not run yet")
-        ended = Results("timed out", "not run yet", tests, version=version(self._journal.course))
-        grade = rules.grade(self.ledger.of([name]).after(Tested([name], ended, now())), name)
+        """Update Gradescope's file, in case Gradescope stops us. The grade is the one that a timeout would give now."""
+        name = run.team[0].id
+        tests = test_grades(run.tests, attempts, {}, "not run yet")
+        results = Results("timed out", "not run yet", tests, version=version(self._journal.course))
+        ledger = self.ledger.of([name]).after(Tested([name], results, now()))
+        grade = rules.grade(ledger, name)
         assert grade, "no test is lacking after a timeout"
         grade.outcome = "graded"
         grade.note = f"{sum(test.ran for test in grade.tests)} of {len(grade.tests)} tests have run until now"
@@ -192,27 +199,37 @@ class _ResultSaver:
 
     def save(self, tested: Tested) -> list[Grade]:
         self._journal.add(tested)
-        grades = [grade for name in tested.students if (grade := rules.grade(self.ledger, name))]
+        grades = _grades_of(tested.students, self.ledger)
         for grade in grades:
             result_files.write_student(self._request.out, grade, self._request.gradescope)
-        if grades and time.monotonic() - self._reported > REPORT_EVERY:
-            self._reported = time.monotonic()
+        if grades and time.monotonic() - self._reported_at > REPORT_EVERY:
+            self._reported_at = time.monotonic()
             result_files.write_class(self._request.out, class_result(self._journal), self._journal.column)
         return grades
 
 
+def _grades_of(students: list[str], ledger: rules.Ledger) -> list[Grade]:
+    """Return the grades of those of these students who have one."""
+    grades = [rules.grade(ledger, name) for name in students]
+    return [grade for grade in grades if grade]
+
+
 def run_missing(journal: Journal, request: GradeOptions, without_files: list[str]) -> int:
-    """Run the tests whose results are missing, and write all files. Return the exit status."""
+    """Run the tests whose results are missing, and write all files. Return the exit status.
+
+    `without_files` are the students who have a new grade that needs no run.
+    """
     _check_removed(journal.ledger, journal, request.commands)
-    console, earlier = terminal(), len(journal.efforts)
+    console = terminal()
+    earlier_calls = len(journal.efforts)
     grader = Grader(request.out, journal, request.plan.or_as_before(journal), _ResultSaver(journal, request))
     interrupted = False
     with interruptible():
         try:
-            grader.run(console, [grade for name in without_files if (grade := rules.grade(journal.ledger, name))])
+            grader.run(console, _grades_of(without_files, journal.ledger))
         except KeyboardInterrupt:
             interrupted = True
-        status = publish(console, request.commands, journal, journal.efforts[earlier:], request.gradescope)
+        status = publish(console, request.commands, journal, journal.efforts[earlier_calls:], request.gradescope)
     if interrupted:
         console.print(Text("interrupted: the same command goes on from here", "red"))
     return INTERRUPTED if interrupted else status
@@ -224,20 +241,24 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
 def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     """Find the submissions, and match them with the class list. Without `--roster`, use the list of earlier calls.
 
-    Also return whether they have their names and teams. They do not if the folder's list cannot be used.
+    Also return whether the entries have the names and teams of the students. They lack these if the folder's list
+    cannot be used.
     """
     single = request.gradescope is not None or request.github
-    journal, saved = Journal(request.course, request.out), request.out / result_files.ROSTER
-    if journal.opened and not (request.sources or request.roster or single):
+    journal = Journal(request.course, request.out)
+    if journal.header and not (request.sources or request.roster or single):
         return [], False  # only go on with the work that the folder has
     lab = _lab_of(journal, request.out) or " ".join(request.lab)
-    known = list(journal.ledger.works), lab, request.column or journal.column
-    if request.roster or not saved.is_file():
-        return finding.find(request.course, request.sources, request.roster, single, *known), True
+    known = list(journal.ledger.works)
+    column = request.column or journal.column
+    saved_list = request.out / result_files.ROSTER
+    if request.roster or not saved_list.is_file():
+        return finding.find(request.course, request.sources, request.roster, single, known, lab, column), True
     problem = "its paths are relative to its old place"
     try:
-        if request.sources and roster.read(saved).column("path") is None:
-            return finding.find(request.course, request.sources, saved, single, *known, fits=True), True
+        if request.sources and roster.read(saved_list).column("path") is None:
+            entries = finding.find(request.course, request.sources, saved_list, single, known, lab, column, fits=True)
+            return entries, True
     except BadUsage as error:
         problem = str(error)
     entries = finding.find(request.course, request.sources, None, single)
@@ -248,7 +269,7 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
 def _lab_of(journal: Journal, out: Path) -> str:
     """Return the name of what a folder has graded, or "" if it is new. Raises `BadUsage`."""
     try:
-        return scale.name(journal.course, journal.opened) if journal.opened else ""
+        return scale.name(journal.course, journal.header) if journal.header else ""
     except BadUsage:
         raise BadUsage(
             f"{out} has the grades of a lab that this course lacks. For another lab, use a new --out. "
@@ -256,19 +277,19 @@ def _lab_of(journal: Journal, out: Path) -> str:
         ) from None
 
 
-def _facts(ledger: rules.Ledger, request: GradeOptions, there: list[Submission], has_labels: bool) -> list[Fact]:
+def _facts(ledger: rules.Ledger, request: GradeOptions, submissions: list[Submission], has_labels: bool) -> list[Fact]:
     """Return what this call adds to the folder before any test runs. Raises `BadUsage`."""
     deadline = request.deadline.applied_to(ledger)
     earlier_list = request.out / result_files.ROSTER if request.roster else None
-    facts: list[Fact] = [deadline] * (deadline != ledger.deadline)
+    facts: list[Fact] = [deadline] if deadline != ledger.deadline else []
     graded = receiving.graded_packages(request.course, ledger)
-    other_lab.check(ledger, deadline, [each.work(graded) for each in there], request.out, bool(request.lab))
+    other_lab.check(ledger, deadline, [each.work(graded) for each in submissions], request.out, bool(request.lab))
     time = lateness.handed_in_at(request.handed_in, deadline) if request.handed_in else ""
-    if there:
+    if submissions:
         facts += receiving.facts(
-            request.course, ledger.after(*facts), there, request.sources, has_labels, earlier_list, time
+            request.course, ledger.after(*facts), submissions, request.sources, has_labels, earlier_list, time
         )
-    if time and (students := receiving.to_date(ledger, ledger.after(*facts), there, time)):
+    if time and (students := receiving.to_date(ledger, ledger.after(*facts), submissions, time)):
         facts.append(Dated([], dict.fromkeys(students, time), now()))
     return facts
 
@@ -276,20 +297,27 @@ def _facts(ledger: rules.Ledger, request: GradeOptions, there: list[Submission],
 # --- preparation -----------------------------------------------------------------------------------------------------
 
 
-def _check_folder(out: Path, handed_in: list[Path]) -> None:
-    if out.exists() and (not out.is_dir() or (any(out.iterdir()) and not (out / FILE).is_file())):
+def _check_folder(out: Path, source_paths: list[Path]) -> None:
+    if out.exists() and not _is_empty_or_ours(out):
         raise BadUsage(
             f"expected a new or empty folder for --out, or one of an earlier lab grade, but {out} is neither"
         )
-    places = (Path(os.path.realpath(out)), Path(os.path.realpath(out.parent), out.name))  # it may be a student's link
-    if any(place.is_relative_to(path) for place in places for path in handed_in):
+    target = Path(os.path.realpath(out))
+    link = Path(os.path.realpath(out.parent), out.name)  # `out` itself may be a link that a student has made
+    if any(target.is_relative_to(path) or link.is_relative_to(path) for path in source_paths):
         raise BadUsage(
             f"--out {out} is among the submissions, so a student could have put grades into it. Choose another folder"
         )
 
 
-def _make_folder(out: Path, handed_in: list[Path]) -> None:
-    _check_folder(out, handed_in)
+def _is_empty_or_ours(out: Path) -> bool:
+    if not out.is_dir():
+        return False
+    return not any(out.iterdir()) or (out / FILE).is_file()
+
+
+def _make_folder(out: Path, source_paths: list[Path]) -> None:
+    _check_folder(out, source_paths)
     try:
         out.mkdir(parents=True, exist_ok=True)
         (out / FILE).open("ab").close()  # the next call accepts a folder with this file
@@ -301,15 +329,18 @@ def _make_folder(out: Path, handed_in: list[Path]) -> None:
 
 def _with_place(entry: StudentEntry, sources: tuple[Path, ...]) -> StudentEntry:
     """Record where a student's unclear work is. Otherwise it would count as missing when late work is graded."""
-    return replace(entry, source=sources[0].absolute()) if entry.unmatched and not entry.source and sources else entry
+    if entry.unmatched and not entry.source and sources:
+        return replace(entry, source=sources[0].absolute())
+    return entry
 
 
 def _remember_options(journal: Journal, request: GradeOptions, sources: list[Path]) -> None:
     """Record what later calls need not repeat, and the places that servers must not read."""
     if request.column and request.column != journal.column:
         journal.add(ColumnChosen(request.column, now()))
-    if (chosen := request.plan.or_as_before(journal).chosen) and chosen != journal.limits:
-        journal.add(chosen)
+    limits = request.plan.or_as_before(journal).chosen
+    if limits and limits != journal.limits:
+        journal.add(limits)
     journal.add_places()
     journal.add_sources(sources)
     if request.roster is not None:
@@ -318,48 +349,58 @@ def _remember_options(journal: Journal, request: GradeOptions, sources: list[Pat
 
 
 def _check_removed(ledger: rules.Ledger, journal: Journal, commands: Commands) -> None:
-    if journal.removed and any(
-        rules.to_run(ledger, stage) for stage in (rules.GradingStage.PUBLIC, rules.GradingStage.HIDDEN)
-    ):
+    """Raise `BadUsage` if tests have to run, but some of the folder's tests no longer exist."""
+    stages = (rules.GradingStage.PUBLIC, rules.GradingStage.HIDDEN)
+    if journal.removed and any(rules.to_run(ledger, stage) for stage in stages):
         raise BadUsage(
             f"{commands.out} was graded with tests that no longer exist, such as {min(journal.removed)}. "
             f"First bring the class to today's tests: {commands.regrade()}"
         )
 
 
-def _header(journal: Journal, request: GradeOptions, there: list[Submission]) -> JournalHeader:
+def _header(journal: Journal, request: GradeOptions, submissions: list[Submission]) -> JournalHeader:
     """Return the settings for grading this folder. Raises `BadUsage` if it was graded with other options before.
 
     An option that is left out has the value of the folder's first call.
     """
-    opened = journal.opened
-    hidden = str(request.tests.resolve()) if request.tests else None
-    if opened and not request.lab and request.keyword is None and hidden is None and not request.original:
-        selection, asked = opened.selection, opened.catalogue
+    stored = journal.header
+    selects_tests = request.lab or request.keyword is not None or request.tests or request.original
+    if stored and not selects_tests:
+        selection, tests = stored.selection, stored.catalogue
     else:
-        first = (opened and opened.selection) or Selection(
-            tuple(test.lab for test in opened.catalogue) if opened else ()
-        )
-        labs = request.lab or tuple(dict.fromkeys(first.labs)) or _labs_found(request.course, there)
-        keyword, original = request.keyword or first.keyword, request.original or first.original
-        selection = Selection(labs, keyword, hidden or first.hidden, original=original)
-        asked = scale.selected(request.course, selection)
-    old = opened.settings if opened else Settings((), None, until_confident=False, policy="all", patience=1.0)
+        selection = _selection(stored, request, submissions)
+        tests = scale.selected(request.course, selection)
+    old = stored.settings if stored else Settings((), None, until_confident=False, policy="all", patience=1.0)
     settings = Settings(
-        tuple(test.test for test in asked),
+        tuple(test.test for test in tests),
         request.repeat or old.repeat,
         request.until_confident or old.until_confident,
         old.policy if request.policy == "all" else request.policy,
         old.patience if request.patience == 1.0 else request.patience,
         request.reference or old.reference,
     )
-    header = JournalHeader(settings, asked, now(), selection, os.environ.get(VARIABLE, ""))
-    if opened:
-        scale.check_same(request.course, opened, header, request.commands)
-    return opened or header
+    header = JournalHeader(settings, tests, now(), selection, os.environ.get(VARIABLE, ""))
+    if stored:
+        scale.check_same(request.course, stored, header, request.commands)
+    return stored or header
 
 
-def _announce_column(journal: Journal, request: GradeOptions, opened: JournalHeader) -> bool:
+def _selection(stored: JournalHeader | None, request: GradeOptions, submissions: list[Submission]) -> Selection:
+    """Return the selection of tests in this call, completed by that of the folder's first call. Raises `BadUsage`."""
+    if stored is None:
+        first = Selection(())
+    elif stored.selection is None:  # an earlier release did not record it
+        first = Selection(tuple(test.lab for test in stored.catalogue))
+    else:
+        first = stored.selection
+    hidden = str(request.tests.resolve()) if request.tests else first.hidden
+    labs = request.lab or tuple(dict.fromkeys(first.labs))
+    if not labs:
+        labs = _labs_found(request.course, submissions)
+    return Selection(labs, request.keyword or first.keyword, hidden, original=request.original or first.original)
+
+
+def _announce_column(journal: Journal, request: GradeOptions, header: JournalHeader) -> bool:
     """Print the column that will get the points. Raises `BadUsage` if it is unclear.
 
     A command that has graded in this folder before must still work for late work. In that case, return False instead.
@@ -371,17 +412,19 @@ def _announce_column(journal: Journal, request: GradeOptions, opened: JournalHea
         return True
     table = roster.read(file)
     try:
-        column = export.column(table, scale.name(request.course, opened), request.column or journal.column)
+        column = export.column(table, scale.name(request.course, header), request.column or journal.column)
     except BadUsage as error:
-        if request.column or journal.opened is None:
+        if request.column or journal.header is None:
             raise
         print(visible(f"Column: a new one, because {error}"))
         return False
     details = f", out of {column.maximum:g}" if column.maximum else ""
     if column.position is None:
         details += ", a new one. To use an existing one, add --column NAME"
-    elif filled := sum(not is_blank(row.cells[column.position].strip()) for row in table.student_rows):
-        details += f". It has entries for {filled} of the students already"
+    else:
+        cells = [row.cells[column.position].strip() for row in table.student_rows]
+        if filled := sum(not is_blank(cell) for cell in cells):
+            details += f". It has entries for {filled} of the students already"
     print(visible(f"Column: {column.name!r}{details}"))
     return True
 
@@ -392,18 +435,23 @@ def _column_doubt(journal: Journal, request: GradeOptions, header: JournalHeader
         return ""
     table = roster.read(request.roster or request.out / result_files.ROSTER)
     other = other_lab.of_column(request.course, header, table, request.column)
-    return other and visible(f"Please check: the column {request.column!r} looks like that of {other}. Is it right?")
+    if not other:
+        return ""
+    return visible(f"Please check: the column {request.column!r} looks like that of {other}. Is it right?")
 
 
-def _labs_found(course: Course, there: list[Submission]) -> tuple[str, ...]:
+def _labs_found(course: Course, submissions: list[Submission]) -> tuple[str, ...]:
     """Return the labs that most submissions have. Raises `BadUsage` if there are none.
 
     One submission is not enough, because a student who adds a lab would then lower the percentages of all others.
     """
-    found = [each.packages for each in there if each.packages]
-    common = [suite for suite in course.main_suites if 2 * sum(suite.package in each for each in found) > len(found)]
-    labs = tuple(dict.fromkeys(suite.lab for suite in common))
+    with_labs = [each for each in submissions if each.packages]
+    labs = []
+    for suite in course.main_suites:
+        count = sum(suite.package in each.packages for each in with_labs)
+        if count > len(with_labs) / 2 and suite.lab not in labs:
+            labs.append(suite.lab)
     if not labs:
-        why = "the submissions have different labs" if found else "none of the submissions has a lab"
+        why = "the submissions have different labs" if with_labs else "none of the submissions has a lab"
         raise BadUsage(f"{why}: name what they are graded by with --lab")
-    return labs
+    return tuple(labs)

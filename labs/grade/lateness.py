@@ -39,8 +39,10 @@ class DeadlineOptions:
             deadline = replace(deadline, due=clock.isoformat(" ", "minutes"), zone=zone or deadline.zone)
         if self.late_penalty is not None:
             number, is_percentage = corrections.amount(self.late_penalty.replace("none", "0"), "--late-penalty")
-            share, points = (abs(number) / 100, 0.0) if is_percentage else (0.0, abs(number))
-            deadline = replace(deadline, penalty=share, points=points)
+            if is_percentage:
+                deadline = replace(deadline, penalty=abs(number) / 100, points=0.0)
+            else:
+                deadline = replace(deadline, penalty=0.0, points=abs(number))
         if self.late_days is not None:
             if not re.fullmatch(r"none|[0-9]{1,4}", self.late_days):
                 raise BadUsage(f"--late-days needs a whole number or none, and not {self.late_days!r}")
@@ -83,9 +85,11 @@ def add(
             if any(each.student == name for each in dated.extensions):
                 raise BadUsage(f"{name} has two extensions. Keep one")
             with _reading(extension):
-                dated.extensions.append(Extension(name, *dates.extension(extension), team))
+                days, until = dates.extension(extension)
+            dated.extensions.append(Extension(name, days, until, team))
         if handed_in:
-            _add_time(dated, ledger, name, "" if handed_in == "none" else handed_in_at(handed_in, ledger.deadline))
+            time = "" if handed_in == "none" else handed_in_at(handed_in, ledger.deadline)
+            _add_time(dated, ledger, name, time)
 
 
 def _add_time(dated: Dated, ledger: Ledger, name: str, time: str) -> None:

@@ -20,45 +20,59 @@ _FORMS: Final[tuple[Callable[[str], str], ...]] = (
 
 
 class Names:
-    """Finds students by anything in the class list, and teams by their names."""
+    """Finds students by their names and by any of their ids in the class list, and teams by their names."""
 
     def __init__(self, grades: Mapping[str, Grade], out: Path) -> None:
         self._grades = grades
         self._out = out
-        spellings = [(spelling, name) for name, grade in grades.items() for spelling in (name, grade.name)]
         self._listed: set[str] = set()
+        """The students who have a row in the class list."""
         self._team_of = {name: grade.team for name, grade in grades.items()}
-        labelled = set(self._team_of.values())
+        spellings = []
+        for name, grade in grades.items():
+            spellings += [(name, name), (grade.name, name)]
         if (out / ROSTER).is_file():
-            table = roster.read(out / ROSTER)
-            ids = roster.Index((name, number) for number, name in enumerate(grades))
-            names = list(grades)
-            for row, listed in table.students([name] for name in grades):
-                if (number := ids.find(listed)) is not None:
-                    self._listed.add(names[number])
-                    if table.team(row) not in labelled and not self._team_of[names[number]]:
-                        self._team_of[names[number]] = table.team(row)  # its members are graded alone
-                    spellings += [(table.cell(row, column), names[number]) for column in roster.IDS]
+            spellings += self._add_class_list(roster.read(out / ROSTER))
         self._students = _Spellings(spellings)
         self._teams = _Spellings((team, team) for team in self._team_of.values())
 
+    def _add_class_list(self, table: roster.Roster) -> list[tuple[str, str]]:
+        """Note who is in the class list, and in which team. Return pairs of a spelling and its student's id."""
+        names = list(self._grades)
+        index = roster.Index((name, number) for number, name in enumerate(names))
+        graded_teams = set(self._team_of.values())
+        spellings = []
+        for row, listed_id in table.students([name] for name in names):
+            number = index.find(listed_id)
+            if number is None:
+                continue
+            name = names[number]
+            self._listed.add(name)
+            if table.team(row) not in graded_teams and not self._team_of[name]:
+                self._team_of[name] = table.team(row)  # its members are graded alone
+            spellings += [(table.cell(row, column), name) for column in roster.IDS]
+        return spellings
+
     def ids(self, students: Iterable[str], teams: Iterable[str] = ()) -> tuple[str, ...]:
         """Return the ids of these students, and of the members of these teams. Raises `BadUsage`."""
-        members = (name for team in teams for name in self._members(team))
-        return tuple(dict.fromkeys([*(self._id([student]) for student in students), *members]))
+        ids = [self._id([student]) for student in students]
+        for team in teams:
+            ids += self._members(team)
+        return tuple(dict.fromkeys(ids))
 
     def groups(self, students: Iterable[str], teams: Iterable[str]) -> Iterator[tuple[tuple[str, ...], str]]:
         """Yield the members of each team with its name, and then the single students with ""."""
-        for members in map(self._members, teams):
+        for team in teams:
+            members = self._members(team)
             yield members, self._grades[members[0]].team
         yield self.ids(students), ""
 
     def of_entry(self, entry: staff_table.Entry) -> tuple[tuple[str, ...], str]:
-        """Like `groups`, for the student or else the team in a row of a table."""
+        """Return the student, or else the team, that a row of a table names. The result is like an item of `groups`."""
         spellings = [*entry.ids, *entry.others]
         if len(spellings) == 1 and roster.is_summary(spellings[0]) and not self._called(spellings[0]):
             return (), ""
-        if entry.ids and not any(map(self._called, entry.ids)):
+        if entry.ids and not any(self._called(spelling) for spelling in entry.ids):
             spellings = entry.ids  # another student may have the same name
         if spellings:
             return (self._id(spellings),), ""
@@ -67,27 +81,36 @@ class Names:
         return next(self.groups([], [entry.team]))
 
     def _id(self, spellings: list[str]) -> str:
-        """Return the only student who fits all those of these ids and names that we know."""
-        fitting = [found for spelling in spellings if (found := self._called(spelling))]
+        """Return the only student who fits all these ids and names. Unknown ones are ignored. Raises `BadUsage`."""
+        called = [self._called(spelling) for spelling in spellings]
+        fitting = [students for students in called if students]
         common = set.intersection(*fitting) if fitting else set()
         if len(common) == 1:
             return common.pop()
         written = " and ".join(map(repr, spellings))
         if common:
             problem = f"several students are called {written}"
+            choices = common
+        elif fitting:
+            problem = f"{written} are different students"
+            choices = set.union(*fitting)
         else:
-            problem = f"{written} are different students" if fitting else f"{self._out} has no grade of {written}"
-        choices = sorted(common or set().union(*fitting) or self._grades)
-        raise BadUsage(f"{problem}. Choose one of {', '.join(self._grades[name].label for name in choices)}")
+            problem = f"{self._out} has no grade of {written}"
+            choices = set(self._grades)
+        labels = [self._grades[name].label for name in sorted(choices)]
+        raise BadUsage(f"{problem}. Choose one of {', '.join(labels)}")
 
     def _called(self, spelling: str) -> set[str]:
+        """Return the ids of the students whom this spelling may mean."""
         called = self._students.find(spelling)
-        called = called & self._listed or called  # others can choose any name for a folder
+        if called & self._listed:  # prefer the class list, because anybody can choose any name for a folder
+            called &= self._listed
         return {spelling} if spelling in called else called
 
     def _members(self, team: str) -> tuple[str, ...]:
         called = self._teams.find(team)
-        called = {team} if team in called else called
+        if team in called:
+            called = {team}
         if len(called) != 1:
             teams = ", ".join(sorted(set(self._team_of.values()) - {""}))
             advice = f"Choose one of {teams}" if teams else "Use --student"
@@ -106,5 +129,8 @@ class _Spellings:
                     self._meanings[level, form(spelling)].add(meaning)
 
     def find(self, spelling: str) -> set[str]:
-        found = (self._meanings.get((level, form(spelling))) for level, form in enumerate(_FORMS))
-        return set(next(filter(None, found), ()))
+        """Return a new set with all that this spelling may stand for."""
+        for level, form in enumerate(_FORMS):
+            if meanings := self._meanings.get((level, form(spelling))):
+                return set(meanings)
+        return set()

@@ -1,7 +1,8 @@
 """Notice submissions and columns that are meant for another lab than that of the output folder.
 
-Staff recall the last command for the next lab, and forget to change `--out`, `--lab` or `--column`. One student who
-is late and has begun the next lab is no such sign, and neither is one whose wrong lab replaces nothing.
+For the next lab, staff may reuse their last command, and forget to change `--out`, `--lab` or `--column`. A single
+submission of another lab is weak evidence, because a late student may have begun the next lab. So it is refused only
+if the call also moves the due date, or if it has nothing of this lab and would become the work that counts.
 """
 
 from collections import Counter
@@ -17,27 +18,32 @@ from labs.support.usage import BadUsage
 
 
 def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, names_lab: bool) -> None:
-    """Raise `BadUsage` if the work of a call is for another lab. `deadline` is the one that the call would set."""
+    """Raise `BadUsage` if the work that a call has found is for another lab.
+
+    `deadline` is the one that the call would set. `names_lab` says whether the call has `--lab`.
+    """
     works = _with_files(found)
     new = [work for work in works if not ledger.number_of(work)]
     moves_due_date = bool(ledger.deadline.due) and deadline.due != ledger.deadline.due
-    counts = Counter(package for work in new for package in work.other_labs or ())
-    others = [package for package, count in counts.items() if 2 * count > len(new)]
+    other_labs = _common_other_labs(new)
     earlier = _with_files(list(ledger.works.values()))
     would_count = any(work.id not in ledger.students or not ledger.students[work.id].work.is_usable for work in new)
     if len(new) > 1:
-        is_wrong = bool(others or earlier)  # the course may not know the other lab
+        is_wrong = bool(other_labs or earlier)  # the course may not know the other lab
+    elif other_labs:
+        is_wrong = moves_due_date or (bool(earlier) and would_count)
     else:
-        is_wrong = bool(others) and (moves_due_date or (bool(earlier) and would_count))
+        is_wrong = False
     if is_wrong and not any(work.labs for work in works):
-        found_labs = f"have {' and '.join(others)}, and" if others else "have"
+        found_labs = f"have {' and '.join(other_labs)}, and" if other_labs else "have"
         raise BadUsage(
             f"these submissions {found_labs} nothing of the lab that is graded in {out}. "
             "No grade has changed. For another lab, use a new --out, and check --lab"
         )
-    # Students may hand in all their labs together, and lab 3 contains lab 2.
-    further = [package for package in others if 2 * sum(_may_have(work, package) for work in earlier) < len(earlier)]
-    is_whole_class = len(new) > 1 and 2 * len(new) > len(earlier)
+    # Work that has this lab may still be meant for a later one: students may hand in all their labs together, and
+    # lab 3 contains lab 2.
+    further = [package for package in other_labs if _most_lack(earlier, package)]
+    is_whole_class = len(new) > 1 and len(new) > len(earlier) / 2
     if further and (moves_due_date or is_whole_class) and not names_lab:
         raise BadUsage(
             f"these submissions have {further[0]}, which most work in {out} lacks. No grade has changed. "
@@ -50,9 +56,9 @@ def of_column(course: Course, header: JournalHeader, table: Roster, wanted: str)
     graded = {test.lab for test in header.catalogue}
     for lab in course.labs:
         with suppress(BadUsage):
-            theirs = columns.column(table, lab.name)
-            is_wanted = theirs.position is not None and theirs == columns.column(table, lab.name, wanted)
-            if lab.name not in graded and is_wanted and lab.name in theirs.name.casefold().replace(" ", ""):
+            default = columns.column(table, lab.name)
+            is_wanted = default.position is not None and default == columns.column(table, lab.name, wanted)
+            if lab.name not in graded and is_wanted and lab.name in default.name.casefold().replace(" ", ""):
                 return lab.name
     return ""
 
@@ -60,6 +66,18 @@ def of_column(course: Course, header: JournalHeader, table: Roster, wanted: str)
 def _with_files(works: list[Work]) -> list[Work]:
     """Return one work of each team that has files."""
     return [team[0] for team in by_team(works, lambda work: work) if team[0].digest]
+
+
+def _common_other_labs(works: list[Work]) -> list[str]:
+    """Return the packages that are not graded here, and that most of these works have."""
+    counts: Counter[str] = Counter()
+    for work in works:
+        counts.update(work.other_labs or ())
+    return [package for package, count in counts.items() if count > len(works) / 2]
+
+
+def _most_lack(works: list[Work], package: str) -> bool:
+    return sum(_may_have(work, package) for work in works) < len(works) / 2
 
 
 def _may_have(work: Work, package: str) -> bool:

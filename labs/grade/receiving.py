@@ -1,7 +1,6 @@
 """Turn the submissions of one `lab grade` into facts, and tell staff what each of them does."""
 
 from collections.abc import Iterator, Sequence
-from functools import reduce
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -13,6 +12,7 @@ from labs.grade.ledger import deadlines, hand_ins, rules
 from labs.grade.ledger.facts import Dropped, Fact, HandedIn, SetAside, Withdrawn, Work
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.rules import Ledger
+from labs.grade.ledger.student import Student
 from labs.grade.running import submissions
 from labs.grade.running.submissions import Submission, Works
 from labs.support.text import visible
@@ -22,54 +22,76 @@ from labs.support.usage import BadUsage
 def facts(
     course: Course,
     ledger: Ledger,
-    there: list[Submission],
+    received: list[Submission],
     sources: Sequence[Path],
     has_labels: bool,
     earlier_list: Path | None,
     handed_in: str,
 ) -> list[Fact]:
-    """Return the new facts. If this call has a class list, `earlier_list` is the folder's copy of the last one."""
-    graded = graded_packages(course, ledger)
-    attempts = {}
-    for each in there:
-        history = ledger.history(each.entry.id)
-        attempts[each.entry.id] = [hand_ins.as_known(one.work(graded), history) for one in (*each.others, each)]
+    """Return the new facts. If this call has a class list, `earlier_list` is the folder's copy of the last one.
+
+    `has_labels` is as in `submissions.current`. `handed_in` is the time of `--handed-in`, or "".
+    """
+    attempts = _attempts(received, graded_packages(course, ledger), ledger)
     found = submissions.with_platform_teams({name: _newest(works) for name, works in attempts.items()}, ledger)
-    found |= {
-        name: replace(work, dated=handed_in)
-        for name, work in found.items()
-        if _needs_time(work) and not ledger.number_of(work)
-    }
-    gone = {name for name, student in ledger.students.items() if student.dropped}
-    dropped = _dropped(there, ledger, gone, earlier_list) if earlier_list else gone
+    for name, work in found.items():
+        if _needs_time(work) and not ledger.number_of(work):
+            found[name] = replace(work, dated=handed_in)
+    dropped_before = {name for name, student in ledger.students.items() if student.dropped}
+    dropped = _dropped(received, ledger, dropped_before, earlier_list) if earlier_list else dropped_before
     found = _without_dropped(found, dropped, ledger)
-    works, known, time = submissions.current(found, ledger, sources, has_labels), ledger.works, now()
+    works = submissions.current(found, ledger, sources, has_labels)
+    known, time = ledger.works, now()
     _announce(found, works, ledger, sources)
-    new: list[Fact] = [Dropped(sorted(dropped), time)] if dropped != gone else []
-    for old in submissions.withdrawn(works, known, sources) if has_labels else ():
-        print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
-        new.append(Withdrawn(old.id, time))
-    several = (work for name in found for work in attempts.get(name, ()) if not hand_ins.are_same(work, found[name]))
-    if others := [work for work in several if not ledger.number_of(work)]:
+
+    new: list[Fact] = []
+    if dropped != dropped_before:
+        new.append(Dropped(sorted(dropped), time))
+    if has_labels:
+        for old in submissions.withdrawn(works, known, sources):
+            print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
+            new.append(Withdrawn(old.id, time))
+    if others := _other_new_attempts(found, attempts, ledger):
         new.append(SetAside(others, time))
     if changed := [work for name, work in works.items() if work != known.get(name)]:
         new.append(HandedIn(changed, time))
     aside = _set_aside(submissions.set_aside(found, works, ledger, has_labels), ledger.after(*new))
     if aside.works:
         new.append(aside)
+
     after = ledger.after(*new)
-    collected = clues.collected(ledger, after, there, earlier_list is not None, time)
+    collected = clues.collected(ledger, after, received, earlier_list is not None, time)
     if new or collected.clues or collected.extensions or _awaited(after) != _awaited(after.after(collected)):
         new.append(collected)
     return new
 
 
+def _attempts(received: list[Submission], graded: set[str], ledger: Ledger) -> dict[str, list[Work]]:
+    """Return all attempts of each student in the submissions of this call."""
+    attempts = {}
+    for submission in received:
+        history = ledger.history(submission.entry.id)
+        works = [attempt.work(graded) for attempt in (*submission.others, submission)]
+        attempts[submission.entry.id] = [hand_ins.as_known(work, history) for work in works]
+    return attempts
+
+
+def _other_new_attempts(found: Works, attempts: dict[str, list[Work]], ledger: Ledger) -> list[Work]:
+    """Return the attempts that are neither in the ledger nor the student's work in `found`."""
+    others = []
+    for name, newest in found.items():
+        others += [work for work in attempts.get(name, ()) if not hand_ins.are_same(work, newest)]
+    return [work for work in others if not ledger.number_of(work)]
+
+
 def _without_dropped(found: Works, dropped: set[str], ledger: Ledger) -> dict[str, Work]:
     """Leave out the work of students who have left the class. New work under such a name may be that of their team."""
-    labels = {_file(work) for name in dropped for work in ledger.students[name].history}
+    their_files: set[str] = set()
+    for name in dropped:
+        their_files.update(_file(work) for work in ledger.students[name].history)
     works = {}
     for name, work in found.items():
-        if work.unmatched and _file(work) in labels:
+        if work.unmatched and _file(work) in their_files:
             continue
         if name not in dropped:
             works[name] = work
@@ -86,71 +108,102 @@ def _awaited(ledger: Ledger) -> list[str]:
 def graded_packages(course: Course, ledger: Ledger) -> set[str]:
     """Return the packages whose tests a folder has."""
     assert ledger.header
-    return {suite.package for test in ledger.header.catalogue if (suite := course.suite_named(test.suite))}
+    suites = [course.suite_named(test.suite) for test in ledger.header.catalogue]
+    return {suite.package for suite in suites if suite}
 
 
-def to_date(before: Ledger, after: Ledger, there: list[Submission], time: str) -> list[str]:
+def to_date(before: Ledger, after: Ledger, received: list[Submission], time: str) -> list[str]:
     """Return the students whose known work gets the `time` of `--handed-in`. Raises `BadUsage` if that is unclear.
 
-    New work has this time already. The folder `mailed` may also have the work of other days, so known work gets it only
-    from a call without new work that does not repeat an earlier one. If nothing lacks a time, it corrects one.
+    New work has got this time already. A folder of mailed work may also have the work of other days. So known work gets
+    the time only if the call has no new work, and does not repeat an earlier call. If no work lacks a time, the call
+    corrects the time that staff have named before.
     """
-    works = [work for each in there if _needs_time(work := each.work()) and work.id in after.students]
+    works = [submission.work() for submission in received]
+    works = [work for work in works if _needs_time(work) and work.id in after.students]
     is_repeated = any(time in before.students[work.id].used_times for work in works if work.id in before.students)
     if not all(before.number_of(work) for work in works):
         return []
     if is_repeated:
         print(f"No work is new, and --handed-in {time} was used before. So no time changes")
         return []
-    if not works and any(each.refused for each in there):  # the call reports that instead
+    if not works and any(each.refused for each in received):  # the call reports that instead
         return []
-    counting = [(work, each) for work in works if hand_ins.are_same(work, (each := after.students[work.id]).work)]
-    if unknown := [work.id for work, each in counting if rules.arrival(after, each, each.number).days_late is None]:
-        return unknown
-    dated = {work.id: earlier for work, each in counting if (earlier := each.times.get(each.number))}
+    counting = [work for work in works if hand_ins.are_same(work, after.students[work.id].work)]
+    if without_time := [work.id for work in counting if _lacks_time(after, after.students[work.id])]:
+        return without_time
+    return _to_correct(after, counting, time)
+
+
+def _lacks_time(ledger: Ledger, student: Student) -> bool:
+    return rules.arrival(ledger, student, student.number).days_late is None
+
+
+def _to_correct(ledger: Ledger, works: list[Work], time: str) -> list[str]:
+    """Return the students for whom `time` replaces the one that staff have named. Raises `BadUsage` if it is unclear.
+
+    If the same files first came from another source, a later time does not replace theirs.
+    """
+    dated = {}
+    for work in works:
+        student = ledger.students[work.id]
+        if named_time := student.times.get(student.number):
+            dated[work.id] = named_time
     if len(set(dated.values())) != 1:
         problem = "the work here has different times already" if dated else "no work here needs --handed-in"
         raise BadUsage(f"{problem}. Nothing has changed. Leave this option out, or use lab regrade with --student")
     students = []
-    for work, each in counting:
+    for work in works:
         if work.id not in dated:
             continue
-        first_place = next((source for source, seen in each.places.items() if hand_ins.are_same(seen, work)), "")
-        is_later = deadlines.local(time, after.deadline) > deadlines.local(dated[work.id], after.deadline)
-        if is_later and first_place != work.source:
+        is_later = deadlines.local(time, ledger.deadline) > deadlines.local(dated[work.id], ledger.deadline)
+        if is_later and _first_source(work, ledger.students[work.id]) != work.source:
             print(visible(f"{work.id}: these files came before, so they keep their time, {dated[work.id]}"))
         else:
             students.append(work.id)
     return students
 
 
+def _first_source(work: Work, student: Student) -> str:
+    """Return the first of the student's sources whose last hand-in is this work, or ""."""
+    for source, last_hand_in in student.places.items():
+        if hand_ins.are_same(last_hand_in, work):
+            return source
+    return ""
+
+
 def _needs_time(work: Work) -> bool:
+    """Whether `--handed-in` applies to this work. Work that Canvas has not marked as late is taken as in time."""
     return bool(work.digest) and not work.time and (work.late or work.platform != "Canvas")
 
 
 def _newest(attempts: list[Work]) -> Work:
     """Return the attempt that would count if each had been graded in its turn."""
-    return reduce(
-        lambda old, new: old if hand_ins.objection(new, old, [old], {}) or (old.digest and not new.digest) else new,
-        attempts,
-    )
+    newest = attempts[0]
+    for attempt in attempts[1:]:
+        would_lose_files = newest.digest and not attempt.digest
+        if not hand_ins.objection(attempt, newest, [newest], {}) and not would_lose_files:
+            newest = attempt
+    return newest
 
 
 def _file(work: Work) -> str:
     return Path(work.label).name
 
 
-def _dropped(there: list[Submission], ledger: Ledger, gone: set[str], earlier_list: Path) -> set[str]:
+def _dropped(received: list[Submission], ledger: Ledger, dropped_before: set[str], earlier_list: Path) -> set[str]:
     """Return the students who had a row in an earlier class list, and have none in this one."""
     if not earlier_list.is_file():
         return set()
     known = ledger.works
     listed = {name for _, name in roster.read(earlier_list).students([name] for name in known)}
-    rows = {each.entry.id: each.entry.name for each in there if each.entry.has_row}
-    newcomers = {rows[name] for name in rows.keys() - known.keys()}  # with a known name, only the id has changed
-    dropped = {name for name in ((listed | gone) & known.keys()) - rows.keys() if known[name].name not in newcomers}
-    if dropped - gone:
-        print(visible(f"No longer in the class list, and so not exported: {', '.join(sorted(dropped - gone))}"))
+    rows = {each.entry.id: each.entry.name for each in received if each.entry.has_row}
+    without_row = ((listed | dropped_before) & known.keys()) - rows.keys()
+    # If a new row has the name of a student without a row, only this student's id has changed.
+    names_in_new_rows = {rows[name] for name in rows.keys() - known.keys()}
+    dropped = {name for name in without_row if known[name].name not in names_in_new_rows}
+    if newly_dropped := sorted(dropped - dropped_before):
+        print(visible(f"No longer in the class list, and so not exported: {', '.join(newly_dropped)}"))
     return dropped
 
 
@@ -158,7 +211,8 @@ def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Le
     fact = SetAside([], now())
     for new, objection in objections:
         student = ledger.students[new.id]
-        text = f"hand-in {ledger.number_of(new) or len(student.history) + 1} ({new.label}) {objection.reason}"
+        number = ledger.number_of(new) or len(student.history) + 1
+        text = f"hand-in {number} ({new.label}) {objection.reason}"
         print(visible(f"{new.id}: {text}. Hand-in {student.number} ({student.work.label}) still counts"))
         if new.source not in student.places or not hand_ins.are_same(student.places[new.source], new):
             fact.works.append(new)
@@ -168,7 +222,7 @@ def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Le
 
 
 def _announce(found: Works, works: Works, ledger: Ledger, sources: Sequence[Path]) -> None:
-    """Name each work that replaces earlier work, or is no longer there. It could have the name of another student."""
+    """Print each work that replaces earlier work, or is gone. A file may have the name of the wrong student."""
     for name, old in rules.grades(ledger).items():
         new = works.get(name)
         if new is None or not old.digest:

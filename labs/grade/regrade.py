@@ -75,42 +75,43 @@ class RegradeOptions:
     @property
     def dates(self) -> bool:
         """Whether it names extensions or times of hand-ins."""
-        return (self.extension, self.handed_in, self.extensions) != (None, None, None)
+        return self.extension is not None or self.handed_in is not None or self.extensions is not None
 
 
-def regrade(again: RegradeOptions) -> int:
+def regrade(request: RegradeOptions) -> int:
     """Grade the selected tests again, and show the old and new points. Return the exit status. Raises `BadUsage`."""
-    if not (again.out / FILE).is_file():
-        raise BadUsage(f"expected the output folder of a lab grade, but {again.out} is none")
-    with locked(again.out):
-        again = replace(again, course=resume_course(again.out) or again.course)
-        journal = Journal(again.course, again.out, again.tests)
-        if journal.opened is None:
-            raise BadUsage(f"nothing has been graded in {again.out} yet: use lab grade")
+    if not (request.out / FILE).is_file():
+        raise BadUsage(f"expected the output folder of a lab grade, but {request.out} is none")
+    with locked(request.out):
+        request = replace(request, course=resume_course(request.out) or request.course)
+        journal = Journal(request.course, request.out, request.tests)
+        if journal.header is None:
+            raise BadUsage(f"nothing has been graded in {request.out} yet: use lab grade")
         old = journal.grades
-        names = Names(old, again.out)
-        is_about_time = again.dates or again.deadline != DeadlineOptions()
-        tasks = [again.hand_ins, again.choose, is_about_time]
-        if any(tasks) and sum(map(bool, [*tasks, again.corrects, again.points, again.keyword or again.only])) > 1:
+        names = Names(old, request.out)
+        is_about_time = request.dates or request.deadline != DeadlineOptions()
+        exclusive_tasks = [request.hand_ins, request.choose, is_about_time]
+        tasks = [*exclusive_tasks, request.corrects, request.points, request.keyword or request.only]
+        if any(exclusive_tasks) and sum(bool(task) for task in tasks) > 1:
             raise BadUsage("hand-ins, times, corrections and tests each need a lab regrade of their own")
         if is_about_time:
-            return _date(journal, again, names)
-        if again.corrects and not again.points:
-            return _correct(journal, again, old, names)
-        again = replace(again, students=names.ids(again.students, again.teams), teams=())
-        if again.hand_ins:
-            choosing.show(journal.ledger, (old[name] for name in again.students or old))
-            return _unchanged(journal, again)
-        if again.choose:
-            return _choose(journal, again, again.choose)
-        if again.points:
-            return _reweight(journal, journal.opened, again)
-        return _run_again(journal, journal.opened, again, old)
+            return _date(journal, request, names)
+        if request.corrects and not request.points:
+            return _correct(journal, request, old, names)
+        request = replace(request, students=names.ids(request.students, request.teams), teams=())
+        if request.hand_ins:
+            choosing.show(journal.ledger, (old[name] for name in request.students or old))
+            return _unchanged(journal, request)
+        if request.choose:
+            return _choose(journal, request, request.choose)
+        if request.points:
+            return _reweight(journal, journal.header, request)
+        return _run_again(journal, journal.header, request, old)
 
 
-def _apply(journal: Journal, facts: list[Fact], again: RegradeOptions, efforts: Sequence[Effort] = ()) -> int:
+def _apply(journal: Journal, facts: list[Fact], request: RegradeOptions, efforts: Sequence[Effort] = ()) -> int:
     """Add facts, unless this is a dry run, and show what they change. Return the exit status."""
-    if again.dry_run:
+    if request.dry_run:
         after = journal.ledger.after(*facts)
         grades = grades_with_questions(after)
         has_doubts = show_decisions(terminal(), None, journal.ledger, after, grades)
@@ -120,57 +121,68 @@ def _apply(journal: Journal, facts: list[Fact], again: RegradeOptions, efforts: 
     for fact in facts:
         journal.add(fact)
     journal.add_places()
-    return publish(terminal(), again.commands, journal, efforts)
+    return publish(terminal(), request.commands, journal, efforts)
 
 
-def _unchanged(journal: Journal, again: RegradeOptions) -> int:
-    """End a command that has changed nothing with the open questions. Return the exit status."""
+def _unchanged(journal: Journal, request: RegradeOptions) -> int:
+    """Print the open questions, at the end of a command that has changed nothing. Return the exit status."""
     ledger = journal.ledger
-    has_doubts = show_decisions(terminal(), again.commands, ledger, ledger, grades_with_questions(ledger))
+    has_doubts = show_decisions(terminal(), request.commands, ledger, ledger, grades_with_questions(ledger))
     return INCONCLUSIVE if has_doubts else PASSED
 
 
-def _choose(journal: Journal, again: RegradeOptions, number: int) -> int:
+def _choose(journal: Journal, request: RegradeOptions, number: int) -> int:
     """Let another hand-in count. Its tests run, unless it still has its results."""
-    team = with_partners(again.students, journal.grades)
-    fact = choosing.choice(journal.ledger, again.students, team, number, again.out)
+    team = with_partners(request.students, journal.grades)
+    fact = choosing.choice(journal.ledger, request.students, team, number, request.out)
     after = journal.ledger.after(fact)
-    print(printable(f"{fact.works[0].label} {'would count' if again.dry_run else 'counts'} for {', '.join(team)}"))
-    if again.dry_run:
-        return _apply(journal, [fact], again)
-    with grading_run.unless_refused(journal, again.out):
-        with switching(journal.ledger.works, after.works, again.out):
+    verb = "would count" if request.dry_run else "counts"
+    print(printable(f"{fact.works[0].label} {verb} for {', '.join(team)}"))
+    if request.dry_run:
+        return _apply(journal, [fact], request)
+    with grading_run.unless_refused(journal, request.out):
+        with switching(journal.ledger.works, after.works, request.out):
             journal.add(fact)
-        return grading_run.run_missing(journal, grading_run.GradeOptions(again.course, (), again.out, again.plan), [])
+        options = grading_run.GradeOptions(request.course, sources=(), out=request.out, plan=request.plan)
+        return grading_run.run_missing(journal, options, without_files=[])
 
 
 # --- without running tests -------------------------------------------------------------------------------------------
 
 
-def _date(journal: Journal, again: RegradeOptions, names: Names) -> int:
+def _date(journal: Journal, request: RegradeOptions, names: Names) -> int:
     """Change the deadline, grant extensions, or say when work was handed in."""
-    deadline = again.deadline.applied_to(journal.ledger)
-    ledger, dated = journal.ledger.after(deadline), Dated([], {}, now(), deadline.due if again.deadline.due else "")
-    if bool(again.extension or again.handed_in) != bool(again.students or again.teams):
+    deadline = request.deadline.applied_to(journal.ledger)
+    ledger = journal.ledger.after(deadline)
+    dated = Dated(extensions=[], times={}, time=now(), due=deadline.due if request.deadline.due else "")
+    if bool(request.extension or request.handed_in) != bool(request.students or request.teams):
         raise BadUsage("--extension and --handed-in need --student or --team. The other times are for the whole class")
-    if again.dates:
+    if request.dates:
         lateness.need_due_date(deadline)
-    for students, team in names.groups(again.students, again.teams):
-        lateness.add(dated, ledger, students, team, again.extension, again.handed_in)
-    table = staff_table.read(again.extensions, ("extension", "handed in")) if again.extensions else None
-    for entry in table.entries if table else ():
-        with corrections.in_line(again.extensions, entry.line):
-            lateness.add(dated, ledger, *names.of_entry(entry), *map(entry.values.get, ("extension", "handed in")))
+    for students, team in names.groups(request.students, request.teams):
+        lateness.add(dated, ledger, students, team, request.extension, request.handed_in)
+    table = None
+    if request.extensions:
+        table = staff_table.read(request.extensions, ("extension", "handed in"))
+        for entry in table.entries:
+            with corrections.in_line(request.extensions, entry.line):
+                students, team = names.of_entry(entry)
+                extension, handed_in = entry.values.get("extension"), entry.values.get("handed in")
+                lateness.add(dated, ledger, students, team, extension, handed_in)
     ledger.note(dated)
-    named = dict.fromkeys([*(each.student for each in dated.extensions), *dated.times])
-    for name in named or (ledger.students if again.dry_run and deadline.due else ()):
-        print(visible(f"{name}: {times_of(ledger, ledger.students[name]) or 'no extension, and no work'}"))
-    _mention_partners("No extension", [each.student for each in dated.extensions], journal.grades)
-    return _with_table(table, _apply(journal, [deadline, dated], again))
+    extended = [extension.student for extension in dated.extensions]
+    shown = [*extended, *dated.times]
+    if not shown and request.dry_run and deadline.due:
+        shown = list(ledger.students)
+    for name in dict.fromkeys(shown):
+        times = times_of(ledger, ledger.students[name]) or "no extension, and no work"
+        print(visible(f"{name}: {times}"))
+    _mention_partners("No extension", extended, journal.grades)
+    return _with_table(table, _apply(journal, [deadline, dated], request))
 
 
 def _with_table(table: staff_table.StaffTable | None, status: int) -> int:
-    """Say what was read from a table of staff, if there was one, and what was not. Return the exit status."""
+    """Print the notes and doubts about a table that staff have given, if there is one. Return the exit status."""
     if table is None:
         return status
     for line in (*table.notes, *table.doubts):
@@ -178,49 +190,50 @@ def _with_table(table: staff_table.StaffTable | None, status: int) -> int:
     return INCONCLUSIVE if table.doubts else status
 
 
-def _mention_partners(what: str, students: list[str], grades: Mapping[str, Grade]) -> None:
+def _mention_partners(heading: str, students: list[str], grades: Mapping[str, Grade]) -> None:
     if partners := [name for name in with_partners(students, grades) if name not in students]:
-        print(printable(f"{what}, although in the same team: {', '.join(partners)}. For whole teams, use --team"))
+        print(printable(f"{heading}, although in the same team: {', '.join(partners)}. For whole teams, use --team"))
 
 
-def _reweight(journal: Journal, opened: JournalHeader, again: RegradeOptions) -> int:
+def _reweight(journal: Journal, stored: JournalHeader, request: RegradeOptions) -> int:
     """Bring the whole class to today's points, and drop the tests that are left out today."""
-    if again != RegradeOptions(
-        again.course, again.out, again.plan, dry_run=again.dry_run, points=True, tests=again.tests
-    ):
+    allowed = RegradeOptions(
+        request.course, request.out, request.plan, dry_run=request.dry_run, points=True, tests=request.tests
+    )
+    if request != allowed:
         raise BadUsage("--points is for the whole class and all tests. Use it alone, or with --dry-run")
-    header = scale.today(again.course, opened, again.tests)
-    if added := set(header.settings.tests) - set(opened.settings.tests):
+    header = scale.today(request.course, stored, request.tests)
+    if added := set(header.settings.tests) - set(stored.settings.tests):
         raise BadUsage(f"there are no results for new tests, such as {min(added)}. Leave out --points to run them")
-    if not scale.differ(opened, header):
-        print(f"The points have not changed: {scale.described(opened)}")
-        return _unchanged(journal, again)
-    print(f"Today's scale has {scale.described(header)} (before: {scale.described(opened)})")
-    return _apply(journal, [Regraded({}, now(), header)], again)
+    if not scale.differ(stored, header):
+        print(f"The points have not changed: {scale.described(stored)}")
+        return _unchanged(journal, request)
+    print(f"Today's scale has {scale.described(header)} (before: {scale.described(stored)})")
+    return _apply(journal, [Regraded({}, now(), header)], request)
 
 
-def _correct(journal: Journal, again: RegradeOptions, old: Mapping[str, Grade], names: Names) -> int:
+def _correct(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade], names: Names) -> int:
     """Correct grades by hand."""
-    if again.keyword is not None or again.only:
+    if request.keyword is not None or request.only:
         raise BadUsage("a correction runs no tests: correct the grade first, and then use lab regrade again")
-    if again.corrections and (again.add is not None or again.students or again.teams):
+    if request.corrections and (request.add is not None or request.students or request.teams):
         raise BadUsage("--corrections has the students and their points. Leave out --add, --student and --team")
     table = None
-    if again.corrections:
-        table = staff_table.read(again.corrections, ("add",), ("reason",))
-        adjustments = corrections.from_table(again.corrections, table, again.reason, old, names)
-    elif again.add is not None and again.reason and (again.students or again.teams):
-        adjustments = [
-            corrections.adjustment(old[name], str(again.add), again.reason, team)
-            for members, team in names.groups(again.students, again.teams)
-            for name in members
-        ]
+    if request.corrections:
+        table = staff_table.read(request.corrections, ("add",), ("reason",))
+        adjustments = corrections.from_table(request.corrections, table, request.reason, old, names)
+    elif request.add is not None and request.reason and (request.students or request.teams):
+        adjustments = []
+        add = str(request.add)
+        for members, team in names.groups(request.students, request.teams):
+            adjustments += [corrections.adjustment(old[name], add, request.reason, team) for name in members]
     else:
         raise BadUsage(
             "a correction by hand needs all of --student ID (or --team NAME), --add POINTS and --reason TEXT"
         )
     _mention_partners("Not corrected", [each.student for each in adjustments], old)
-    return _with_table(table, _apply(journal, [decisions.correction(journal.ledger, adjustments, now())], again))
+    fact = decisions.correction(journal.ledger, adjustments, now())
+    return _with_table(table, _apply(journal, [fact], request))
 
 
 # --- running tests again ---------------------------------------------------------------------------------------------
@@ -242,7 +255,8 @@ class _RegradeResults:
         self.ledger.note(tested)
         if rules.lacking(self.ledger, self.ledger.students[tested.students[0]]):
             return []
-        return list(rules.grades(self._saved.of(tested.students).after(self.fact(tested.students))).values())
+        regraded = self._saved.of(tested.students).after(self.fact(tested.students))
+        return list(rules.grades(regraded).values())
 
     def fact(self, students: Collection[str]) -> Regraded:
         """Return the regrade of these students, whose tests have finished."""
@@ -250,31 +264,38 @@ class _RegradeResults:
         return Regraded(results, now(), self._header, self._best)
 
 
-def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, old: Mapping[str, Grade]) -> int:
+def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions, old: Mapping[str, Grade]) -> int:
     """Run the chosen tests. Only a regrade of all tests and students may change the scale of the folder."""
-    is_full = not (again.students or again.only) and again.keyword is None
-    header = (
-        today if is_full and scale.differ(opened, today := scale.today(again.course, opened, again.tests)) else opened
-    )
-    wanted = _wanted(journal, header, again, old)
-    if again.tests and not any(map(is_hidden, opened.settings.tests)):
+    is_full = not (request.students or request.only) and request.keyword is None
+    header = stored
+    if is_full:
+        today = scale.today(request.course, stored, request.tests)
+        if scale.differ(stored, today):
+            header = today
+    wanted = _wanted(journal, header, request, old)
+    if request.tests and not any(is_hidden(test) for test in stored.settings.tests):
         if not is_full:
             raise BadUsage("hidden tests are added for the whole class. Leave out --student, --team, -k and --only")
-        wanted = {name: new for name, tests in wanted.items() if (new := tests - set(opened.settings.tests))}
-    if not wanted and header is opened:
+        new_tests = {name: tests - set(stored.settings.tests) for name, tests in wanted.items()}
+        wanted = {name: tests for name, tests in new_tests.items() if tests}
+    if not wanted and header is stored:
         print("nothing to grade again")
-        return _unchanged(journal, again)
-    trial, console = _RegradeResults(journal.ledger, header, wanted, again.best), terminal()
+        return _unchanged(journal, request)
+    results = _RegradeResults(journal.ledger, header, wanted, request.best)
+    console = terminal()
     with interruptible():
         try:
-            efforts = Grader(again.out, journal, again.plan.or_as_before(journal), trial).run(console)
+            efforts = Grader(request.out, journal, request.plan.or_as_before(journal), results).run(console)
         except KeyboardInterrupt:
-            told = "interrupted: the same command goes on from here. Until it has finished, no grade changes"
-            console.print(Text(told, "red"))
+            message = "interrupted: the same command goes on from here. Until it has finished, no grade changes"
+            console.print(Text(message, "red"))
             return INTERRUPTED
-    fact = trial.fact(wanted)
-    errors = {name: why for name, new in fact.results.items() if (why := _load_error(old[name], new))}
-    if again.dry_run or errors:
+    fact = results.fact(wanted)
+    errors = {}
+    for name, new in fact.results.items():
+        if why := _load_error(old[name], new):
+            errors[name] = why
+    if request.dry_run or errors:
         journal.add(RunsDiscarded(list(wanted)))
     if errors:  # the students did not cause this
         raise BadUsage(
@@ -282,51 +303,53 @@ def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, o
                 "no grade has changed, because these submissions loaded before and no longer do: "
                 f"{', '.join(sorted(errors))}\n\n{min(errors)}: {errors[min(errors)].strip()}\n\n"
                 "Install what is missing, or use the release that graded them. You can also correct their files "
-                f"in {again.out.absolute() / SUBMISSIONS}, or choose the other students with --student."
+                f"in {request.out.absolute() / SUBMISSIONS}, or choose the other students with --student."
             )
         )
-    if header is not opened:
+    if header is not stored:
+        verb = "would get" if request.dry_run else "now has"
         print(
-            f"The whole class {'would get' if again.dry_run else 'now has'} today's tests and points: "
-            f"{scale.described(header)} (before: {scale.described(opened)})"
+            f"The whole class {verb} today's tests and points: "
+            f"{scale.described(header)} (before: {scale.described(stored)})"
         )
     elif not is_full:
         with suppress(BadUsage):  # for example, hidden tests that were not chosen are gone
-            if scale.differ(opened, scale.today(again.course, opened)):
-                print(scale.kept(opened, again.commands))
-    title = "These would change" if again.dry_run else "These have changed"
+            if scale.differ(stored, scale.today(request.course, stored)):
+                print(scale.kept(stored, request.commands))
+    title = "These would change" if request.dry_run else "These have changed"
     _show_results(old, rules.grades(journal.ledger.after(fact)), wanted, title)
-    return _apply(journal, [fact], again, efforts)
+    return _apply(journal, [fact], request, efforts)
 
 
 def _load_error(old: Grade, new: Results) -> str:
     """Return why a submission, or one of its labs, no longer loads. Return "" if it loads, or never earned a point."""
-    passed = {test.suite for test in old.tests if test.status == "passed"}
-    if passed and new.outcome in ("refused", "not built"):
+    passed_suites = {test.suite for test in old.tests if test.status == "passed"}
+    if passed_suites and new.outcome in ("refused", "not built"):
         return new.note
-    failed = (test for test in new.tests if test.cause == "not loaded" and test.suite in passed)
-    return next(("\n".join([test.message, *test.logs.values()]) for test in failed), "")
+    for test in new.tests:
+        if test.cause == "not loaded" and test.suite in passed_suites:
+            return "\n".join([test.message, *test.logs.values()])
+    return ""
 
 
 def _wanted(
-    journal: Journal, header: JournalHeader, again: RegradeOptions, old: Mapping[str, Grade]
+    journal: Journal, header: JournalHeader, request: RegradeOptions, old: Mapping[str, Grade]
 ) -> dict[str, set[str]]:
     """Return the tests to run again for each student who has some. Raises `BadUsage` if the files are not in order."""
-    assert journal.opened
-    if header is journal.opened:
+    assert journal.header
+    if header is journal.header:
         for test in sorted(journal.removed):
             print(f"{test} no longer exists, so its old results stay")
-        wanted = _chosen(journal, replace(again, students=with_partners(again.students, old)), old)
+        wanted = _chosen(journal, replace(request, students=with_partners(request.students, old)), old)
     else:
         wanted = {name: set(header.settings.tests) for name, grade in old.items() if grade.digest}
     works = journal.ledger.works
-    gone = with_partners(
-        [name for name, tests in wanted.items() if tests and not _is_there(works[name], again.out)], old
-    )
-    if gone and set(header.settings.tests) - set(journal.opened.settings.tests):
+    without_files = [name for name, tests in wanted.items() if tests and not _still_has_files(works[name], request.out)]
+    gone = with_partners(without_files, old)
+    if gone and set(header.settings.tests) - set(journal.header.settings.tests):
         raise BadUsage(f"the new tests cannot run without the files of {', '.join(gone)}. Run lab grade again first")
     wanted = {name: tests for name, tests in wanted.items() if tests and name not in gone}
-    _check_copies([works[name] for name in wanted], again.out)
+    _check_copies([works[name] for name in wanted], request.out)
     return wanted
 
 
@@ -339,7 +362,7 @@ def _check_copies(works: list[Work], out: Path) -> None:
                 raise BadUsage(f"{first} and {folder} belong to one team, but differ. Make the same correction in both")
 
 
-def _is_there(work: Work, out: Path) -> bool:
+def _still_has_files(work: Work, out: Path) -> bool:
     """Whether the files of a submission still exist. If not, tell the user. The submission then keeps its grade."""
     folder = files_of(work, out)
     if not folder.is_dir():
@@ -347,25 +370,28 @@ def _is_there(work: Work, out: Path) -> bool:
     return folder.is_dir()
 
 
-def _chosen(journal: Journal, again: RegradeOptions, old: Mapping[str, Grade]) -> dict[str, set[str]]:
+def _chosen(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade]) -> dict[str, set[str]]:
     """Return the tests to run again, for each submission."""
-    assert journal.opened
-    meant = {test.test for test in journal.opened.catalogue} - journal.removed
-    if again.keyword is not None:
-        files = dict.fromkeys(str(again.course.locate(test.partition("::")[0])) for test in sorted(meant))
-        meant &= {test.test for test in catalogue(again.course, tuple(files), again.keyword)}
-        if not meant:
-            raise BadUsage(f"no test that was graded matches -k {again.keyword!r}")
-    return {
-        name: {test.id for test in grade.tests if test.id in meant and _is_meant(test, again.only)}
-        for name, grade in old.items()
-        if (not again.students or name in again.students) and grade.digest
-    }
+    assert journal.header
+    chosen_ids = {test.test for test in journal.header.catalogue} - journal.removed
+    if request.keyword is not None:
+        files = dict.fromkeys(str(request.course.locate(test.partition("::")[0])) for test in sorted(chosen_ids))
+        chosen_ids &= {test.test for test in catalogue(request.course, tuple(files), request.keyword)}
+        if not chosen_ids:
+            raise BadUsage(f"no test that was graded matches -k {request.keyword!r}")
+    wanted = {}
+    for name, grade in old.items():
+        is_chosen = not request.students or name in request.students
+        if is_chosen and grade.digest:
+            tests = [test for test in grade.tests if test.id in chosen_ids]
+            wanted[name] = {test.id for test in tests if _is_of_kind(test, request.only)}
+    return wanted
 
 
-def _is_meant(test: TestGrade, only: tuple[str, ...]) -> bool:
-    kinds = {"failed": test.status in ("failed", "error"), "inconclusive": test.is_unclear}
-    return not only or any({**kinds, "not-run": not test.ran}[each] for each in only)
+def _is_of_kind(test: TestGrade, only: tuple[str, ...]) -> bool:
+    """Whether a test is of one of the kinds in `--only`. Without this option, every test is."""
+    fits = {"failed": test.status in ("failed", "error"), "inconclusive": test.is_unclear, "not-run": not test.ran}
+    return not only or any(fits[kind] for kind in only)
 
 
 def _show_results(old: Mapping[str, Grade], new: Mapping[str, Grade], names: Collection[str], title: str) -> None:
@@ -376,19 +402,24 @@ def _show_results(old: Mapping[str, Grade], new: Mapping[str, Grade], names: Col
     table.add_column("What changed")
     for name in names:
         before, after = old[name], new[name]
-        had = {test.id: test.status for test in before.tests}
+        old_status = {test.id: test.status for test in before.tests}
         changes = [
-            f"{test.title}: {had.get(test.id, 'new')} → {test.status}"
+            f"{test.title}: {old_status.get(test.id, 'new')} → {test.status}"
             for test in after.tests
-            if test.status != had.get(test.id, "passed")
+            if test.status != old_status.get(test.id, "passed")
         ]
         difference = after.points - before.points
-        colour = "green" if difference > 0 else "red" if difference < 0 else "dim"
-        told = Text(f"{difference:+g}" if difference else "same", colour)
         if difference or changes:
-            table.add_row(Text(after.label), f"{before.points:g}", f"{after.points:g}", told, Text("\n".join(changes)))
+            points = f"{before.points:g}", f"{after.points:g}"
+            table.add_row(Text(after.label), *points, _coloured(difference), Text("\n".join(changes)))
     console = terminal()
     if table.row_count:
         console.print(table)
     if table.row_count < len(names):
         console.print(f"{len(names) - table.row_count} of {len(names)} keep their grade", highlight=False)
+
+
+def _coloured(difference: float) -> Text:
+    if not difference:
+        return Text("same", "dim")
+    return Text(f"{difference:+g}", "green" if difference > 0 else "red")

@@ -18,7 +18,7 @@ class Evidence(NamedTuple):
     named: str
     """The time that staff have named, or ""."""
     clues: Clues
-    found: float
+    found_at: float
     """When a command first saw it, in seconds since 1970. 0 if an earlier release did not record that."""
     came_first: bool
     """Whether it came with the folder's first `lab grade`."""
@@ -47,8 +47,10 @@ def arrival(evidence: Evidence, deadline: Deadline, extension: Extension | None)
     if not deadline.due:
         return Arrival(time, source)
     if time:
-        came = Arrival(deadlines.shown(time, deadline), source, deadlines.days_late(time, deadline, extension))
-        return came if evidence.named or work.time else _from_list(came, evidence, deadline, extension)
+        arrived = Arrival(deadlines.shown(time, deadline), source, deadlines.days_late(time, deadline, extension))
+        if evidence.named or work.time:
+            return arrived
+        return _from_list(arrived, evidence, deadline, extension)
     if _was_here(evidence, deadline, extension) and not _is_marked(work, deadline, extension):
         return Arrival(source="it was here before the due date", days_late=0)
     if doubt := next(_doubts(work, clues, deadline, extension), None):
@@ -59,8 +61,11 @@ def arrival(evidence: Evidence, deadline: Deadline, extension: Extension | None)
         return Arrival(source="taken as in time, because Canvas has not marked it", days_late=0, is_assumed=True)
     if evidence.came_first:
         return Arrival(source="taken as in time", days_late=0, is_assumed=True)
-    likely = clues.listed and deadlines.shown(clues.listed, deadline)
-    return Arrival(doubt="was first seen after the due date, but has no time", likely=likely)
+    return Arrival(doubt="was first seen after the due date, but has no time", likely=_listed_time(clues, deadline))
+
+
+def _listed_time(clues: Clues, deadline: Deadline) -> str:
+    return deadlines.shown(clues.listed, deadline) if clues.listed else ""
 
 
 def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
@@ -72,30 +77,32 @@ def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
         return work.time, f"from {work.platform}"
     if not clues.listed_counts:
         return "", ""
-    found = deadlines.at(evidence.found)
-    if deadline.due and deadlines.local(clues.listed, deadline) > deadlines.local(found, deadline):
+    found_at = deadlines.at(evidence.found_at)
+    if deadline.due and deadlines.local(clues.listed, deadline) > deadlines.local(found_at, deadline):
         return "", ""  # we had these files before, so the list shows a later upload
     return clues.listed, "from the class list"
 
 
-def _from_list(came: Arrival, evidence: Evidence, deadline: Deadline, extension: Extension | None) -> Arrival:
+def _from_list(arrived: Arrival, evidence: Evidence, deadline: Deadline, extension: Extension | None) -> Arrival:
     """Check a time from Moodle's worksheet against the rest of the evidence."""
     if relisted := evidence.clues.relisted:
         # The same files may have been uploaded again, or the first list may have been that of another lab.
-        matters = deadlines.days_late(relisted, deadline, extension) != came.days_late
+        matters = deadlines.days_late(relisted, deadline, extension) != arrived.days_late
         if matters and not _was_here(evidence, deadline, extension):
             other = deadlines.shown(relisted, deadline)
-            doubt = f"has the time {came.time} in one class list, and {other} in a later one"
-            return came._replace(doubt=doubt, likely=other)
-    elif _is_marked(evidence.work, deadline, extension) and not came.days_late:
-        # The worksheet has the zone of the person who has downloaded it, and does not name this zone.
-        return Arrival(doubt=f"is marked as late, although the class list has the time {came.time}", likely=came.time)
-    return came
+            doubt = f"has the time {arrived.time} in one class list, and {other} in a later one"
+            return arrived._replace(doubt=doubt, likely=other)
+    elif _is_marked(evidence.work, deadline, extension) and not arrived.days_late:
+        # The worksheet's times are in the zone of the person who downloaded it, and it does not name this zone.
+        return Arrival(
+            doubt=f"is marked as late, although the class list has the time {arrived.time}", likely=arrived.time
+        )
+    return arrived
 
 
 def _was_here(evidence: Evidence, deadline: Deadline, extension: Extension | None) -> bool:
     """Whether we had the files by the student's due date."""
-    return bool(evidence.found) and not deadlines.days_late(deadlines.at(evidence.found), deadline, extension)
+    return bool(evidence.found_at) and not deadlines.days_late(deadlines.at(evidence.found_at), deadline, extension)
 
 
 def _is_marked(work: Work, deadline: Deadline, extension: Extension | None) -> bool:
@@ -104,7 +111,7 @@ def _is_marked(work: Work, deadline: Deadline, extension: Extension | None) -> b
 
 
 def _doubts(work: Work, clues: Clues, deadline: Deadline, extension: Extension | None) -> Iterator[Arrival]:
-    """Yield the signs that work without a time is late, the most telling first."""
+    """Yield the signs that work without a time is late, the strongest first."""
     signs = (
         (clues.relisted or clues.listed, "the class list shows"),
         (clues.in_download, "its name in the download shows"),
@@ -119,5 +126,4 @@ def _doubts(work: Work, clues: Clues, deadline: Deadline, extension: Extension |
     if written := clues.unreadable_in_list:
         yield Arrival(doubt=f"has no time, because we cannot read the time {written!r} in the class list")
     if work.late:
-        likely = clues.listed and deadlines.shown(clues.listed, deadline)
-        yield Arrival(doubt="is marked as late, but has no time", likely=likely)
+        yield Arrival(doubt="is marked as late, but has no time", likely=_listed_time(clues, deadline))

@@ -24,6 +24,7 @@ class GradeChange(NamedTuple):
     @property
     def is_lower(self) -> bool:
         """Whether the grade is a smaller share of its maximum now."""
+        # This compares the two fractions without a division, because a maximum may be 0.
         return self.new.points * self.old.max_points < self.old.points * self.new.max_points
 
     @property
@@ -47,17 +48,23 @@ def earlier_grades(ledger: Ledger) -> dict[str, Grade]:
 
 def changes(old: dict[str, Grade], new: dict[str, Grade]) -> list[GradeChange]:
     """Return each earlier grade that is different now."""
-    had, has = _partners(old), _partners(new)
-    return [
-        GradeChange(old[name], grade, had[name] != has[name] and old[name].digest not in ("", grade.digest))
-        for name, grade in new.items()
-        if name in old and not is_same(old[name], grade)
-    ]
+    old_partners, new_partners = _partners(old), _partners(new)
+    changed = []
+    for name, grade in new.items():
+        if name in old and not is_same(old[name], grade):
+            has_other_partners = old_partners[name] != new_partners[name]
+            has_other_work = old[name].digest not in ("", grade.digest)
+            changed.append(GradeChange(old[name], grade, has_other_partners and has_other_work))
+    return changed
 
 
 def _partners(grades: dict[str, Grade]) -> dict[str, set[str]]:
-    teams = [{grade.id for grade in members} for members in by_team(grades.values(), lambda grade: grade)]
-    return {name: team for team in teams for name in team}
+    """Return, for each student, the ids of all who share the student's work."""
+    partners: dict[str, set[str]] = {}
+    for members in by_team(grades.values(), lambda grade: grade):
+        team = {grade.id for grade in members}
+        partners |= dict.fromkeys(team, team)
+    return partners
 
 
 def is_same(old: Grade, new: Grade) -> bool:
@@ -70,23 +77,37 @@ def is_same(old: Grade, new: Grade) -> bool:
 
 
 def _about_work(old: Grade, new: Grade) -> Iterator[str]:
-    if (old.digest, old.number) != (new.digest, new.number):
-        yield f"hand-in {new.number} ({new.hand_ins[new.number - 1].label}) counts now" if new.number else new.note
-        return
-    had = {test.id: test for test in old.tests}
-    both = [(had[test.id], test) for test in new.tests if test.id in had]
-    worse = [now.title for was, now in both if was.status == "passed" != now.status]
-    better = [now.title for was, now in both if was.status != "passed" == now.status]
-    for verb, titles in (("no longer passes", worse), ("now passes", better)):
-        if titles:
-            yield f'it {verb} "{titles[0]}"' + (f" and {len(titles) - 1} more" if titles[1:] else "")
-    if added := len(new.tests) - len(both):
-        yield f"there {'is' if added == 1 else 'are'} {counted(added, 'new test')}"
-    is_reweighted = any((was.max_points, was.essential) != (now.max_points, now.essential) for was, now in both)
-    if is_reweighted or len(both) < len(had):
+    if (old.digest, old.number) == (new.digest, new.number):
+        yield from _about_tests(old, new)
+    elif new.number:
+        yield f"hand-in {new.number} ({new.hand_ins[new.number - 1].label}) counts now"
+    else:
+        yield new.note
+
+
+def _about_tests(old: Grade, new: Grade) -> Iterator[str]:
+    old_tests = {test.id: test for test in old.tests}
+    pairs = [(old_tests[test.id], test) for test in new.tests if test.id in old_tests]
+    worse = [now.title for was, now in pairs if was.status == "passed" and now.status != "passed"]
+    better = [now.title for was, now in pairs if was.status != "passed" and now.status == "passed"]
+    if worse:
+        yield f"it no longer passes {_first_and_count(worse)}"
+    if better:
+        yield f"it now passes {_first_and_count(better)}"
+    if added := len(new.tests) - len(pairs):
+        verb = "is" if added == 1 else "are"
+        yield f"there {verb} {counted(added, 'new test')}"
+    is_reweighted = any((was.max_points, was.essential) != (now.max_points, now.essential) for was, now in pairs)
+    has_other_results = any((was.points, was.status) != (now.points, now.status) for was, now in pairs)
+    if is_reweighted or len(pairs) < len(old_tests):
         yield "the points of the tests have changed"
-    elif not (worse or better) and any((was.points, was.status) != (now.points, now.status) for was, now in both):
+    elif has_other_results and not (worse or better):
         yield "its tests have other results"
+
+
+def _first_and_count(titles: list[str]) -> str:
+    first = f'"{titles[0]}"'
+    return f"{first} and {len(titles) - 1} more" if len(titles) > 1 else first
 
 
 def _about_corrections(old: Grade, new: Grade) -> Iterator[str]:
@@ -102,7 +123,12 @@ def _about_time(old: Grade, new: Grade) -> Iterator[str]:
     elif old.is_awaited and not new.digest:
         yield "nothing that can be graded has come by the due date"
     elif old.days_late and old.days_late != new.days_late:
-        now = "its time is in doubt" if new.days_late is None and new.timing.due and new.digest else "no longer late"
-        yield f"{new.lateness if new.days_late else now} (before: {counted(old.days_late, 'day')})"
+        if new.days_late:
+            lateness = new.lateness
+        elif new.days_late is None and new.timing.due and new.digest:
+            lateness = "its time is in doubt"
+        else:
+            lateness = "no longer late"
+        yield f"{lateness} (before: {counted(old.days_late, 'day')})"
     elif old.penalty != new.penalty or (new.days_late and not old.days_late):
         yield new.lateness

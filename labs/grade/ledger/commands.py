@@ -8,7 +8,7 @@ from labs.support import paths
 
 
 class Commands(NamedTuple):
-    """Makes the commands for one output folder. A command must be the end of its line."""
+    """Makes the commands for one output folder. Print nothing after a command on the same line."""
 
     out: Path
     has_sandbox: bool = True
@@ -28,4 +28,5 @@ class Commands(NamedTuple):
         return shlex.quote(f"./{folder}" if folder.startswith("-") else folder)
 
     def _line(self, *words: str) -> str:
-        return " ".join(filter(None, (paths.command(), *words, "" if self.has_sandbox else "--no-sandbox")))
+        line = " ".join(word for word in (paths.command(), *words) if word)
+        return line if self.has_sandbox else f"{line} --no-sandbox"

@@ -23,7 +23,9 @@ LONG_BEFORE: Final = timedelta(days=10)
 
 def zone_named(name: str) -> tzinfo | None:
     """Return a zone such as "Europe/Berlin" or "+01:00". Raises `ValueError`, `KeyError` and `OSError`."""
-    return datetime.fromisoformat(f"2000-01-01T00:00{name}").tzinfo if name[0] in "+-" else ZoneInfo(name)
+    if name[0] in "+-":
+        return datetime.fromisoformat(f"2000-01-01T00:00{name}").tzinfo
+    return ZoneInfo(name)
 
 
 def at(seconds: float) -> str:
@@ -34,7 +36,8 @@ def at(seconds: float) -> str:
 def local(time: str, deadline: Deadline) -> datetime:
     """Return what a clock in the zone of the due date shows at this time."""
     moment = datetime.fromisoformat(time)
-    moment = moment.astimezone(zone_named(deadline.zone)) if moment.tzinfo else moment
+    if moment.tzinfo:
+        moment = moment.astimezone(zone_named(deadline.zone))
     return moment.replace(tzinfo=None, second=0, microsecond=0)
 
 
@@ -58,13 +61,15 @@ def extension_text(extension: Extension | None, deadline: Deadline) -> str:
     if extension and extension.until:
         return f"until {shown(extension.until, deadline)}"
     if extension and extension.days:
-        return f"of {extension.days:.3g} {'day' if extension.days == 1 else 'days'}"
+        unit = "day" if extension.days == 1 else "days"
+        return f"of {extension.days:.3g} {unit}"
     return ""
 
 
 def days_late(time: str, deadline: Deadline, extension: Extension | None) -> int:
     """Return the number of days that have begun between a student's due date and this time."""
-    return max(0, math.ceil((local(time, deadline) - own_due(deadline, extension)) / timedelta(days=1)))
+    delay = local(time, deadline) - own_due(deadline, extension)
+    return max(0, math.ceil(delay / timedelta(days=1)))
 
 
 def has_wrong_year(time: str, deadline: Deadline) -> bool:
@@ -90,7 +95,8 @@ def penalty(days: int | None, deadline: Deadline, earned: Points, maximum: Point
     late = f"{counted(days, 'day')} late"
     if deadline.most_days is not None and days > deadline.most_days:
         return Correction(-earned, f"{late}, and the limit is {deadline.most_days}")
-    lost = min(earned, rounded(days * deadline.points if deadline.points else days * deadline.penalty * maximum))
+    cost = days * deadline.points if deadline.points else days * deadline.penalty * maximum
+    lost = min(earned, rounded(cost))
     return Correction(-lost, late) if lost else None
 
 
@@ -98,9 +104,13 @@ def described(deadline: Deadline) -> str:
     """Return the due date and its penalty in words."""
     if not deadline.due:
         return "There is no due date."
-    cost = f"{100 * deadline.penalty:.3g}%" if deadline.penalty else "no points"
     if deadline.points:
-        cost = f"{deadline.points:g} {'point' if deadline.points == 1 else 'points'}"
+        unit = "point" if deadline.points == 1 else "points"
+        cost = f"{deadline.points:g} {unit}"
+    elif deadline.penalty:
+        cost = f"{100 * deadline.penalty:.3g}%"
+    else:
+        cost = "no points"
     limit = ""
     if deadline.most_days is not None:
         limit = f", and work more than {counted(deadline.most_days, 'day')} late gives 0"

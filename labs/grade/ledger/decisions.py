@@ -57,12 +57,15 @@ def correction_options(adjustment: Adjustment, maximum: Points) -> str:
     """Return the options that make this correction in a folder with this maximum."""
     in_points = adjustment.out_of == maximum or not adjustment.points
     reason = " ".join(adjustment.reason.split())  # a line break cannot be typed, and `reason_key` ignores it
-    return f"{option('reason', reason)} --add {f'{adjustment.points:.10g}' if in_points else adjustment.amount}"
+    amount = f"{adjustment.points:.10g}" if in_points else adjustment.amount
+    return f"{option('reason', reason)} --add {amount}"
 
 
 def extension_option(extension: Extension | None) -> str:
     """Return the option that grants this extension."""
-    return option("extension", (extension.until or f"{extension.days:.10g}") if extension else 0)
+    if extension is None:
+        return option("extension", 0)
+    return option("extension", extension.until or f"{extension.days:.10g}")
 
 
 def deadline_options(deadline: Deadline) -> str:

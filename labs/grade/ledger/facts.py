@@ -45,7 +45,7 @@ class Selection(msgspec.Struct, frozen=True):
 
 
 class Work(msgspec.Struct, frozen=True):
-    """What one student has handed in, which may be nothing. `Grade` describes the fields that it has, too."""
+    """What one student has handed in, which may be nothing. See `Grade` for the fields that both have."""
 
     id: str
     name: str
@@ -77,20 +77,24 @@ class Work(msgspec.Struct, frozen=True):
     dated: str = ""
     """The time that staff named when they first graded it, or ""."""
     other_labs: tuple[str, ...] | None = None
-    """The packages that `has_other_lab` means. None if an earlier release has recorded it."""
+    """The ungraded packages in which it has more than the skeleton. None if an earlier release has recorded it."""
     team_from: str = ""
     """The platform that has named the team, if this work came another way, as by mail. Otherwise ""."""
 
     @property
     def label(self) -> str:
         """A short name by which staff recognise it."""
-        return self.part if self.attempt else "/".join(PurePath(self.source, self.part).parts[-2:])
+        if self.attempt:
+            return self.part
+        return "/".join(PurePath(self.source, self.part).parts[-2:])
 
     @property
     def team_platform(self) -> str:
         """The platform whose download has named the team, as Gradescope's does. "" for a team of the class list."""
         is_named_after_hand_in = bool(self.team) and self.team == self.part
-        return (self.platform or "") if is_named_after_hand_in else self.team_from
+        if is_named_after_hand_in:
+            return self.platform or ""
+        return self.team_from
 
     @property
     def is_usable(self) -> bool:
@@ -110,11 +114,12 @@ class Work(msgspec.Struct, frozen=True):
 
 def by_team(students: Iterable[T], work_of: Callable[[T], Work | Grade]) -> list[list[T]]:
     """Group the students who share one piece of work. Without a team or files, a student is alone."""
-    found: dict[str | tuple[str, str], list[T]] = {}
-    for each in students:
-        work = work_of(each)
-        found.setdefault((work.team, work.digest) if work.team and work.digest else work.id, []).append(each)
-    return list(found.values())
+    teams: dict[str | tuple[str, str], list[T]] = {}
+    for student in students:
+        work = work_of(student)
+        key = (work.team, work.digest) if work.team and work.digest else work.id
+        teams.setdefault(key, []).append(student)
+    return list(teams.values())
 
 
 class Clues(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -131,7 +136,7 @@ class Clues(msgspec.Struct, frozen=True, omit_defaults=True):
     in_download: str = ""
     """The time in the download, if an earlier release could not read it."""
     unreadable: str = ""
-    """What should have shown the time but cannot be read, in words."""
+    """Describes a source of the time that we cannot read, such as the last commit."""
     unreadable_in_list: str = ""
     """The time in the class list as it is written, if it cannot be read."""
     other_uploads: tuple[str, ...] = ()
@@ -147,7 +152,7 @@ class ListedExtension(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Results(msgspec.Struct, frozen=True):
-    """What some tests gave on one piece of work. `Grade` describes the fields."""
+    """The results of some tests on one piece of work. `Grade` describes the fields."""
 
     outcome: Outcome
     note: str
@@ -158,7 +163,7 @@ class Results(msgspec.Struct, frozen=True):
     version: str = ""
     missing_layers: list[Name] = []
     repeated: bool = False
-    """Whether the tests without a verdict have had their second chance."""
+    """Whether the tests without a verdict have already run a second time."""
     digest: str = ""
     """The hash of the files that were tested, with any edits by staff. "" in earlier releases."""
 
@@ -195,7 +200,7 @@ class Extension(msgspec.Struct, frozen=True):
     until: str
     team: str
     members: tuple[str, ...] = ()
-    """These two are as in `Adjustment`."""
+    """`team` and `members` have the same meaning as in `Adjustment`."""
 
 
 class JournalHeader(msgspec.Struct, tag="opened", tag_field="event"):
@@ -250,7 +255,7 @@ class Deadline(msgspec.Struct, frozen=True, tag="deadline", tag_field="event"):
     @property
     def due_with_zone(self) -> str:
         """The due date as `--due` takes it, or "" if there is none."""
-        return self.due and f"{self.due} {self.zone}"
+        return f"{self.due} {self.zone}" if self.due else ""
 
 
 class Dated(msgspec.Struct, tag="dated", tag_field="event"):
@@ -265,7 +270,7 @@ class Dated(msgspec.Struct, tag="dated", tag_field="event"):
 
 
 class Collected(msgspec.Struct, tag="collected", tag_field="event"):
-    """A `lab grade` has looked for work, and has learnt this about times."""
+    """A `lab grade` has looked for work. This fact has the clues about times and the extensions that it found."""
 
     time: float
     is_whole_class: bool

@@ -26,7 +26,7 @@ Outcome = Literal["graded", "timed out", "refused", "missing", "broken", "not bu
 - not built: the machine lacks something that the submission needs, such as its compiler. This does not judge it either.
 """
 UNJUDGED: Final = ("broken", "not built")
-"""After these outcomes, the next `lab grade` begins again."""
+"""After these outcomes, the next `lab grade` grades the submission again from the start."""
 OUTCOMES: Final[Sequence[Outcome]] = get_args(Outcome)
 BROKEN: Final = "the harness failed, so the submission must be graded again"
 """If the outcome is "broken", students see this text instead of the note."""
@@ -63,7 +63,7 @@ class TestGrade(TestResult, kw_only=True):
 
     def without_details(self, message: str = "") -> "TestGrade":
         """Return only the title and the result, with this message."""
-        # The time is left out, too: a server could wait for as many seconds as it has received of something secret.
+        # The time is left out, too. A server could leak a secret number by waiting for that many seconds.
         return msgspec.structs.replace(self, message=message, where="", catches="", logs={}, replay="", seconds=0.0)
 
 
@@ -91,13 +91,14 @@ class HandIn(msgspec.Struct):
     counts: bool
     note: str
     source: str = ""
-    """As in `LateReason`."""
+    """Where the time comes from, as in `LateReason`."""
 
     def __str__(self) -> str:
         late = f"{counted(self.days_late, 'day')} late" if self.days_late else ""
         earned = "" if self.points is None else f"{self.points:g} points in the tests"
         time = f"{self.time} ({self.source})" if self.time else self.source
-        return ", ".join(filter(None, (self.label, time, late, earned, self.note))) + " (counts)" * self.counts
+        text = ", ".join(part for part in (self.label, time, late, earned, self.note) if part)
+        return f"{text} (counts)" if self.counts else text
 
 
 class LateReason(msgspec.Struct, frozen=True):
@@ -206,7 +207,7 @@ class Grade(msgspec.Struct, kw_only=True):
 
     @property
     def is_pending(self) -> bool:
-        """Whether the points are no grade yet."""
+        """Whether the student has no grade yet, because the work may still come or could not be built."""
         return self.is_awaited or self.outcome == "not built"
 
     @property
@@ -220,21 +221,21 @@ class Grade(msgspec.Struct, kw_only=True):
         if self.penalty:
             return f"{self.penalty.reason}: {self.penalty.points:g} points"
         if self.days_late is None:
-            return "handed in late" * self.late
-        return f"{counted(self.days_late, 'day')} late" * bool(self.days_late)
+            return "handed in late" if self.late else ""
+        return f"{counted(self.days_late, 'day')} late" if self.days_late else ""
 
     @property
     def remarks(self) -> str:
         """The note, a remark if the submission was late, limits on the points, and the corrections, as one text."""
         remarks = (
-            "no longer in the class list" * self.dropped,
+            "no longer in the class list" if self.dropped else "",
             self.note,
             self.lateness,
             f"no grade yet, as it is due {self.timing.own_due}" if self.is_awaited else "",
             *limits(self.tests),
             *map(str, self.corrections),
         )
-        return "; ".join(filter(None, remarks))
+        return "; ".join(remark for remark in remarks if remark)
 
     def for_student(self) -> "Grade":
         """Return what the student may see.
@@ -337,16 +338,20 @@ def test_grades(
     `absent` contains a reason for each suite that is not in the submission. For all other tests that did not run, the
     reason is `otherwise`.
     """
-    done = {runs[0].test: runs for runs in by_test(attempts)}
-    return [
-        _ran(done[blank.test]) if blank.test in done else _did_not_run(blank, absent.get(blank.suite, otherwise))
-        for blank in catalogue
-    ]
+    attempts_of = {runs[0].test: runs for runs in by_test(attempts)}
+    grades = []
+    for blank in catalogue:
+        if blank.test in attempts_of:
+            grades.append(_ran(attempts_of[blank.test]))
+        else:
+            grades.append(_did_not_run(blank, absent.get(blank.suite, otherwise)))
+    return grades
 
 
 def _ran(attempts: list[Attempt]) -> TestGrade:
     result = summarise(attempts)
-    failure = next((each.failure for each in attempts if each.status == result.status and each.failure), None)
+    failures = [attempt.failure for attempt in attempts if attempt.status == result.status and attempt.failure]
+    failure = failures[0] if failures else None
     return TestGrade(
         **msgspec.structs.asdict(result),
         part=attempts[0].part,
@@ -381,14 +386,22 @@ def on_scale(
     """
     results = {test.id: test for test in tests}
     scaled = []
-    for blank in (blank for blank in catalogue if fill or blank.test in results):
+    for blank in catalogue:
+        if not fill and blank.test not in results:
+            continue
         test = results.get(blank.test) or _did_not_run(blank, "it did not run")
         if test.max_points != blank.points:
-            is_partial = policy == "weighted" and test.status in ("failed", "error")
-            share = (test.pass_rate or 0.0) if is_partial else test.status == "passed"
-            test = msgspec.structs.replace(test, points=rounded(share * blank.points), max_points=blank.points)
+            earned = rounded(_share_of_points(test, policy) * blank.points)
+            test = msgspec.structs.replace(test, points=earned, max_points=blank.points)
         scaled.append(msgspec.structs.replace(test, essential=blank.essential))
     return scaled
+
+
+def _share_of_points(test: TestGrade, policy: Policy) -> float:
+    """Return the share of its points that a test has earned, from 0 to 1."""
+    if policy == "weighted" and test.status in ("failed", "error"):
+        return test.pass_rate or 0.0
+    return 1.0 if test.status == "passed" else 0.0
 
 
 def joined(*notes: str) -> str:

@@ -3,7 +3,7 @@
 A hand-in is known by its content and by what the platform says of it. Invariants:
 
 * A hand-in that is known already replaces nothing, unless the student has put it back in place of other work.
-* A hand-in replaces no later one, and none that has a lab which it lacks.
+* A hand-in never replaces a later one. Nor does it replace one that has a lab which the new one lacks.
 * If we cannot tell a repeated download from a student who goes back, nothing changes, and staff are asked.
 """
 
@@ -27,12 +27,17 @@ def are_same(one: Work, other: Work) -> bool:
     """Whether nothing tells two hand-ins apart. Earlier releases did not record what the platform said."""
     if one.content != other.content:
         return False
-    return None in (one.platform, other.platform) or (one.attempt, one.time) == (other.attempt, other.time)
+    if one.platform is None or other.platform is None:
+        return True
+    return (one.attempt, one.time) == (other.attempt, other.time)
 
 
 def number_of(work: Work, history: Sequence[Work]) -> int:
     """Return the number of a hand-in, from 1, or 0 if it is new."""
-    return next((number for number, each in enumerate(history, 1) if are_same(each, work)), 0)
+    for number, known in enumerate(history, 1):
+        if are_same(known, work):
+            return number
+    return 0
 
 
 def as_known(work: Work, history: Sequence[Work]) -> Work:
@@ -42,17 +47,20 @@ def as_known(work: Work, history: Sequence[Work]) -> Work:
     return timeless if is_known else work
 
 
-def objection(new: Work, now: Work, history: Sequence[Work], places: Mapping[str, Work]) -> Objection | None:
-    """Return why `new` does not replace `now`, or None if it does. `places` has the last hand-in from each source."""
-    if are_same(new, now):
+def objection(new: Work, current: Work, history: Sequence[Work], places: Mapping[str, Work]) -> Objection | None:
+    """Return why `new` does not replace `current`, or None if it does.
+
+    `places` has the last hand-in from each source.
+    """
+    if are_same(new, current):
         return None
     if new.source in places and are_same(places[new.source], new):
         return Objection("is unchanged")
-    if not new.digest or not now.digest:
+    if not new.digest or not current.digest:
         return None
-    if new.content == now.content:  # so a second upload of the same files is not late
-        return Objection("has the same files") if not _is_earlier(new, now) else None
-    if lacks := _lacks(new, now):
+    if new.content == current.content:  # the earlier upload counts, so that a second one cannot make the work late
+        return None if _is_earlier(new, current) else Objection("has the same files")
+    if lacks := _lacks(new, current):
         return lacks
     if new.attempt and any(are_same(new, each) or _is_earlier(new, each) for each in history):
         return Objection("is an earlier attempt")
@@ -60,21 +68,23 @@ def objection(new: Work, now: Work, history: Sequence[Work], places: Mapping[str
         return None
     is_known = number_of(new, history) > 0
     has_moved = any(_ending(source) == _ending(new.source) and are_same(new, each) for source, each in places.items())
-    if is_known and (has_moved or (new.platform and not now.platform)):  # a platform knows nothing of mailed work
+    is_download_after_mail = new.platform and not current.platform  # a platform knows nothing of mailed work
+    if is_known and (has_moved or is_download_after_mail):
         return Objection("is unchanged")
-    if is_known and _is_earlier(now, new):  # staff have chosen the earlier one
+    if is_known and _is_earlier(current, new):  # staff have chosen the earlier one
         return Objection("is unchanged")
-    if is_known or _is_earlier(new, now):
+    if is_known or _is_earlier(new, current):
         return Objection("is earlier work, to which the student may have gone back", is_certain=False)
     return None
 
 
-def _lacks(new: Work, now: Work) -> Objection | None:
-    if new.labs is None or now.labs == ():
+def _lacks(new: Work, current: Work) -> Objection | None:
+    """Object if `new` lacks a graded lab that `current` has or may have."""
+    if new.labs is None or current.labs == ():
         return None
     if not new.labs:
         return Objection("has nothing of this lab", is_certain=new.has_other_lab)
-    missing = sorted(set(now.labs or ()) - set(new.labs))
+    missing = sorted(set(current.labs or ()) - set(new.labs))
     return Objection(f"lacks {missing[0]}", is_certain=False) if missing else None
 
 

@@ -105,19 +105,20 @@ class Journal:
         self._ids: dict[str, str | None] = {}
         """The current id of each test in the file, or None if the test no longer exists."""
         self._is_listed = False
+        """Whether staff have seen the grades that follow from the newest fact."""
         events = _events(self._file)
         self._places = _places(events)
         self._hidden = str(hidden.resolve()) if hidden else self._places.seen_from(folder).hidden
         marks = (number for number, event in enumerate(events) if isinstance(event, ChangesListed))
-        listed = max(marks, default=len(events))
-        self._replay(events[:listed])
+        last_mark = max(marks, default=len(events))
+        self._replay(events[:last_mark])
         self.last_listed = self.ledger.after()
-        """The facts whose grades staff have seen."""
-        if listed == len(events) and any(work.other_labs is None for work in self.ledger.works.values()):
+        """A copy of the ledger with the facts whose grades staff have seen."""
+        if last_mark == len(events) and any(work.other_labs is None for work in self.ledger.works.values()):
             self.last_listed.last_collected = 0.0  # an earlier release did not wait for anybody's work
-        self._replay(events[listed:])
+        self._replay(events[last_mark:])
         self.at_start = self.ledger.after()
-        """The facts before this call."""
+        """A copy of the ledger with the facts before this call."""
 
     def _replay(self, events: list[Event]) -> None:
         try:
@@ -127,20 +128,20 @@ class Journal:
             raise _damaged(self._file, f"it names {error}, whose work it lacks") from None
 
     @property
-    def opened(self) -> JournalHeader | None:
+    def header(self) -> JournalHeader | None:
         """The scale and the settings of the folder, or None if nothing was graded yet."""
         return self.ledger.header
 
     @property
     def grades(self) -> dict[str, Grade]:
-        """The grades that the facts give. Each use computes them."""
+        """The grades that follow from the facts. They are computed anew on each access."""
         return rules.grades(self.ledger)
 
     @property
     def removed(self) -> set[str]:
         """The ids of the tests that an earlier release has graded here, and that no longer exist."""
-        graded = self.opened.settings.tests if self.opened else ()
-        return {test for test in graded if self._ids.get(test, test) is None}
+        graded = self.header.settings.tests if self.header else ()
+        return {test for test in graded if test in self._ids and self._ids[test] is None}
 
     def _with_current_ids(self, event: Event) -> Event:
         """Update the ids of tests that have moved to another file since the event was written."""
@@ -165,12 +166,15 @@ class Journal:
         return self._moved(test.test) if is_hidden(test.test) else current_id(self.course, test.test, test.suite)
 
     def _moved(self, test: str) -> str:
-        return f"{self._hidden}/{test.rpartition('/')[2]}" if is_hidden(test) and self._hidden else test
+        """Return the id that a hidden test has in today's folder of hidden tests. Other ids stay as they are."""
+        if is_hidden(test) and self._hidden:
+            return f"{self._hidden}/{test.rpartition('/')[2]}"
+        return test
 
     def add_places(self) -> None:
         """Record where the course and the hidden tests are now, so that later calls find them."""
-        assert self.opened
-        places = Places(str(self._file.parent.resolve()), os.environ.get(VARIABLE, ""), _hidden_of(self.opened))
+        assert self.header
+        places = Places(str(self._file.parent.resolve()), os.environ.get(VARIABLE, ""), _hidden_of(self.header))
         if (places.course or places.hidden) and places != self._places:
             self.add(places)
 
@@ -246,7 +250,10 @@ def resume_course(folder: Path) -> Course | None:
 
 def _todays_edition(file: Path) -> str:
     """If this was the file of an edition in another installation, return its place in this one, or else ""."""
-    return next((str(ours) for ours in paths.editions() if ours.parts[-3:] == file.parts[-3:]), "")
+    for edition in paths.editions():
+        if edition.parts[-3:] == file.parts[-3:]:
+            return str(edition)
+    return ""
 
 
 def _damaged(file: Path, why: str) -> BadUsage:
@@ -267,18 +274,25 @@ def _events(file: Path) -> list[Event]:
 
 
 def _places(events: Iterable[Event]) -> Places:
+    """Return the places that the newest of these events have recorded."""
     places = Places()
     for event in events:
         header = event.header if isinstance(event, Rescaled | Regraded) else event
         if isinstance(header, JournalHeader):
             places = Places(places.out, header.course, _hidden_of(header))
-        places = event if isinstance(event, Places) else places
+        if isinstance(event, Places):
+            places = event
     return places
 
 
 def _hidden_of(header: JournalHeader) -> str:
-    folders = (os.path.dirname(test.test) for test in header.catalogue if is_hidden(test.test))
-    return next(folders, (header.selection and header.selection.hidden) or "")
+    """Return the folder of the hidden tests, or "" if there is none."""
+    for test in header.catalogue:
+        if is_hidden(test.test):
+            return os.path.dirname(test.test)
+    if header.selection and header.selection.hidden:
+        return header.selection.hidden
+    return ""
 
 
 def now() -> float:

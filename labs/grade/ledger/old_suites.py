@@ -12,4 +12,4 @@ RELEASED_SIZES = {
     "sharddurability": {12: 24},
     "counter": {7: 100},
 }
-"""Each suite's numbers of tests, with their points, in the two releases whose grading folders have no `Selection`."""
+"""For each suite, `{number of tests: points}` in the two releases whose grading folders have no `Selection`."""

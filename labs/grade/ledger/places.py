@@ -14,11 +14,16 @@ class Places(msgspec.Struct, frozen=True, tag="places", tag_field="event"):
     hidden: str = ""
 
     def seen_from(self, out: Path) -> "Places":
-        """Return the places for the output folder where it is now. What was moved along with it is preferred."""
+        """Return the places for the output folder at `out`.
+
+        If a path has moved along with the folder, its new place is preferred to the recorded one.
+        """
         here = str(out.resolve())
 
         def moved(path: str) -> str:
-            beside = path and self.out and os.path.normpath(os.path.join(here, os.path.relpath(path, self.out)))
-            return os.path.realpath(beside) if beside and os.path.exists(beside) else path
+            if not path or not self.out:
+                return path
+            new_place = os.path.normpath(os.path.join(here, os.path.relpath(path, self.out)))
+            return os.path.realpath(new_place) if os.path.exists(new_place) else path
 
         return Places(here, moved(self.course), moved(self.hidden))

@@ -63,9 +63,9 @@ def _alternatives(ledger: Ledger, student: Student) -> list[int]:
     partners = [ledger.students[name] for name in ledger.members(student.work.team)]
     numbers = []
     for number, work in enumerate(student.history, 1):
-        is_known_to_all = all(hand_ins.number_of(work, each.history) for each in partners)
-        is_theirs = work.team in ("", student.work.team) or is_known_to_all
-        if number != student.number and work.is_usable and is_theirs:
+        is_known_to_all = all(hand_ins.number_of(work, partner.history) for partner in partners)
+        suits_team = work.team in ("", student.work.team) or is_known_to_all
+        if number != student.number and work.is_usable and suits_team:
             numbers.append(number)
     return numbers
 
@@ -92,9 +92,9 @@ def _about_time(ledger: Ledger, student: Student) -> Iterator[Question]:
         times = _possible_times(arrival.likely, ledger.deadline, student.extension)
         meanwhile = "It has no penalty until you name its time"
     answers = [
-        _answer(label, student, option("handed-in", each))
-        for label, each in times.items()
-        if not deadlines.has_wrong_year(each, ledger.deadline)
+        _answer(label, student, option("handed-in", handed_in))
+        for label, handed_in in times.items()
+        if not deadlines.has_wrong_year(handed_in, ledger.deadline)
     ]
     yield _ask(f"the hand-in {arrival.doubt}. {meanwhile}", *answers)
 
@@ -111,7 +111,8 @@ def _about_early_time(ledger: Ledger, student: Student) -> Iterator[Question]:
 def _possible_times(likely: str, deadline: Deadline, extension: Extension | None) -> dict[str, str]:
     """Return a punctual time and a late one, each with its label. One of them is the `likely` time, if there is one."""
     due = deadlines.own_due(deadline, extension)
-    punctual, next_day = (each.isoformat(" ", "minutes") for each in (due, due + timedelta(days=1)))
+    punctual = due.isoformat(" ", "minutes")
+    next_day = (due + timedelta(days=1)).isoformat(" ", "minutes")
     if likely and deadlines.days_late(likely, deadline, extension):
         return {"if it was in time": punctual, "if that is its time": likely}
     if likely and not deadlines.has_wrong_year(likely, deadline):
@@ -130,8 +131,10 @@ def _about_limit(ledger: Ledger, student: Student) -> Iterator[Question]:
         return
     text = f"hand-in {student.number} is too late for any points"
     others = _alternatives(ledger, student)
-    if numbers := [each for each in others if not gives_nothing(rules.arrival(ledger, student, each).days_late)]:
-        yield _choice(f"{text}, but hand-in {numbers[-1]} is not", student, numbers[-1:])
+    with_points = [number for number in others if not gives_nothing(rules.arrival(ledger, student, number).days_late)]
+    if with_points:
+        newest = with_points[-1]
+        yield _choice(f"{text}, but hand-in {newest} is not", student, [newest])
         return
     for upload in reversed(student.uploads_without_files):
         if not upload or not gives_nothing(deadlines.days_late(upload, deadline, student.extension)):
@@ -145,17 +148,27 @@ def _about_extension(ledger: Ledger, student: Student) -> Iterator[Question]:
     """Ask about an extension that may be lacking or mistyped, unless the work is in time without it."""
     if student.work.digest and rules.arrival(ledger, student, student.number).days_late == 0:
         return
-    deadline, own, listed = ledger.deadline, student.extension, student.listed_extension
-    if own and own.until and deadlines.local(own.until, deadline) < deadlines.local(deadline.due, deadline):
-        text = f"the extension until {own.until} ends before the due date. Repeat it with the right date, or remove it"
+    if student.extension and student.extension.until:
+        yield from _about_end_of_extension(student, student.extension.until, ledger.deadline)
+    yield from _about_listed_extension(student, ledger.deadline)
+
+
+def _about_end_of_extension(student: Student, until: str, deadline: Deadline) -> Iterator[Question]:
+    end = deadlines.local(until, deadline)
+    if end < deadlines.local(deadline.due, deadline):
+        text = f"the extension until {until} ends before the due date. Repeat it with the right date, or remove it"
         yield _ask(text, _answer("to remove it", student, "--extension 0"))
-    elif own and own.until and (end := deadlines.local(own.until, deadline)).time() == time():
+    elif end.time() == time(0, 0):
         # A spreadsheet shows a day alone as 00:00, and people say "midnight" for both ends of a day.
         yield _ask(
             f"the extension ends at 00:00 on {end.date()}, so it does not include this day",
             _answer("if that is right", student, option("extension", end.date() - timedelta(days=1))),
             _answer("to include the day", student, option("extension", end.date())),
         )
+
+
+def _about_listed_extension(student: Student, deadline: Deadline) -> Iterator[Question]:
+    own, listed = student.extension, student.listed_extension
     if not listed.text or student.has_decided_extension:
         return
     refusal = _answer("to change nothing", student, decisions.extension_option(own))
@@ -179,15 +192,18 @@ def _about_reasons(student: Student, grade: Grade) -> Iterator[Question]:
     def answer(label: str, adjustment: Adjustment) -> Answer:
         return _answer(label, student, decisions.correction_options(adjustment, grade.max_points))
 
-    seen: dict[str, Adjustment] = {}
-    for reason, each in student.adjustments.items():
-        if each.points and (first := seen.setdefault(reason_key(reason), each)) is not each:
+    first_with_reason: dict[str, Adjustment] = {}
+    for reason, adjustment in student.adjustments.items():
+        if not adjustment.points:
+            continue
+        first = first_with_reason.setdefault(reason_key(reason), adjustment)
+        if first is not adjustment:
             text = f"the corrections {first.reason!r} and {reason!r} both count"
-            yield _ask(text, answer("to keep the first", first), answer("to keep the second", each))
-        is_for_lateness = each.points < 0 and re.search(r"(?i)\blate\b", reason)
+            yield _ask(text, answer("to keep the first", first), answer("to keep the second", adjustment))
+        is_for_lateness = adjustment.points < 0 and re.search(r"(?i)\blate\b", reason)
         if is_for_lateness and grade.penalty and reason not in student.deliberate:
             text = f"the correction {reason!r} adds to the penalty"
-            yield _ask(text, answer("to keep it", each), answer("to remove it", replace(each, points=0)))
+            yield _ask(text, answer("to keep it", adjustment), answer("to remove it", replace(adjustment, points=0)))
 
 
 def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: Points) -> Iterator[Question]:
@@ -199,10 +215,10 @@ def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: P
         return decisions.extension_option(decision)
 
     def ask(text: str, decision: Adjustment | Extension) -> Question:
-        nothing = replace(decision, points=0) if isinstance(decision, Adjustment) else None
+        removal = options(replace(decision, points=0)) if isinstance(decision, Adjustment) else "--extension 0"
         answers = [
             _answer("if this student has it", student, options(decision)),
-            _answer("if not", student, options(nothing) if nothing else "--extension 0"),
+            _answer("if not", student, removal),
         ]
         if decision.team in teams:
             for_team = f"{option('team', decision.team)} {options(decision)}"
@@ -210,27 +226,41 @@ def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: P
         return _ask(text, *answers)
 
     team = teams[student.work.team] if student.work.team else [student]
-    own, members = _decisions(student), {each.work.id for each in team}
-    for what, each in own.items():
-        if each.team and each.team != student.work.team and set(each.members) != members and _has_effect(each):
-            yield ask(f"has left team {each.team} or is graded alone, but still has its {what}", each)
-    of_partners = {
-        what: each for partner in team for what, each in _decisions(partner).items() if each.team and _has_effect(each)
-    }
-    for what, each in of_partners.items():
-        is_decided = what in own and (_has_effect(own[what]) or not own[what].team)
-        if not is_decided and each.team == student.work.team:
-            yield ask(f"has joined team {each.team}, but does not have its {what}", each)
+    members = {member.work.id for member in team}
+    own = _decisions(student)
+    for label, decision in own.items():
+        is_for_other_team = decision.team and decision.team != student.work.team and set(decision.members) != members
+        if is_for_other_team and _has_effect(decision):
+            yield ask(f"has left team {decision.team} or is graded alone, but still has its {label}", decision)
+    for label, decision in _team_decisions(team).items():
+        is_decided = label in own and (_has_effect(own[label]) or not own[label].team)
+        if not is_decided and decision.team == student.work.team:
+            yield ask(f"has joined team {decision.team}, but does not have its {label}", decision)
 
 
 def _decisions(student: Student) -> dict[str, Adjustment | Extension]:
-    ordered = sorted(student.adjustments.values(), key=_has_effect)
-    found: dict[str, Adjustment | Extension] = {f"correction {reason_key(each.reason)!r}": each for each in ordered}
-    return found | ({"extension": student.extension} if student.extension else {})
+    """Return a student's corrections and extension, each with the label by which a question names it."""
+    by_label: dict[str, Adjustment | Extension] = {}
+    # If a reason has several spellings, a correction with points comes last, and so replaces those without.
+    for adjustment in sorted(student.adjustments.values(), key=_has_effect):
+        by_label[f"correction {reason_key(adjustment.reason)!r}"] = adjustment
+    if student.extension:
+        by_label["extension"] = student.extension
+    return by_label
+
+
+def _team_decisions(members: list[Student]) -> dict[str, Adjustment | Extension]:
+    """Like `_decisions`, for all members, but only the decisions that were made for a team and have an effect."""
+    by_label: dict[str, Adjustment | Extension] = {}
+    for member in members:
+        by_label |= {label: each for label, each in _decisions(member).items() if each.team and _has_effect(each)}
+    return by_label
 
 
 def _has_effect(decision: Adjustment | Extension) -> bool:
-    return bool(decision.points if isinstance(decision, Adjustment) else decision.days or decision.until)
+    if isinstance(decision, Adjustment):
+        return bool(decision.points)
+    return bool(decision.days or decision.until)
 
 
 def _about_identical_work(ledger: Ledger, grades: Mapping[str, Grade]) -> Iterator[tuple[str, Question]]:
@@ -242,10 +272,10 @@ def _about_identical_work(ledger: Ledger, grades: Mapping[str, Grade]) -> Iterat
             groups.setdefault(results.digest or grade.digest, []).append(grade)
     for group in groups.values():
         best = max(group, key=lambda grade: points(grade.tests))
+        best_points = points(best.tests)
         for grade in group:
-            if max(points(grade.tests), points(grade.tests, grade.corrections)) < points(best.tests):
-                text = (
-                    f"{best.id} got {points(best.tests):g} points for the same files, and not {points(grade.tests):g}"
-                )
+            earned = points(grade.tests)
+            if max(earned, points(grade.tests, grade.corrections)) < best_points:
+                text = f"{best.id} got {best_points:g} points for the same files, and not {earned:g}"
                 both = _answer("to grade both again", ledger.students[grade.id], option("student", best.id))
                 yield grade.id, _ask(text, both)

@@ -7,7 +7,7 @@ A `Ledger` is the sum of the facts so far. Commands only add facts, and run what
 
 * A grade depends on the scale, the work of the student's team, its results and its time, the due date, and the
   student's own corrections and extension.
-* Results belong to the files that were handed in. Other files have none, and the same files keep them.
+* Results belong to the files that were handed in. If the files change, the tests run again. Otherwise the results stay.
 * A result that is missing never adds points. A test that did not run gives none, and if it is essential, it limits its
   suite. A student whose tests are still to run has no grade.
 * A correction keeps its share of the maximum.
@@ -71,6 +71,7 @@ class Ledger:
         self.students: dict[str, Student] = {}
         self.deadline = Deadline()
         self.first_due = ""
+        """The first due date that the folder has had."""
         self.confirmed_due = ""
         """The last due date that staff have named in `lab regrade`."""
         self.collected = 0.0
@@ -124,11 +125,7 @@ class Ledger:
                 for name, student in self.students.items():
                     student.dropped = name in fact.students
             case Deadline():
-                with self._remembering(self.students if fact != self.deadline else ()):
-                    self.deadline = fact
-                self.first_due = self.first_due or fact.due
-                for student in self.students.values():
-                    student.released = None
+                self._set_deadline(fact)
             case Dated():
                 self._date(fact)
             case Collected():
@@ -136,9 +133,7 @@ class Ledger:
             case Withdrawn():
                 self.students.pop(fact.id, None)
             case Tested():
-                for student in map(self.students.__getitem__, fact.students):
-                    student.results, student.released = _continued(student.results, fact.results), None
-                    student.check_old_choice()
+                self._add_results(fact)
             case Regraded():
                 self._regrade(fact)
             case Corrected():
@@ -160,11 +155,24 @@ class Ledger:
 
     def members(self, team: str | None) -> tuple[str, ...]:
         """Return the students of a team. There are none for "" and None."""
-        return (
-            tuple(name for name, each in self.students.items() if each.work.team == team and not each.dropped)
-            if team
-            else ()
-        )
+        if not team:
+            return ()
+        return tuple(name for name, each in self.students.items() if each.work.team == team and not each.dropped)
+
+    def _set_deadline(self, deadline: Deadline) -> None:
+        affected = self.students if deadline != self.deadline else ()
+        with self._remembering(affected):
+            self.deadline = deadline
+        self.first_due = self.first_due or deadline.due
+        for student in self.students.values():
+            student.released = None
+
+    def _add_results(self, fact: Tested) -> None:
+        for name in fact.students:
+            student = self.students[name]
+            student.results = _continued(student.results, fact.results)
+            student.released = None
+            student.check_old_choice()
 
     def _take(self, work: Work, time: float, is_chosen: bool = False) -> Student:
         student = self.students.setdefault(work.id, Student(work))
@@ -184,11 +192,12 @@ class Ledger:
     @contextmanager
     def _remembering(self, names: Iterable[str]) -> Iterator[None]:
         """If the body changes the points of one of these students, keep the old ones for the student's page."""
-        old = {name: grade(self, name) for name in names}
+        old_grades = {name: grade(self, name) for name in names}
         yield
-        for name, had in old.items():
-            if had and (has := grade(self, name)) and has.points != had.points:
-                self.students[name].before = had.points
+        for name, old in old_grades.items():
+            new = grade(self, name) if old else None
+            if old and new and new.points != old.points:
+                self.students[name].before = old.points
 
     def _date(self, fact: Dated) -> None:
         self.confirmed_due = fact.due or self.confirmed_due
@@ -198,10 +207,7 @@ class Ledger:
             name: None for name, each in self.students.items() if each.extension and each.extension.team in teams
         }
         extensions |= {each.student: replace(each, members=self.members(each.team)) for each in fact.extensions}
-        times: dict[str, str] = {}
-        for team in _teams(self.students.values()):
-            for time in (fact.times[each.work.id] for each in team if each.work.id in fact.times):
-                times |= {each.work.id: time for each in team}
+        times = self._for_whole_teams(fact.times)
         with self._remembering({*extensions, *times}):
             for name, extension in extensions.items():
                 self._extend(self.students[name], extension)
@@ -211,11 +217,23 @@ class Ledger:
                 student.used_times |= {time}
                 student.confirmed |= {student.number}
 
+    def _for_whole_teams(self, named_times: Mapping[str, str]) -> dict[str, str]:
+        """Return these times by student. A time that is named for one member holds for the whole team."""
+        times: dict[str, str] = {}
+        for team in _teams(self.students.values()):
+            names = [member.work.id for member in team]
+            for name in names:
+                if name in named_times:
+                    times |= dict.fromkeys(names, named_times[name])
+        return times
+
     def _extend(self, student: Student, extension: Extension | None) -> None:
-        earlier, student.extension = student.extension, extension
+        earlier = student.extension
+        student.extension = extension
         student.has_decided_extension = extension is not None
         is_longer = deadlines.own_due(self.deadline, extension) > deadlines.own_due(self.deadline, earlier)
-        if is_longer and student.is_chosen and any(work.is_usable for work in student.history[student.number :]):
+        later_hand_ins = student.history[student.number :]
+        if is_longer and student.is_chosen and any(work.is_usable for work in later_hand_ins):
             student.question = "an earlier hand-in was chosen before this extension"
 
     def _collect(self, fact: Collected) -> None:
@@ -225,7 +243,8 @@ class Ledger:
             for name, clues in fact.clues.items():
                 self.students[name].clues = {**self.students[name].clues, **clues}
         for name, extension in fact.extensions.items():
-            self.students[name].listed_extension, self.students[name].has_decided_extension = extension, False
+            self.students[name].listed_extension = extension
+            self.students[name].has_decided_extension = False
 
     def _hand_in(self, fact: HandedIn) -> None:
         self.collected = self.collected or fact.time
@@ -233,61 +252,58 @@ class Ledger:
             self.last_collected = fact.time  # earlier releases recorded no `Collected`
         for work in fact.works:
             self._take(work, fact.time, fact.is_chosen)
-        for team in _teams(self.students.values()):  # a new member gets the results of the team
-            shared = next(
-                (each.results for each in team if each.results and each.results.outcome not in UNJUDGED), None
-            )
-            for each in team if shared else ():
-                each.results = shared
-            time = next((each.times[each.number] for each in team if each.number in each.times), "")
-            found = min(each.found.get(each.number, fact.time) for each in team)
-            clues = next((each.clues[each.number] for each in team if each.number in each.clues), None)
-            for each in team if team[1:] else ():
-                each.clues = {each.number: clues, **each.clues} if clues else each.clues
-                each.found = {**each.found, each.number: found}
-                each.times = {**each.times, each.number: time} if time else each.times
+        for team in _teams(self.students.values()):
+            if len(team) > 1:
+                _share_results(team)
+                _share_times(team, fact.time)
 
     def _regrade(self, fact: Regraded) -> None:
-        old = grades(self)
+        old_grades = grades(self)
         self.header = fact.header or self.header
         assert self.header, "only a folder with a scale can be graded again"
-        for name, had in old.items():
+        catalogue, policy = self.header.catalogue, self.header.settings.policy
+        for name, old_grade in old_grades.items():
             student = self.students[name]
             if name in fact.results:
                 student.shelved = {}
                 assert student.results, "only files can be graded again, and these have a grade"
-                tests = on_scale(student.results.tests, self.header.catalogue, self.header.settings.policy)
-                new = on_scale(fact.results[name].tests, self.header.catalogue, self.header.settings.policy, fill=False)
-                student.results = _regraded(
-                    replace(student.results, tests=tests), replace(fact.results[name], tests=new), fact.best, had
-                )
+                old, new = student.results, fact.results[name]
+                old = replace(old, tests=on_scale(old.tests, catalogue, policy))
+                new = replace(new, tests=on_scale(new.tests, catalogue, policy, fill=False))
+                student.results = _regraded(old, new, fact.best, old_grade)
             if name in fact.results or fact.header:
-                student.before, student.released = had.points, None
+                student.before = old_grade.points
+                student.released = None
 
     def _correct(self, adjustments: Collection[Adjustment]) -> None:
-        old = {each.student: grade(self, each.student) for each in adjustments}
-        for each in adjustments:
-            student, had = self.students[each.student], old[each.student]
-            team = each.team if each.team is not None else self._team_in(adjustments, each)
-            student.deliberate |= {each.reason} if had and had.penalty else set()
-            earlier = student.adjustments.get(each.reason)
-            student.adjustments = {
-                **student.adjustments,
-                each.reason: replace(each, team=team, members=self.members(team)),
-            }
-            if each.amount != (earlier or replace(each, points=0)).amount:
+        old_grades = {each.student: grade(self, each.student) for each in adjustments}
+        for adjustment in adjustments:
+            student, old_grade = self.students[adjustment.student], old_grades[adjustment.student]
+            team = adjustment.team if adjustment.team is not None else self._team_in(adjustments, adjustment)
+            if old_grade and old_grade.penalty:
+                student.deliberate |= {adjustment.reason}
+            earlier = student.adjustments.get(adjustment.reason, replace(adjustment, points=0))
+            with_members = replace(adjustment, team=team, members=self.members(team))
+            student.adjustments = {**student.adjustments, adjustment.reason: with_members}
+            if adjustment.amount != earlier.amount:
                 student.released = None
-                student.before = had.points if had else None
+                student.before = old_grade.points if old_grade else None
 
-    def _team_in(self, adjustments: Collection[Adjustment], one: Adjustment) -> str:
-        """Return the team for which an earlier release has made a correction: all its members got the same."""
-        team = self.students[one.student].work.team
+    def _team_in(self, adjustments: Collection[Adjustment], adjustment: Adjustment) -> str:
+        """Return the student's team if all its members got this correction, or else "".
+
+        Earlier releases did not record the team for which staff made a correction.
+        """
+        team = self.students[adjustment.student].work.team
         members = self.members(team)
-        return team if members[1:] and all(replace(one, student=name) in adjustments for name in members) else ""
+        all_got_it = all(replace(adjustment, student=name) in adjustments for name in members)
+        return team if len(members) > 1 and all_got_it else ""
 
     def _take_apart(self, old: Grade) -> None:
+        """Split a grade that an earlier release has stored into work, results and corrections."""
         assert self.header, "a journal begins with its scale"
-        note, known = old.note.removesuffix(old.remark).removesuffix("; "), self.students.get(old.id)
+        note = old.note.removesuffix(old.remark).removesuffix("; ")
+        known = self.students.get(old.id)
         is_regraded = any(test.before is not None for test in old.tests)
         digest = old.digest
         if known and is_regraded and known.work.digest and known.work.source == old.source:
@@ -302,9 +318,32 @@ class Ledger:
         maximum = max_points(tests)
         adjustments = {each.reason: Adjustment(old.id, each.reason, each.points, maximum) for each in old.corrections}
         student = self._take(work, 0.0)
-        student.results, student.adjustments = replace(results, repeated=True), adjustments
-        student.before, student.released = old.before, old
+        student.results = replace(results, repeated=True)
+        student.adjustments = adjustments
+        student.before = old.before
+        student.released = old
         student.check_old_choice()
+
+
+def _share_results(team: list[Student]) -> None:
+    """Give all members the results of the first member who has judged ones. So a new member needs no run."""
+    judged = [member.results for member in team if member.results and member.results.outcome not in UNJUDGED]
+    if judged:
+        for member in team:
+            member.results = judged[0]
+
+
+def _share_times(team: list[Student], now: float) -> None:
+    """Give all members what the team knows about the time of the hand-in that counts."""
+    named_times = [member.times[member.number] for member in team if member.number in member.times]
+    clues = [member.clues[member.number] for member in team if member.number in member.clues]
+    first_found_at = min(member.found_at.get(member.number, now) for member in team)
+    for member in team:
+        if clues:
+            member.clues = {member.number: clues[0], **member.clues}  # the member's own clues stay
+        member.found_at = {**member.found_at, member.number: first_found_at}
+        if named_times and named_times[0]:
+            member.times = {**member.times, member.number: named_times[0]}
 
 
 # --- what has to run -------------------------------------------------------------------------------------------------
@@ -335,21 +374,27 @@ def to_run(ledger: Ledger, stage: GradingStage) -> list[PlannedRun]:
     """Return the runs of a stage whose results are missing. Work that could not be judged begins again."""
     runs = []
     for team in _teams(ledger.students.values()):
-        first, results = team[0], team[0].results
-        if results and results.outcome in UNJUDGED and stage is GradingStage.PUBLIC:
-            first, results = Student(first.work, wanted=first.wanted, must_prove=first.must_prove), None
-        if stage is GradingStage.UNCLEAR:
-            unclear = {test.id for test in _tests(results) if test.status == "inconclusive"}
-            is_due = results is not None and not results.repeated and results.outcome not in UNJUDGED
-            tests = [test for test in _chosen(ledger, first) if is_due and test.test in unclear]
-        else:
-            tests = [test for test in lacking(ledger, first) if is_hidden(test.test) == (stage is GradingStage.HIDDEN)]
-        if tests and first.work.digest:
-            must_prove = first.must_prove or stage is GradingStage.UNCLEAR
-            runs.append(
-                PlannedRun([each.work for each in team], tests, results.seconds if results else 0.0, must_prove)
-            )
+        student = team[0]
+        if student.results and student.results.outcome in UNJUDGED and stage is GradingStage.PUBLIC:
+            student = Student(student.work, wanted=student.wanted, must_prove=student.must_prove)  # without results
+        tests = _tests_to_run(ledger, student, stage)
+        if tests and student.work.digest:
+            spent = student.results.seconds if student.results else 0.0
+            must_prove = student.must_prove or stage is GradingStage.UNCLEAR
+            runs.append(PlannedRun([member.work for member in team], tests, spent, must_prove))
     return runs
+
+
+def _tests_to_run(ledger: Ledger, student: Student, stage: GradingStage) -> list[Attempt]:
+    if stage is GradingStage.PUBLIC:
+        return [test for test in lacking(ledger, student) if not is_hidden(test.test)]
+    if stage is GradingStage.HIDDEN:
+        return [test for test in lacking(ledger, student) if is_hidden(test.test)]
+    results = student.results
+    if results is None or results.repeated or results.outcome in UNJUDGED:
+        return []
+    unclear = {test.id for test in results.tests if test.status == "inconclusive"}
+    return [test for test in _chosen(ledger, student) if test.test in unclear]
 
 
 def lacking(ledger: Ledger, student: Student) -> list[Attempt]:
@@ -365,10 +410,6 @@ def _chosen(ledger: Ledger, student: Student) -> list[Attempt]:
     return [test for test in tests if student.wanted is None or test.test in student.wanted]
 
 
-def _tests(results: Results | None) -> list[TestGrade]:
-    return results.tests if results else []
-
-
 def _teams(students: Iterable[Student]) -> list[list[Student]]:
     """Group the students who share their results, sorted by id."""
     return by_team(sorted(students, key=lambda each: each.work.id), lambda each: each.work)
@@ -379,7 +420,8 @@ def _teams(students: Iterable[Student]) -> list[list[Student]]:
 
 def grades(ledger: Ledger) -> dict[str, Grade]:
     """Return the grades by id, sorted. Students whose tests are still to run are left out."""
-    return {name: found for name in sorted(ledger.students) if (found := grade(ledger, name))}
+    all_grades = {name: grade(ledger, name) for name in sorted(ledger.students)}
+    return {name: each for name, each in all_grades.items() if each}
 
 
 def grade(ledger: Ledger, name: str) -> Grade | None:
@@ -391,14 +433,13 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
     results = finished(ledger, student)
     tests = on_scale(results.tests, header.catalogue, header.settings.policy)
     maximum = max_points(tests)
-    corrections = [
-        Correction(rounded(each.points * maximum / each.out_of) if each.out_of else each.points, each.reason)
-        for each in student.adjustments.values()
-        if each.points
-    ]
+    corrections = [_scaled(each, maximum) for each in student.adjustments.values() if each.points]
     days = arrival(ledger, student, student.number).days_late if work.digest else None
     penalty = deadlines.penalty(days, ledger.deadline, points(tests), maximum)
-    total, old = points(tests, [*corrections, *filter(None, [penalty])]), student.released
+    total = points(tests, [*corrections, penalty] if penalty else corrections)
+    before = student.before
+    if student.released and (student.released.points, student.released.max_points) != (total, maximum):
+        before = student.released.points
     return Grade(
         id=work.id,
         name=work.name,
@@ -414,7 +455,7 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
         points=total,
         corrections=corrections,
         max_points=maximum,
-        before=old.points if old and (old.points, old.max_points) != (total, maximum) else student.before,
+        before=before,
         version=results.version,
         began=results.began,
         seconds=results.seconds,
@@ -430,33 +471,48 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
     )
 
 
+def _scaled(adjustment: Adjustment, maximum: Points) -> Correction:
+    """Return the correction that has the same share of this maximum as the adjustment has of its own."""
+    if not adjustment.out_of:
+        return Correction(adjustment.points, adjustment.reason)
+    return Correction(rounded(adjustment.points * maximum / adjustment.out_of), adjustment.reason)
+
+
 def arrival(ledger: Ledger, student: Student, number: int) -> arrivals.Arrival:
     """Return when a hand-in arrived, and how late that is. The number 0 stands for no hand-in."""
     if not number:
         return arrivals.Arrival()
-    work, found = student.history[number - 1], student.found[number]
-    named, clues = student.times.get(number, ""), student.clues.get(number, Clues())
-    evidence = arrivals.Evidence(work, named, clues, found, came_first=found <= ledger.collected)
+    found_at = student.found_at[number]
+    evidence = arrivals.Evidence(
+        work=student.history[number - 1],
+        named=student.times.get(number, ""),
+        clues=student.clues.get(number, Clues()),
+        found_at=found_at,
+        came_first=found_at <= ledger.collected,
+    )
     return arrivals.arrival(evidence, ledger.deadline, student.extension)
 
 
 def timing(ledger: Ledger, student: Student) -> LateReason:
     """Return the times from which a student's days late follow."""
-    deadline, came = ledger.deadline, arrival(ledger, student, student.number)
+    deadline, arrived = ledger.deadline, arrival(ledger, student, student.number)
     if not deadline.due:
-        return LateReason(handed_in=came.time, source=came.source)
+        return LateReason(handed_in=arrived.time, source=arrived.source)
     return LateReason(
         due=deadline.due_with_zone,
         extension=deadlines.extension_text(student.extension, deadline),
         own_due=deadlines.own_due(deadline, student.extension).isoformat(" ", "minutes"),
-        handed_in=came.time,
-        source=came.source,
-        is_assumed=came.is_assumed and bool(student.work.digest),
+        handed_in=arrived.time,
+        source=arrived.source,
+        is_assumed=arrived.is_assumed and bool(student.work.digest),
     )
 
 
 def is_awaited(ledger: Ledger, student: Student) -> bool:
-    """Whether a student without work could still hand in when we last looked. The clock alone does not show a 0."""
+    """Whether a student has no work, but still had time when we last saw the work of the whole class.
+
+    The current time does not matter: the work may be on the platform, and staff have not downloaded it yet.
+    """
     if student.work.digest or student.work.unmatched or not (ledger.deadline.due and ledger.last_collected):
         return False
     return not deadlines.days_late(deadlines.at(ledger.last_collected), ledger.deadline, student.extension)
@@ -469,15 +525,35 @@ def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGr
     if work.content != student.work.content:
         results = student.shelved.get(work.digest)
         tests = on_scale(results.tests, ledger.header.catalogue, ledger.header.settings.policy) if results else []
-    note = work.refused or ("nothing of this lab" if work.labs == () else "marked as late" * work.late)
-    came, earned = arrival(ledger, student, number), points(tests) if tests else None
-    return HandIn(number, work.label, came.time, came.days_late, earned, number == student.number, note, came.source)
+    arrived = arrival(ledger, student, number)
+    return HandIn(
+        number=number,
+        label=work.label,
+        time=arrived.time,
+        days_late=arrived.days_late,
+        points=points(tests) if tests else None,
+        counts=number == student.number,
+        note=_note_about(work),
+        source=arrived.source,
+    )
+
+
+def _note_about(work: Work) -> str:
+    if work.refused:
+        return work.refused
+    if work.labs == ():
+        return "nothing of this lab"
+    return "marked as late" if work.late else ""
 
 
 def finished(ledger: Ledger, student: Student) -> Results:
-    """Return a result for each chosen test of a student who lacks none. A test that did not run has the reason."""
-    refused = student.work.refused
-    results = student.results or Results("refused" if refused else "missing", refused or "nothing was handed in", [])
+    """Return a result for each chosen test, once no test has to run. For a test that did not run, it says why."""
+    if student.results:
+        results = student.results
+    elif student.work.refused:
+        results = Results("refused", student.work.refused, [])
+    else:
+        results = Results("missing", "nothing was handed in", [])
     known = {test.id for test in results.tests}
     rest = [test for test in _chosen(ledger, student) if test.test not in known]
     why = "it did not run" if results.outcome == "broken" else results.note  # that note is only for staff
@@ -491,38 +567,48 @@ def _continued(old: Results | None, new: Results) -> Results:
     """Return the results of an earlier stage together with those of a later one."""
     if old is None or old.outcome in UNJUDGED:
         return new
-    seconds, version = round(old.seconds + new.seconds, 3), _versions(old, new)
-    if new.repeated:  # a second chance that ends early takes nothing away
+    seconds = round(old.seconds + new.seconds, 3)
+    version = _versions(old, new)
+    if new.repeated:  # if the second run ends early, its unfinished tests keep their first results
         ran = {test.id: test for test in new.tests if test.ran}
         tests = [ran.get(test.id, test) for test in old.tests]
         return replace(old, tests=tests, seconds=seconds, version=version, repeated=True)
-    note = new.note if new.outcome != "graded" else joined(*dict.fromkeys(f"{old.note}; {new.note}".split("; ")))
-    layers = [*dict.fromkeys([*old.missing_layers, *new.missing_layers])]
+    note = new.note
+    if new.outcome == "graded":
+        parts = f"{old.note}; {new.note}".split("; ")
+        note = joined(*dict.fromkeys(parts))  # each part once
+    layers = list(dict.fromkeys(old.missing_layers + new.missing_layers))
     return Results(
         new.outcome, note, [*old.tests, *new.tests], seconds, old.began, new.slot, version, layers, digest=new.digest
     )
 
 
-def _regraded(old: Results, new: Results, best: bool, had: Grade) -> Results:
+def _regraded(old: Results, new: Results, best: bool, old_grade: Grade) -> Results:
     """Return the old results, with the new ones of the tests that ran again. Both must be on the same scale.
 
     If a regrade ends early, its unfinished tests give no points, as in the first grading. Otherwise a submission that
     fails a corrected test could keep its old points, for example by wasting time.
     """
-    all_count = new.outcome != "graded" and not best
-    fresh = {test.id: test for test in new.tests if test.ran or all_count}
-    points_before = {test.id: test.points for test in had.tests}
+    unfinished_tests_count = new.outcome != "graded" and not best
+    new_tests = {test.id: test for test in new.tests if test.ran or unfinished_tests_count}
+    points_before = {test.id: test.points for test in old_grade.tests}
     tests = []
-    for test in old.tests:
-        other = fresh.get(test.id)
-        chosen = test if other is None or (best and test.points > other.points) else other
-        tests.append(replace(chosen, before=points_before.get(test.id) if other else None))
+    for old_test in old.tests:
+        new_test = new_tests.get(old_test.id)
+        if new_test is None:
+            tests.append(replace(old_test, before=None))
+        else:
+            keeps_old = best and old_test.points > new_test.points
+            tests.append(replace(old_test if keeps_old else new_test, before=points_before.get(old_test.id)))
     chosen_ids = {test.id for test in new.tests}
     is_whole = all(test.ran or test.id in chosen_ids for test in tests)
-    told = new if new.outcome != "graded" or is_whole else old
+    outcome_from = new if new.outcome != "graded" or is_whole else old
     version = new.version if all(test.id in chosen_ids for test in tests) else _versions(old, new)
-    return replace(new, outcome=told.outcome, note=told.note, tests=tests, version=version, repeated=True)
+    return replace(
+        new, outcome=outcome_from.outcome, note=outcome_from.note, tests=tests, version=version, repeated=True
+    )
 
 
 def _versions(old: Results, new: Results) -> str:
+    """Return the versions of both results, each once, separated by spaces."""
     return " ".join(dict.fromkeys(f"{old.version} {new.version}".split()))

@@ -17,7 +17,7 @@ from labs.grade.ledger.grades import catalogue_points, is_hidden
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.old_suites import RELEASED_SIZES
 from labs.runner.selection import catalogue
-from labs.scoring.results import Attempt
+from labs.scoring.results import Attempt, Points
 from labs.support.paths import root, short
 from labs.support.usage import BadUsage
 
@@ -26,83 +26,89 @@ def selected(course: Course, selection: Selection) -> list[Attempt]:
     """Return the tests that a selection means today. Raises `BadUsage`."""
     hidden = hidden_files(course, Path(selection.hidden) if selection.hidden else None)
     tests = catalogue(course, (*selection.labs, *hidden), selection.keyword, selection.original)
-    return [test for test in tests if not selection.only or {test.suite, _name(test)}.intersection(selection.only)]
+    if not selection.only:
+        return tests
+    return [test for test in tests if test.suite in selection.only or _name(test) in selection.only]
 
 
-def today(course: Course, opened: JournalHeader, hidden: Path | None = None) -> JournalHeader:
+def today(course: Course, stored: JournalHeader, hidden: Path | None = None) -> JournalHeader:
     """Return the header of a folder with today's tests and points, and these hidden tests. Raises `BadUsage`."""
-    selection = opened.selection or _inferred(opened.catalogue)
-    selection = replace(selection, hidden=str(hidden.resolve())) if hidden else selection
+    selection = stored.selection or _inferred(stored.catalogue)
+    if hidden:
+        selection = replace(selection, hidden=str(hidden.resolve()))
     tests = selected(course, selection)
     if not tests:
         raise BadUsage("none of the graded tests exists any more. Grade the class into another --out")
-    settings = replace(opened.settings, tests=tuple(test.test for test in tests))
+    settings = replace(stored.settings, tests=tuple(test.test for test in tests))
     return JournalHeader(settings, tests, now(), selection, os.environ.get(VARIABLE, ""))
 
 
 def _inferred(tests: list[Attempt]) -> Selection:
-    """Return the selection of a release's folder: the suites that were graded as a whole, and the other tests."""
-    whole = []
-    for suite, sizes in RELEASED_SIZES.items():
+    """Infer the selection, which earlier releases did not record: the whole suites, and the tests of the others."""
+    whole_suites = []
+    for suite, points_by_size in RELEASED_SIZES.items():
         public = [test for test in tests if test.suite == suite and not is_hidden(test.test)]
-        if len(public) >= max(sizes) or sizes.get(len(public)) == catalogue_points(public):
-            whole.append(suite)
-    hidden = next((str(Path(test.test).parent) for test in tests if is_hidden(test.test)), None)
+        if len(public) >= max(points_by_size) or points_by_size.get(len(public)) == catalogue_points(public):
+            whole_suites.append(suite)
+    single_tests = [_name(test) for test in tests if test.suite not in whole_suites]
+    hidden_tests = [test.test for test in tests if is_hidden(test.test)]
+    hidden = str(Path(hidden_tests[0]).parent) if hidden_tests else None
     suites = tuple(dict.fromkeys(test.suite for test in tests))
-    return Selection(suites, None, hidden, (*whole, *(_name(test) for test in tests if test.suite not in whole)))
+    return Selection(suites, keyword=None, hidden=hidden, only=(*whole_suites, *single_tests))
 
 
 def _name(test: Attempt) -> str:
     return f"{test.suite}::{test.test.rpartition('::')[2]}"
 
 
-def check_same(course: Course, opened: JournalHeader, asked: JournalHeader, commands: Commands) -> None:
+def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, commands: Commands) -> None:
     """Raise `BadUsage` unless a call asks for the tests and options of this folder. Mention changed tests."""
     settings, out = asked.settings, commands.out
-    if _selects_the_same(course, opened, asked):
-        settings = replace(settings, tests=opened.settings.tests)
-    if (
-        opened.settings != settings
-        and asked.selection
-        and asked.selection.hidden
-        and not any(map(is_hidden, opened.settings.tests))
-    ):
-        again = commands.regrade(f"--tests {shlex.quote(short(Path(asked.selection.hidden)))}")
+    if _selects_the_same(course, stored, asked):
+        settings = replace(settings, tests=stored.settings.tests)
+    hidden = asked.selection.hidden if asked.selection else None
+    had_hidden_tests = any(is_hidden(test) for test in stored.settings.tests)
+    if stored.settings != settings and hidden and not had_hidden_tests:
+        again = commands.regrade(f"--tests {shlex.quote(short(Path(hidden)))}")
         raise BadUsage(f"{out} was graded without these hidden tests. To add them for the whole class: {again}")
-    if opened.settings != settings:
+    if stored.settings != settings:
         raise BadUsage(
             f"the submissions in {out} are graded by other tests or options "
-            f"({_differences(opened.settings, settings)}): use the same again, or another --out"
+            f"({_differences(stored.settings, settings)}): use the same again, or another --out"
         )
-    if differ(opened, asked):
-        print(kept(opened, commands))
+    if differ(stored, asked):
+        print(kept(stored, commands))
 
 
-def _selects_the_same(course: Course, opened: JournalHeader, asked: JournalHeader) -> bool:
-    old, new = set(opened.settings.tests), set(asked.settings.tests)
-    if old == new or (opened.selection and opened.selection == asked.selection):
+def _selects_the_same(course: Course, stored: JournalHeader, asked: JournalHeader) -> bool:
+    old, new = set(stored.settings.tests), set(asked.settings.tests)
+    if old == new or (stored.selection and stored.selection == asked.selection):
         return True
-    if opened.selection is None and asked.selection and asked.selection.keyword and old < new:
-        return True  # the -k of a release's folder is not known, and it may match more tests today
-    return new == set(today(course, opened).settings.tests)
+    if stored.selection is None and asked.selection and asked.selection.keyword and old < new:
+        return True  # earlier releases did not record their -k, and it may match more tests today
+    return new == set(today(course, stored).settings.tests)
 
 
 def differ(one: JournalHeader, other: JournalHeader) -> bool:
     """Whether two headers have different scales."""
-    first, second = ({(test.test, test.points, test.essential) for test in each.catalogue} for each in (one, other))
-    return first != second
+    return _scale_of(one) != _scale_of(other)
+
+
+def _scale_of(header: JournalHeader) -> set[tuple[str, Points, bool]]:
+    return {(test.test, test.points, test.essential) for test in header.catalogue}
 
 
 def described(header: JournalHeader) -> str:
     """Return the size of a scale in words."""
     tests = header.catalogue
-    return f"{len(tests)} test{'s' * (len(tests) != 1)} with {catalogue_points(tests)} points"
+    noun = "test" if len(tests) == 1 else "tests"
+    return f"{len(tests)} {noun} with {catalogue_points(tests)} points"
 
 
-def kept(opened: JournalHeader, commands: Commands) -> str:
+def kept(stored: JournalHeader, commands: Commands) -> str:
     """Explain that a folder keeps its scale."""
     return (
-        f"The tests or their points have changed, but this folder keeps its {described(opened)}. "
+        f"The tests or their points have changed, but this folder keeps its {described(stored)}. "
         f"To bring the whole class to today's (with --points, no test runs again): {commands.regrade()}"
     )
 
@@ -113,17 +119,38 @@ def name(course: Course, header: JournalHeader) -> str:
     The name chooses the column of the class list. So a part of a lab must never have the name of the lab.
     """
     selection, tests = header.selection or Selection(()), header.catalogue
-    single = {word.lower() for test in tests for word in (test.title, test.test.rpartition("::")[2])}
-    is_part = any(target.partition("::")[2].lower() not in ("", *single) for target in selection.labs)
-    if is_part or any(target in course.settings.checkpoints for target in selection.labs):
-        return " ".join(selection.labs)
+    targets = selection.labs
+    if _selects_part_or_rule(targets, tests) or any(target in course.settings.checkpoints for target in targets):
+        return " ".join(targets)
+    partial_labs = _partly_graded_labs(course, selection, tests)
+    names = " ".join(dict.fromkeys(test.suite if test.lab in partial_labs else test.lab for test in tests))
+    return " ".join(targets) if names in partial_labs else names  # a suite may have the name of its lab
+
+
+def _selects_part_or_rule(targets: Iterable[str], tests: list[Attempt]) -> bool:
+    """Whether a target has something after its `::` that is neither the title nor the name of a test."""
+    titles = {test.title.lower() for test in tests}
+    names = {test.test.rpartition("::")[2].lower() for test in tests}
+    endings = {target.partition("::")[2].lower() for target in targets}
+    return bool(endings - titles - names - {""})
+
+
+def _partly_graded_labs(course: Course, selection: Selection, tests: list[Attempt]) -> set[str]:
+    """Return the labs of these tests that may have been selected only in part."""
+    labs = {test.lab for test in tests}
     suites = {test.suite for test in tests}
-    parts = {test.lab for test in tests if not suites.issuperset(suite.name for suite in course.find_suites(test.lab))}
-    wholes = {*course.packages, *(name for lab in course.labs for name in lab.names)}
-    if selection.keyword or not wholes.issuperset(selection.labs):
-        parts |= {test.lab for test in tests if selection.keyword or test.lab not in selection.labs}
-    names = " ".join(dict.fromkeys(test.suite if test.lab in parts else test.lab for test in tests))
-    return " ".join(selection.labs) if names in parts else names  # a suite may have the name of its lab
+    partial = set()
+    for test in tests:
+        if any(suite.name not in suites for suite in course.find_suites(test.lab)):
+            partial.add(test.lab)
+    if selection.keyword:
+        return labs
+    names_of_whole_labs = set(course.packages)
+    for lab in course.labs:
+        names_of_whole_labs.update(lab.names)
+    if not names_of_whole_labs.issuperset(selection.labs):
+        partial |= labs - set(selection.labs)
+    return partial
 
 
 def hidden_files(course: Course, folder: Path | None) -> list[str]:
@@ -145,16 +172,19 @@ def hidden_files(course: Course, folder: Path | None) -> list[str]:
 def check_hidden(course: Course, tests: Iterable[Attempt]) -> None:
     """Raise `BadUsage` if one of these tests is hidden and no longer exists."""
     wanted = {test.test for test in tests if is_hidden(test.test)}
-    there = catalogue(course, hidden_files(course, Path(min(wanted)).parent)) if wanted else []
-    if missing := wanted - {test.test for test in there}:
+    existing = catalogue(course, hidden_files(course, Path(min(wanted)).parent)) if wanted else []
+    if missing := wanted - {test.test for test in existing}:
         raise BadUsage(f"the hidden test {min(missing)} is gone. A full lab regrade brings the class to today's tests")
 
 
 def _differences(old: Settings, new: Settings) -> str:
-    told = []
+    differences = []
     for name in old.__struct_fields__:
         before, after = getattr(old, name), getattr(new, name)
-        if before != after:
-            said = (f"{len(before)} tests", f"{len(after)}") if name == "tests" else (f"--{name} {before}", f"{after}")
-            told.append(f"{said[0]} there, {said[1]} here")
-    return "; ".join(told)
+        if before == after:
+            continue
+        if name == "tests":
+            differences.append(f"{len(before)} tests there, {len(after)} here")
+        else:
+            differences.append(f"--{name} {before} there, {after} here")
+    return "; ".join(differences)

@@ -1,6 +1,6 @@
-"""Signs that a command has a time or a class list of another lab. This module has no clock and no IO.
+"""Signs that staff have used the due date or the class list of another lab. This module has no clock and no IO.
 
-They are about the whole class. `questions` has those about one student.
+These signs are about the whole class. `questions` has those about one student.
 """
 
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.rules import Ledger
 
 FEW: Final = 2
-"""So few hand-ins can all be late, or all be early, by chance."""
+"""Up to this many hand-ins can all be late, or all be early, by chance."""
 
 
 class Sign(NamedTuple):
@@ -21,7 +21,7 @@ class Sign(NamedTuple):
 
     text: str
     answer: str = ""
-    """The options of `lab regrade` that say all is right. Without them, only the command that causes it shows it."""
+    """The options of `lab regrade` that dismiss the sign. If it has none, only the command that causes it shows it."""
 
 
 def signs(before: Ledger, after: Ledger, changed: list[GradeChange]) -> Iterator[Sign]:
@@ -32,22 +32,25 @@ def signs(before: Ledger, after: Ledger, changed: list[GradeChange]) -> Iterator
     deadline = after.deadline
     if not deadline.due:
         return
-    is_new = before.deadline.due != deadline.due
-    if is_new and before.deadline.due and changed and _hand_ins(after) > _hand_ins(before):
+    due_has_changed = before.deadline.due != deadline.due
+    if due_has_changed and before.deadline.due and changed and _count_hand_ins(after) > _count_hand_ins(before):
         yield Sign("This command has both added work and moved the due date. Was it meant for another --out?")
     is_confirmed = after.confirmed_due == deadline.due
-    if is_new or not is_confirmed:
+    if due_has_changed or not is_confirmed:
         answer = "" if is_confirmed else option("due", deadline.due_with_zone)
         yield from (Sign(text, answer) for text in _about_due_date(after))
 
 
 def _about_due_date(ledger: Ledger) -> Iterator[str]:
     """Compare the due date with the times that platforms and class lists give."""
-    deadline, times, teams = ledger.deadline, [], 0
-    for student, *_ in by_team(ledger.students.values(), lambda student: student.work):
-        theirs = [work.time or student.clues_of(work).listed for work in student.history]
-        times += [deadlines.shown(time, deadline) for time in theirs if time]
-        if any(theirs):
+    deadline = ledger.deadline
+    times = []
+    teams = 0  # those that have a hand-in with a time
+    for members in by_team(ledger.students.values(), lambda student: student.work):
+        student = members[0]
+        team_times = [work.time or student.clues_of(work).listed for work in student.history]
+        times += [deadlines.shown(time, deadline) for time in team_times if time]
+        if any(team_times):
             teams += 1
     if teams < 2:
         return
@@ -60,5 +63,5 @@ def _about_due_date(ledger: Ledger) -> Iterator[str]:
         yield f"The last hand-in with a time is from {last}. Do the due date and the class list fit this lab?"
 
 
-def _hand_ins(ledger: Ledger) -> int:
+def _count_hand_ins(ledger: Ledger) -> int:
     return sum(len(student.history) for student in ledger.students.values())

@@ -25,21 +25,22 @@ class Student:
     """All hand-ins, in the order in which they were found. They are numbered from 1."""
     places: Mapping[str, Work] = field(default_factory=dict)
     """The last hand-in from each source."""
-    found: Mapping[int, float] = field(default_factory=dict)
+    found_at: Mapping[int, float] = field(default_factory=dict)
     """When each hand-in was first found."""
     times: Mapping[int, str] = field(default_factory=dict)
     """The times that staff have named for hand-ins."""
     used_times: frozenset[str] = frozenset()
     """All times that staff have ever named for this student."""
     confirmed: frozenset[int] = frozenset()
-    """The hand-ins whose time staff have named on its own, and not only along with new work."""
+    """The hand-ins whose time staff have named after they were recorded, and not only in the call that found them."""
     clues: Mapping[int, Clues] = field(default_factory=dict)
     """What else is known about the time of each hand-in."""
     shelved: Mapping[str, Results] = field(default_factory=dict)
-    """The results of hand-ins that no longer count, by digest. A regrade outdates them."""
+    """The results of hand-ins that no longer count, by digest. A regrade discards them."""
     last_grade: Grade | None = None
     """The grade before the work changed."""
     is_chosen: bool = False
+    """Whether staff have chosen the hand-in that counts."""
     question: str = ""
     """Why another hand-in should perhaps count, or ""."""
     extension: Extension | None = None
@@ -66,7 +67,7 @@ class Student:
 
     @property
     def uploads_without_files(self) -> list[str]:
-        """The times of the uploads that a platform has only listed."""
+        """The times of the uploads that a platform lists, but whose files were not in its download."""
         known = {work.time for work in self.history if work.time}
         return sorted(time for time in self.clues_of(self.work).other_uploads if time not in known)
 
@@ -80,7 +81,7 @@ class Student:
             return
         number = hand_ins.number_of(work, self.history) or len(self.history) + 1
         self.history = (*self.history[: number - 1], work, *self.history[number:])
-        self.found = {number: time, **self.found}
+        self.found_at = {number: time, **self.found_at}  # an earlier entry stays
         if work.dated:
             self.times = {number: work.dated, **self.times}
             self.used_times |= {work.dated}
@@ -89,35 +90,37 @@ class Student:
         """Let this work count."""
         is_other = not hand_ins.are_same(work, self.work)
         if is_other or is_chosen:
-            is_back = (
-                work.platform is None
-                and not is_chosen
-                and work.source not in self.places
-                and work.team == self.work.team
-            )
-            number = hand_ins.number_of(work, self.history)
-            self.question = f"an earlier release let hand-in {number} replace later work" * bool(
-                is_back and number and self.work.digest
-            )
+            self.question = "" if is_chosen else self._question_about_going_back(work)
             self.is_chosen = is_chosen
         if work.content != self.work.content:
-            self.shelved = {**self.shelved, self.work.digest: self.results} if self.results else self.shelved
-            kept = self.shelved.get(work.digest) if is_chosen else None
-            self.results = kept if kept and kept.version == (self.results or kept).version else None
+            self._switch_results(work, is_chosen)
             self.before = self.released = None
         if work.source and not is_chosen and (is_other or work.source not in self.places):
             self.places = {**self.places, work.source: work}
         self.work = work
         self.remember(work, time)
 
+    def _question_about_going_back(self, work: Work) -> str:
+        """Return a question if an earlier release let this known hand-in count again, from a new source, or else ""."""
+        if work.platform is not None or work.source in self.places or work.team != self.work.team:
+            return ""
+        number = hand_ins.number_of(work, self.history)
+        if number and self.work.digest:
+            return f"an earlier release let hand-in {number} replace later work"
+        return ""
+
+    def _switch_results(self, work: Work, is_chosen: bool) -> None:
+        """Shelve the current results. Chosen work gets its own back, unless the tests have another version now."""
+        if self.results:
+            self.shelved = {**self.shelved, self.work.digest: self.results}
+        kept = self.shelved.get(work.digest) if is_chosen else None
+        is_outdated = kept and self.results and kept.version != self.results.version
+        self.results = None if is_outdated else kept
+
     def check_old_choice(self) -> None:
         """Ask staff if an earlier release has let work without this lab replace work that had points."""
-        has_none = not any(test.ran for test in self.tests) and self.work.digest
-        if (
-            self.work.platform is None
-            and has_none
-            and not self.is_chosen
-            and self.last_grade
-            and self.last_grade.points
-        ):
+        is_from_release = self.work.platform is None
+        lacks_lab = self.work.digest and not any(test.ran for test in self.tests)
+        had_points = self.last_grade and self.last_grade.points
+        if is_from_release and lacks_lab and had_points and not self.is_chosen:
             self.question = "an earlier release let work without this lab replace work that had points"

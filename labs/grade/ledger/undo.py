@@ -21,7 +21,7 @@ GIVEN_BACK: Final = "points from before the regrade"
 
 
 class Undo(NamedTuple):
-    """The way back."""
+    """The commands that bring back earlier grades."""
 
     commands: list[str]
     """The options of each `lab regrade`, in their order."""
@@ -51,68 +51,82 @@ class _CommandTester:
 
 
 def undo(before: Ledger, after: Ledger, old: dict[str, Grade], new: dict[str, Grade]) -> Undo:
-    """Return the way from the grades `new` of the ledger `after` back to the grades `old` of the ledger `before`."""
-    found = Undo([], [])
+    """Return the commands that turn the `new` grades back into the `old` ones.
+
+    The `old` grades are those of the ledger `before`, and the `new` ones are those of `after`.
+    """
+    way_back = Undo([], [])
     if before.deadline != after.deadline:
-        found.commands.append(decisions.deadline_options(before.deadline))
+        way_back.commands.append(decisions.deadline_options(before.deadline))
     for members in by_team(new.values(), lambda grade: grade):
-        trial = _CommandTester(after.of(grade.id for grade in members).after(before.deadline))
-        if differing := trial.differing(old):
-            _take_back(trial, before, old, [new[name] for name in differing])
-            if trial.differing(old):
-                found.left.extend(differing)
+        team_ledger = after.of(grade.id for grade in members)
+        tester = _CommandTester(team_ledger.after(before.deadline))
+        if differing := tester.differing(old):
+            _take_back(tester, before, old, [new[name] for name in differing])
+            if tester.differing(old):
+                way_back.left.extend(differing)
             else:
-                found.commands.extend(trial.commands)
-    return found
+                way_back.commands.extend(tester.commands)
+    return way_back
 
 
-def _take_back(trial: _CommandTester, before: Ledger, earlier: dict[str, Grade], grades: list[Grade]) -> None:
+def _take_back(tester: _CommandTester, before: Ledger, earlier: dict[str, Grade], grades: list[Grade]) -> None:
     """Try to give the members with these grades their earlier hand-in, decisions and points."""
     first = earlier[grades[0].id]
     # A choice is for the whole team, so all members must have had this work.
-    all_had_it = all(name in earlier and earlier[name].digest == first.digest for name in trial.ledger.students)
+    all_had_it = all(name in earlier and earlier[name].digest == first.digest for name in tester.ledger.students)
     if first.number != grades[0].number and first.digest and all_had_it:
-        _choose(trial, first)
+        _choose(tester, first)
     for new in grades:
         old = earlier[new.id]
         if before.deadline.due:
-            for options, fact in _earlier_times(before, trial.ledger, old.id):
-                trial.run(old.id, options, fact)
-        for adjustment in _earlier_corrections(before, trial.ledger, old.id):
-            trial.correct(adjustment, new)
-        now = rules.grade(trial.ledger, old.id)
-        if now and now.digest == old.digest and points(now.tests) < points(old.tests):
-            others = sum(each.points for each in (*now.corrections, now.penalty) if each and each.reason != GIVEN_BACK)
-            missing = rounded(old.points - points(now.tests) - others)
-            trial.correct(Adjustment(old.id, GIVEN_BACK, missing, now.max_points), now)
+            for options, fact in _earlier_times(before, tester.ledger, old.id):
+                tester.run(old.id, options, fact)
+        for adjustment in _earlier_corrections(before, tester.ledger, old.id):
+            tester.correct(adjustment, new)
+        _give_back_points(tester, old)
 
 
-def _choose(trial: _CommandTester, old: Grade) -> None:
-    student = trial.ledger.students[old.id]
+def _give_back_points(tester: _CommandTester, old: Grade) -> None:
+    """If the same files now get fewer points from the tests, add a correction that restores the old total."""
+    current = rules.grade(tester.ledger, old.id)
+    if current and current.digest == old.digest and points(current.tests) < points(old.tests):
+        corrections = [*current.corrections, current.penalty]
+        other_points = sum(each.points for each in corrections if each and each.reason != GIVEN_BACK)
+        missing = rounded(old.points - points(current.tests) - other_points)
+        tester.correct(Adjustment(old.id, GIVEN_BACK, missing, current.max_points), current)
+
+
+def _choose(tester: _CommandTester, old: Grade) -> None:
+    student = tester.ledger.students[old.id]
     work = student.history[old.number - 1]
     if work.platform is None:  # an earlier release may not have kept its files
         return
-    trial.run(old.id, f"--choose {old.number}", decisions.choice(trial.ledger, work, trial.ledger.students, 0.0))
+    tester.run(old.id, f"--choose {old.number}", decisions.choice(tester.ledger, work, tester.ledger.students, 0.0))
     if student.results is None and (results := student.shelved.get(work.digest)):
-        trial.ledger.note(Tested(list(trial.ledger.students), results, 0.0))  # the command runs these tests again
+        tester.ledger.note(Tested(list(tester.ledger.students), results, 0.0))  # the command runs these tests again
 
 
 def _earlier_times(before: Ledger, after: Ledger, name: str) -> Iterator[tuple[str, Dated]]:
-    earlier, now = before.students[name], after.students[name]
-    if decisions.extension_option(earlier.extension) != decisions.extension_option(now.extension):
+    """Yield the options and the facts that restore a student's extension and the time that staff had named."""
+    earlier, current = before.students[name], after.students[name]
+    if decisions.extension_option(earlier.extension) != decisions.extension_option(current.extension):
         extension = replace(earlier.extension, team="") if earlier.extension else Extension(name, 0.0, "", "")
         yield decisions.extension_option(extension), Dated([extension], {}, 0.0)
-    time = earlier.times.get(now.number, "")
+    time = earlier.times.get(current.number, "")
     is_refused = time and deadlines.has_wrong_year(time, before.deadline)
-    if time != now.times.get(now.number, "") and not is_refused:
+    if time != current.times.get(current.number, "") and not is_refused:
         yield option("handed-in", time or "none"), Dated([], {name: time}, 0.0)
 
 
 def _earlier_corrections(before: Ledger, after: Ledger, name: str) -> list[Adjustment]:
     """Return the corrections that replace those which have changed. One of 0 points removes a new one."""
-    had, has = (
-        {reason_key(reason): each for reason, each in ledger.students[name].adjustments.items() if each.points}
-        for ledger in (before, after)
-    )
-    wanted = {key: replace(each, points=0) for key, each in has.items()} | had
-    return [each for key, each in wanted.items() if key not in has or has[key].amount != each.amount]
+    old, new = _corrections_by_reason(before, name), _corrections_by_reason(after, name)
+    removals = {key: replace(each, points=0) for key, each in new.items()}
+    wanted = removals | old
+    return [each for key, each in wanted.items() if key not in new or new[key].amount != each.amount]
+
+
+def _corrections_by_reason(ledger: Ledger, name: str) -> dict[str, Adjustment]:
+    adjustments = ledger.students[name].adjustments
+    return {reason_key(reason): each for reason, each in adjustments.items() if each.points}

@@ -1,6 +1,6 @@
 """The files, pages and lines that show the grades.
 
 * `publishing`: Writes the `result_files`, and prints the `summary`.
-* `classpage`, `studentpage`: The pages. They share their `look`.
+* `classpage`, `studentpage`: The HTML pages. `look` has what they share.
 * `gradescope`, `classroom`: The results of an autograder, for Gradescope and for GitHub.
 """

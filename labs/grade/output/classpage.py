@@ -1,7 +1,7 @@
 """The page of a class: the distribution of points, the tests that fail most, all grades, and how long it took."""
 
 import statistics
-from typing import Final
+from typing import Final, NamedTuple
 
 from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.grades import OUTCOMES, ClassResult, Effort, Grade, TestGrade
@@ -19,15 +19,18 @@ def page(result: ClassResult, students: str) -> str:
     teams = by_team(result.submissions, lambda grade: grade)
     works = [members[0] for members in teams]
     has_teams = any(grade.team for grade in result.submissions)
+    noun = "student" if has_teams else "submission"
+    if count != 1:
+        noun += "s"
     return render(
         "grade/output/classpage.html",
-        title=f"{result.lab}: {count} {'student' if has_teams else 'submission'}{'' if count == 1 else 's'}",
+        title=f"{result.lab}: {count} {noun}",
         result=result,
         students=students,
         tiles=_tiles(result),
         steps=_distribution(result),
         failing=_failing(works),
-        limited=[(members, score) for members in teams for score in by_suite(members[0].tests) if _is_limited(score)],
+        limited=_limited_suites(teams),
         has_teams=has_teams,
         essential_rule=ESSENTIAL_RULE,
         named=any(grade.name != grade.id for grade in result.submissions),
@@ -39,6 +42,14 @@ def page(result: ClassResult, students: str) -> str:
     )
 
 
+def _limited_suites(teams: list[list[Grade]]) -> list[tuple[list[Grade], SuiteScore]]:
+    """Return each suite that an essential test limits, together with the team whose suite it is."""
+    limited = []
+    for members in teams:
+        limited += [(members, score) for score in by_suite(members[0].tests) if _is_limited(score)]
+    return limited
+
+
 def _is_limited(score: SuiteScore) -> bool:
     """Whether an essential test has failed, or costs points because it did not run."""
     return score.points < score.earned or any(test.status == "failed" for test in score.failed_essential)
@@ -46,13 +57,13 @@ def _is_limited(score: SuiteScore) -> bool:
 
 def _tiles(result: ClassResult) -> list[tuple[str, str]]:
     """Return the most important figures, each with its caption."""
-    there = result.handed_in_points
+    points = result.handed_in_points
     tiles = []
-    if there:
+    if points:
         tiles = [
-            (f"{statistics.median(there):g}", "median points"),
-            (f"{statistics.mean(there):.1f}", "average points"),
-            (f"{min(there):g} to {max(there):g}", "lowest and highest points"),
+            (f"{statistics.median(points):g}", "median points"),
+            (f"{statistics.mean(points):.1f}", "average points"),
+            (f"{min(points):g} to {max(points):g}", "lowest and highest points"),
         ]
     for outcome in OUTCOMES:
         number = sum(grade.outcome == outcome for grade in result.submissions)
@@ -74,24 +85,32 @@ def _distribution(result: ClassResult) -> list[int]:
     """Return the number of submissions in each bar of the distribution."""
     counts = [0] * (BINS + 1)
     for points in result.handed_in_points:
-        counts[min(BINS, int(BINS * points / result.max_points)) if result.max_points else 0] += 1
+        bar = int(BINS * points / result.max_points) if result.max_points else 0
+        counts[min(bar, BINS)] += 1
     return counts
 
 
-def _failing(works: list[Grade]) -> list[tuple[TestGrade, int, int]]:
-    """Return the failed tests, worst first.
+class _FailingTest(NamedTuple):
+    """A test, with the numbers of submissions that failed it and that ran it."""
 
-    With each test, return how many submissions failed it, and how many ran it.
-    """
+    test: TestGrade
+    failures: int
+    runs: int
+
+
+def _failing(works: list[Grade]) -> list[_FailingTest]:
+    """Return the failed tests, worst first."""
     runs: dict[str, list[TestGrade]] = {}
     for grade in works:
         for test in grade.tests:
             if test.ran:
                 runs.setdefault(test.id, []).append(test)
-    counted = [
-        (tests[0], sum(test.status in ("failed", "error") for test in tests), len(tests)) for tests in runs.values()
-    ]
-    return sorted((each for each in counted if each[1]), key=lambda each: -each[1] / each[2])
+    failing = []
+    for tests in runs.values():
+        failures = sum(test.status in ("failed", "error") for test in tests)
+        if failures:
+            failing.append(_FailingTest(tests[0], failures, len(tests)))
+    return sorted(failing, key=lambda each: each.failures / each.runs, reverse=True)
 
 
 def _graded_in(effort: Effort, works: list[Grade]) -> list[Grade]:

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from labs.grade.ledger.grades import UNJUDGED, Grade
 from labs.grade.output import look
-from labs.scoring.points import by_suite
+from labs.scoring.points import SuiteScore, by_suite
 from labs.scoring.results import Status
 from labs.support.usage import BadUsage
 
@@ -51,15 +51,7 @@ def classroom50(grade: Grade, environment: Mapping[str, str]) -> dict[str, Any]:
 
     It takes only whole points, and the score must be the sum of the rows. So each suite is one row, and is rounded up.
     """
-    rows: list[dict[str, Any]] = [
-        {
-            "test-name": score.suite + " (inconclusive)" * any(test.status == "inconclusive" for test in score.tests),
-            "passed": score.points == score.max_points,
-            "score": math.ceil(score.points),
-            "max-score": math.ceil(score.max_points),
-        }
-        for score in by_suite(grade.tests)
-    ]
+    rows = [_classroom50_row(score) for score in by_suite(grade.tests)]
     return {
         "schema": "classroom50/result/v1",
         **{field: environment[name] for field, name in IDENTITY.items()},
@@ -71,10 +63,20 @@ def classroom50(grade: Grade, environment: Mapping[str, str]) -> dict[str, Any]:
     }
 
 
+def _classroom50_row(score: SuiteScore) -> dict[str, Any]:
+    is_inconclusive = any(test.status == "inconclusive" for test in score.tests)
+    return {
+        "test-name": f"{score.suite} (inconclusive)" if is_inconclusive else score.suite,
+        "passed": score.points == score.max_points,
+        "score": math.ceil(score.points),
+        "max-score": math.ceil(score.max_points),
+    }
+
+
 def results(grade: Grade) -> dict[str, Any]:
     """Return the results for the action autograding-grading-reporter, which workflows of earlier handouts use.
 
-    The action adds up the tests itself. So the points that a failed essential test costs are its negative score.
+    The action adds up the tests itself. So a failed essential test gets a negative score: the points that it costs.
     """
     limited = [score for score in by_suite(grade.tests) if score.failed_essential]
     lost = {score.failed_essential[0].id: score.earned - score.points for score in limited}
@@ -105,14 +107,14 @@ def summary(grade: Grade) -> str:
         lines += [_plain(grade.remarks), ""]
     lines += ["| | Test | Points | |", "|---|---|---|---|"]
     for test in grade.tests:
-        sign = look.MARKS[test.status][0]
+        sign, _ = look.MARKS[test.status]
         lines.append(
             f"| {sign} | {test.suite}: {test.title} | {test.points:g}/{test.max_points} | {_plain(test.message)} |"
         )
     return "\n".join(lines) + "\n"
 
 
-def _plain(words: str) -> str:
+def _plain(text: str) -> str:
     """Escape a text from a submission, so that it cannot contain Markdown or HTML."""
-    shown = " ".join(words.split())[:SHOWN]
-    return "".join(f"&#{ord(each)};" if each in "\\`*_{}[]<>()#+-.!|~&@:" else each for each in shown)
+    shown = " ".join(text.split())[:SHOWN]
+    return "".join(f"&#{ord(char)};" if char in "\\`*_{}[]<>()#+-.!|~&@:" else char for char in shown)

@@ -36,7 +36,7 @@ def _headline(grade: Grade) -> str:
     passed = f"{grade.count('passed')} of {len(grade.tests)} tests passed"
     before = f"before: {grade.before:g} points" if grade.before is not None else ""
     unclear = f"{len(grade.unclear)} inconclusive: submit again, or ask staff to grade again" if grade.unclear else ""
-    return "\n".join(filter(None, (grade.remarks, passed, unclear, before)))
+    return "\n".join(line for line in (grade.remarks, passed, unclear, before) if line)
 
 
 def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
@@ -44,7 +44,7 @@ def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
     numbers = dict.fromkeys(suites, 0)
     for test in grade.tests:
         numbers[test.suite] += 1
-        told: dict[str, Any] = {
+        entry: dict[str, Any] = {
             "name": f"{test.suite}: {test.title}",
             "number": f"{suites.index(test.suite) + 1}.{numbers[test.suite]}",
             "output": _output(test),
@@ -53,10 +53,11 @@ def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
             "visibility": "visible",
         }
         if test.status in STATUSES:
-            told |= {"status": STATUSES[test.status], "score": test.points, "max_score": test.max_points}
+            entry |= {"status": STATUSES[test.status], "score": test.points, "max_score": test.max_points}
         else:  # Gradescope shows every score below the maximum as a failure, so the name carries the points
-            told["name"] += f" ({look.MARKS[test.status][1]}: {test.points:g} of {test.max_points} points)"
-        yield told
+            _, description = look.MARKS[test.status]
+            entry["name"] += f" ({description}: {test.points:g} of {test.max_points} points)"
+        yield entry
 
 
 def _output(test: TestGrade) -> str:

@@ -18,7 +18,7 @@ from labs.support.usage import INCONCLUSIVE, PASSED
 
 def class_result(journal: Journal) -> ClassResult:
     """Compute all grades of a folder."""
-    header = journal.opened
+    header = journal.header
     assert header, "a folder gets its scale before anything is graded"
     return ClassResult(
         version=VERSION,
@@ -47,26 +47,26 @@ def publish(
         result_files.write_student(out, grade, gradescope)
         old = journal.ledger.students[grade.id].released
         if old and (old.points, old.max_points) != (grade.points, grade.max_points):
-            told = (
+            message = (
                 f"{grade.id} had {old.points:g} of {old.max_points} points from an earlier release. "
                 f"By today's rules, these are {grade.points:g} of {grade.max_points}"
             )
-            console.print(Text(visible(told)), soft_wrap=True)
+            console.print(Text(visible(message)), soft_wrap=True)
     export = result_files.write_class(out, result, journal.column)
     summary.show(journal.course, console, result, commands, list(efforts), export)
     waiting = sorted(journal.ledger.students.keys() - {grade.id for grade in result.submissions})
     if waiting:
-        told = (
+        message = (
             f"Not graded yet, and so in none of the files: {shortened(', '.join(waiting))}. "
             f"To go on: {commands.go_on()}"
         )
-        console.print(Text(visible(told), "yellow"), soft_wrap=True)
+        console.print(Text(visible(message), "yellow"), soft_wrap=True)
     if overdue := _overdue(journal.ledger):
-        told = (
+        message = (
             f"No grade for {shortened(', '.join(overdue))}, whose due date has passed since the last download of the "
             "class. Grade a new one, or the same again if nothing has come"
         )
-        console.print(Text(visible(told), "yellow"), soft_wrap=True)
+        console.print(Text(visible(message), "yellow"), soft_wrap=True)
     grades = {grade.id: grade for grade in result.submissions}
     has_doubts = summary.show_decisions(console, commands, journal.last_listed, journal.ledger, grades)
     journal.mark_as_listed()
@@ -75,7 +75,7 @@ def publish(
 
 
 def _overdue(ledger: rules.Ledger) -> list[str]:
-    """Return the students whose work was awaited, and should be there by now."""
+    """Return the students whose work is still awaited, although their due date has passed by now."""
     return [
         name
         for name, student in ledger.students.items()

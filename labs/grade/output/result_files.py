@@ -100,12 +100,15 @@ def grade_book(result: ClassResult) -> str:
     head = ("id", "name", "points", "max_points", "percent", "outcome", "inconclusive", "before", "version", "note")
     table.writerow((*head, "days_late") if result.due else head)
     for grade in result.submissions:
-        share = f"{percent(grade.points, grade.max_points):.1f}" if grade.max_points else ""
+        points = share = ""
+        if not grade.is_pending:
+            points = f"{grade.points:g}"
+            share = f"{percent(grade.points, grade.max_points):.1f}" if grade.max_points else ""
         before = "" if grade.before is None else f"{grade.before:g}"
-        points, share = ("", "") if grade.is_pending else (f"{grade.points:g}", share)
         row = [grade.id, grade.name, points, str(grade.max_points), share, grade.outcome]
         row += [str(len(grade.unclear)), before, grade.version, " ".join(grade.remarks.split())]
-        row += ["" if grade.days_late is None else str(grade.days_late)] * bool(result.due)
+        if result.due:
+            row.append("" if grade.days_late is None else str(grade.days_late))
         table.writerow([spreadsheet.as_text(value) for value in row])
     return text.getvalue()
 
@@ -138,7 +141,7 @@ def _case(suite: ElementTree.Element, test: TestGrade) -> None:
     kind = {"failed": "failure", "error": "error", "inconclusive": "error", "skipped": "skipped"}.get(test.status)
     if kind:
         why = ElementTree.SubElement(case, kind, message=_xml(f"{test.status}: {test.title}"))
-        why.text = _xml("\n".join(filter(None, (test.message, test.where))))
+        why.text = _xml("\n".join(line for line in (test.message, test.where) if line))
 
 
 def _xml(text: str) -> str:

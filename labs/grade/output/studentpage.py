@@ -11,18 +11,18 @@ FEW: Final = 4
 """If a page has more failures than this, each explanation opens with a click."""
 
 
-def page(grade: Grade, above: str) -> str:
-    """Return the page. `above` is the address of the class's page."""
+def page(grade: Grade, class_page: str) -> str:
+    """Return the page. `class_page` is the address of the class's page."""
     name = grade.name if grade.name == grade.id else f"{grade.name} ({grade.id})"
     return render(
         "grade/output/studentpage.html",
         title=f"{name}: no grade yet" if grade.is_pending else f"{name}: {grade.points:g} of {grade.max_points} points",
         name=name,
-        above=above,
+        class_page=class_page,
         grade=grade,
         sentence=_sentence(grade),
         scores=by_suite(grade.tests),
-        few=len(grade.tests) - grade.count("passed", "skipped") <= FEW,
+        has_few_failures=len(grade.tests) - grade.count("passed", "skipped") <= FEW,
         marks=MARKS,
         clock=clock,
     )
@@ -35,7 +35,10 @@ def _sentence(grade: Grade) -> str:
     if grade.is_awaited:
         return f"You have no grade yet. Your work is due {grade.timing.own_due}."
     parts = [f"{each.points:+g} ({each.reason})" for each in (*grade.corrections, grade.penalty) if each]
-    share = f", which is {percent(grade.points, grade.max_points):g}%" * (grade.max_points not in (0, 100))
-    details = f": {points(grade.tests):g} from the tests, {', '.join(parts)}" * bool(parts)
+    sentence = f"You have {grade.points:g} of {grade.max_points} points"
+    if grade.max_points not in (0, 100):
+        sentence += f", which is {percent(grade.points, grade.max_points):g}%"
+    if parts:
+        sentence += f": {points(grade.tests):g} from the tests, {', '.join(parts)}"
     before = "" if grade.before in (None, grade.points) else f" Before the last change, you had {grade.before:g}."
-    return f"You have {grade.points:g} of {grade.max_points} points{share}{details}.{before}"
+    return f"{sentence}.{before}"

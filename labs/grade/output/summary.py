@@ -19,6 +19,7 @@ from labs.grade.ledger.undo import undo
 from labs.grade.output import result_files
 from labs.sandbox import layers
 from labs.scoring.points import percent
+from labs.scoring.results import Points
 from labs.support.paths import short
 from labs.support.text import counted, printable, shortened, visible
 
@@ -33,28 +34,22 @@ def show(
 ) -> None:
     """Print a summary in a few lines. `efforts` is empty if this call of the command has run no tests."""
     out = commands.out
-    count, all_points = len(result.submissions), sorted(result.handed_in_points)
-    if all_points:
-        middle = statistics.median(all_points)
-        told = f"{counted(count, 'submission')}, {counted(result.tests, 'test')}: "
-        told += f"{all_points[0]:g} to {all_points[-1]:g} of"
-        console.print(f"{told} {result.max_points} points, median {middle:g}", highlight=False, soft_wrap=True)
-        if result.original:
-            low, median, high = (percent(each, result.max_points) for each in (all_points[0], middle, all_points[-1]))
-            told = f"out of 100: {low:g} to {high:g}, median {median:g}. See the column percent of the grades"
-            console.print(told, highlight=False, soft_wrap=True)
+    count = len(result.submissions)
+    if all_points := sorted(result.handed_in_points):
+        for line in _about_points(result, all_points):
+            console.print(line, highlight=False, soft_wrap=True)
     for effort in efforts:
         console.print(Text(f"took {effort.seconds:.0f} s. {effort.limit}"), soft_wrap=True)
     missing = sorted({layer for grade in result.submissions for layer in grade.missing_layers})
     if missing:
         named = ", ".join(f"{layer} ({layers.MEANING[layer]})" for layer in missing)
-        told = f"the sandbox of this machine lacks {named}: {layers.consequence(missing)}. See docs/staff/sandbox.md"
-        console.print(told, style="yellow", soft_wrap=True)
+        message = f"the sandbox of this machine lacks {named}: {layers.consequence(missing)}. See docs/staff/sandbox.md"
+        console.print(message, style="yellow", soft_wrap=True)
     older = sum(bool(grade.digest) and not grade.version.endswith(version(course)) for grade in result.submissions)
     if older:
         again = commands.regrade("--dry-run")
-        told = f"{older} of {count} grades are from an older version. To see whose would change: {again}"
-        console.print(Text(told), soft_wrap=True)
+        message = f"{older} of {count} grades are from an older version. To see whose would change: {again}"
+        console.print(Text(message), soft_wrap=True)
     unclear = sum(bool(grade.unclear) for grade in result.submissions)
     if unclear:
         again = commands.regrade("--only inconclusive")
@@ -64,33 +59,46 @@ def show(
             soft_wrap=True,
         )
     if failed := [grade.id for grade in result.submissions if grade.harness_failed]:
-        told = (
+        message = (
             f"The harness failed for {shortened(', '.join(failed))}, so their points may be too low. The errors are in "
             f"their results. To grade again: {commands.regrade()}"
         )
-        console.print(Text(printable(told), "red"), soft_wrap=True)
+        console.print(Text(printable(message), "red"), soft_wrap=True)
     for line in _not_built(result):
         console.print(Text(printable(line), "yellow"), soft_wrap=True)
     if export:
-        console.print(Text("\n".join(map(visible, export.lines)), "yellow" * export.needs_attention), soft_wrap=True)
+        style = "yellow" if export.needs_attention else ""
+        console.print(Text("\n".join(map(visible, export.lines)), style), soft_wrap=True)
     elif unmatched := [grade.id for grade in result.submissions if grade.unmatched]:
         console.print(Text(visible(f"Not matched to one student: {', '.join(unmatched)}"), "yellow"), soft_wrap=True)
     files = {"grades": result_files.GRADES, "import": result_files.IMPORT, "page": result_files.CLASS_PAGE}
     if export and export.workbook:
         files["Excel"] = result_files.IMPORT_WORKBOOK
-    for what, name in files.items():
+    for label, name in files.items():
         if (out / name).is_file():
-            console.print(f"{what:<8}{short(out / name)}", soft_wrap=True)
+            console.print(f"{label:<8}{short(out / name)}", soft_wrap=True)
+
+
+def _about_points(result: ClassResult, sorted_points: list[Points]) -> Iterator[str]:
+    lowest, highest = sorted_points[0], sorted_points[-1]
+    median = statistics.median(sorted_points)
+    size = f"{counted(len(result.submissions), 'submission')}, {counted(result.tests, 'test')}"
+    yield f"{size}: {lowest:g} to {highest:g} of {result.max_points} points, median {median:g}"
+    if result.original:
+        low, middle, high = (percent(each, result.max_points) for each in (lowest, median, highest))
+        yield f"out of 100: {low:g} to {high:g}, median {middle:g}. See the column percent of the grades"
 
 
 def times_of(ledger: Ledger, student: Student) -> str:
     """Return a student's extension, the time of the hand-in and the days late, or "" if there is no due date."""
     if not ledger.deadline.due:
         return ""
-    timing, parts = rules.timing(ledger, student), []
+    timing = rules.timing(ledger, student)
+    parts = []
     if timing.extension:
         has_effect = timing.own_due != ledger.deadline.due
-        parts.append(f"extension {timing.extension_text}" + ("" if has_effect else ", which is not after the due date"))
+        warning = "" if has_effect else ", which is not after the due date"
+        parts.append(f"extension {timing.extension_text}{warning}")
     if student.work.digest:
         days = rules.arrival(ledger, student, student.number).days_late
         parts.append(f"handed in {timing.handed_in_text}")
@@ -105,7 +113,7 @@ def show_decisions(
     """Print what staff have to decide, and then the grades that change. Return whether anything needs attention.
 
     Every command ends with these lines. `new` has the grades of `after`, with their questions. A dry run has no
-    `commands`, because these need the facts that it leaves out.
+    `commands`, because the suggested commands would only work after its facts were saved.
     """
 
     def say(text: str, style: str = "") -> None:
@@ -122,7 +130,9 @@ def show_decisions(
             say(f"    if all is right: {commands.regrade(doubt.answer)}")
     has_questions = _show_questions(say, commands, after, new)
     if changed:
-        verb = "would change" if commands is None else "has changed" if len(changed) == 1 else "have changed"
+        verb = "has changed" if len(changed) == 1 else "have changed"
+        if commands is None:
+            verb = "would change"
         say(f"{counted(len(changed), 'grade')} {verb}:", "bold")
     elif old and commands and before is not after:
         say("No earlier grade has changed.")
@@ -142,16 +152,21 @@ def show_decisions(
 
 
 def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
-    is_new = before.deadline.due and before.deadline != after.deadline
-    if after.deadline.due or is_new:
+    has_changed = before.deadline.due and before.deadline != after.deadline
+    if after.deadline.due or has_changed:
         yield deadlines.described(after.deadline)
-    if is_new:
+    if has_changed:
         yield f"Before this command: {deadlines.described(before.deadline)}"
     present = (student for student in after.students.values() if not student.dropped)
     teams = by_team(present, lambda student: student.work)
-    if count := sum(any(rules.timing(after, each).is_assumed for each in members) for members in teams):
-        has, it = ("has", "it is") if count == 1 else ("have", "they are")
-        yield f"{counted(count, 'hand-in')} {has} no time. Nothing points to lateness, so {it} taken as in time."
+    count = 0
+    for members in teams:
+        if any(rules.timing(after, member).is_assumed for member in members):
+            count += 1
+    if count:
+        verb, subject = ("has", "it is") if count == 1 else ("have", "they are")
+        hand_ins = counted(count, "hand-in")
+        yield f"{hand_ins} {verb} no time. Nothing points to lateness, so {subject} taken as in time."
 
 
 def _show_questions(
@@ -162,8 +177,10 @@ def _show_questions(
     for name, student in sorted(ledger.students.items()):
         if name in grades:
             open_questions = grades[name].questions
+        elif commands or student.dropped:
+            open_questions = []
         else:
-            open_questions = [] if commands or student.dropped else list(questions.about_hand_ins(ledger, student))
+            open_questions = list(questions.about_hand_ins(ledger, student))
         for question in open_questions:
             has_questions = True
             say(f"Please decide: {name}: {question.text}", "yellow")
@@ -175,10 +192,11 @@ def _show_questions(
 
 def _from_to(change: changes.GradeChange) -> str:
     old, new = change.old, change.new
-    had = "no grade" if old.is_pending else f"{old.points:g}"
+    before = "no grade" if old.is_pending else f"{old.points:g}"
     if old.max_points != new.max_points and not old.is_pending:
-        had += f" of {old.max_points}"
-    return f"from {had} to " + ("no grade" if new.is_pending else f"{new.points:g} of {new.max_points}")
+        before += f" of {old.max_points}"
+    after = "no grade" if new.is_pending else f"{new.points:g} of {new.max_points}"
+    return f"from {before} to {after}"
 
 
 def _not_built(result: ClassResult) -> Iterator[str]:
