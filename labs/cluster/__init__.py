@@ -7,8 +7,8 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
   and `links`, and raises the `errors`.
 * `faults`: The odds that a message is lost, delayed, duplicated or reordered.
 * `traps`: Catch a single request or reply, and release, drop or repeat it later.
-* `sweep`: Stops each step of a solution in turn. `episodes` names and orders these runs, `episode_trap` stops the
-  step of one, and `playlist` plays them until enough have arisen.
+* `sweep`: Stops each step of a solution in turn. Each of these runs is an episode. `episodes` names and orders them,
+  `episode_trap` stops the step of one episode, and `playlist` chooses the episodes to play.
 * `grading`: The `@graded` decorator, with a test's part, points and time limit, and common assertions.
 * `last_look`: Asks the servers for their state after a test, for the lab's table.
 * `subjects`: Lets a test say what a failure is about.

@@ -52,10 +52,11 @@ class Stream(Actor):
 
     async def _append(self) -> None:
         while not self._stopped:
-            asked = self.cluster.now()
-            self._numbers[self.ck] = number = self._numbers.get(self.ck, 0) + 1
+            asked_at = self.cluster.now()
+            number = self._numbers.get(self.ck, 0) + 1
+            self._numbers[self.ck] = number
             await self.ck.append(self.key, f"{self.ck.name}:{number} ")
-            self.longest = max(self.longest, self.cluster.now() - asked)
+            self.longest = max(self.longest, self.cluster.now() - asked_at)
             self.answered += 1
             await self.cluster.sleep(self._every)
 

@@ -10,6 +10,7 @@ If servers have disks, a killed server also loses unsynced data, and disks becom
 
 from collections.abc import Sequence
 from dataclasses import asdict
+from itertools import product
 from random import Random
 from typing import Any, Final
 
@@ -20,6 +21,16 @@ from labs.cluster.faults import Faults
 Fault = list[Any]
 """One fault as a JSON value: its kind, its duration in seconds, and the servers or links. `[]` means no fault."""
 KINDS: Final = ("kill", "pause", "cut", "hold", "disturb")
+PACES: Final = (0.05, 0.1, 0.3)
+"""Each attack draws one of these as its typical time between two faults, in seconds."""
+GAP_EXPONENTS: Final = (-1.5, 0.5)
+"""The time between two faults is the pace times 10 to a power in this range: about 0.03 to 3 times the pace."""
+DURATION_EXPONENTS: Final = (-2.0, 0.0)
+"""A fault lasts 10 to a power in this range: 0.01 to 1 second."""
+LONGEST_DELAY: Final = 0.3
+"""The longest delay of a disturbed link or a slow disk, in seconds."""
+MOST_FREE_BYTES: Final = 1000
+"""A disk that is nearly full has room for fewer bytes than this."""
 
 
 class Attack:
@@ -33,11 +44,15 @@ class Attack:
         self.killed: set[str] = set()
         """The servers that were killed at least once, and so have lost their memory."""
         random = self.random = Random(f"attack {cluster.seed}")
-        has_disks = any(name in cluster.disks for name in servers)
-        kinds = [*KINDS, *["disk"] * has_disks, *["lose disk"] * bool(lost_disks)]
+        kinds = list(KINDS)
+        if any(name in cluster.disks for name in servers):
+            kinds.append("disk")
+        if lost_disks:
+            kinds.append("lose disk")
         self._kinds = random.sample(kinds, random.randint(1, len(kinds)))
-        self._pace = random.choice([0.05, 0.1, 0.3])
+        self._pace = random.choice(PACES)
         self._immortal = random.choice(["", *servers]) if len(servers) > 1 else ""
+        """The server that is never killed, or "" if there is none."""
         self._mortal = [name for name in servers if name != self._immortal]
         self.may_lose_disk = random.sample(self._mortal, lost_disks) if lost_disks else []
         """The servers whose disks may be lost."""
@@ -52,7 +67,7 @@ class Attack:
         while cluster.now() < end:
             await self._end_faults(until=cluster.now())
             await self.strike(cluster.choose("attack", self._draw, []))
-            await cluster.sleep(self._pace * 10 ** self.random.uniform(-1.5, 0.5))
+            await cluster.sleep(self._pace * 10 ** self.random.uniform(*GAP_EXPONENTS))
         await self._end_faults(until=float("inf"))
         for name in cluster.names:
             cluster.untap(name)
@@ -60,7 +75,7 @@ class Attack:
     def _draw(self) -> Fault:
         random = self.random
         kind = random.choice(self._kinds)
-        seconds = 10 ** random.uniform(-2.0, 0.0)
+        seconds = 10 ** random.uniform(*DURATION_EXPONENTS)
         if kind == "kill":
             return [kind, seconds, random.choice(self._mortal)]
         if kind == "lose disk":
@@ -70,22 +85,35 @@ class Attack:
             return [kind, seconds, name, asdict(self._draw_disk_faults(name))]
         if kind == "pause":
             return [kind, seconds, random.choice(self.servers)]
-        ends = [random.choice(["", *self.cluster.names]) for _ in range(2)]
-        return [kind, seconds, *ends, self.draw_odds().as_dict()] if kind == "disturb" else [kind, seconds, *ends]
+        ends = ["", *self.cluster.names]  # "" stands for every server and clerk
+        src = random.choice(ends)
+        dst = random.choice(ends)
+        if kind == "disturb":
+            return [kind, seconds, src, dst, self.draw_odds().as_dict()]
+        return [kind, seconds, src, dst]
 
     def draw_odds(self) -> Faults:
         """Draw how often a disturbed link loses, duplicates or reorders messages, and how long it delays them."""
         random = self.random
-        lost, reply_lost, duplicate, reorder = (random.choice([0.0, random.random() ** 2]) for _ in range(4))
-        return Faults(lost, reply_lost, duplicate, reorder, delay=random.choice([0.0, 0.3 * random.random() ** 2]))
+
+        def zero_or_up_to(most: float) -> float:
+            """Return 0 in half of the cases. Otherwise, the square makes small values more likely than large ones."""
+            return random.choice([0.0, most * random.random() ** 2])
+
+        return Faults(
+            request_lost=zero_or_up_to(1.0),
+            reply_lost=zero_or_up_to(1.0),
+            duplicate=zero_or_up_to(1.0),
+            reorder=zero_or_up_to(1.0),
+            delay=zero_or_up_to(LONGEST_DELAY),
+        )
 
     def _draw_disk_faults(self, name: str) -> DiskFaults:
         """Return a random fault of the disk: it is slow, it is nearly full, or its syncs fail."""
         random = self.random
-        room = self.cluster.disks[name].size + random.randrange(1000)
-        return random.choice(
-            [DiskFaults(delay=0.3 * random.random() ** 2), DiskFaults(capacity=room), DiskFaults(sync_fails=True)]
-        )
+        nearly_full = DiskFaults(capacity=self.cluster.disks[name].size + random.randrange(MOST_FREE_BYTES))
+        slow = DiskFaults(delay=LONGEST_DELAY * random.random() ** 2)
+        return random.choice([slow, nearly_full, DiskFaults(sync_fails=True)])
 
     async def strike(self, fault: Fault) -> None:
         """Begin a fault. Do nothing if it is impossible now: for example, a dead server cannot be killed."""
@@ -113,7 +141,8 @@ class Attack:
             case _:
                 return
         cluster.record("note", "", text=" ".join(map(str, ["attack:", *fault])))
-        self._ends.append((cluster.now() + fault[1], fault))
+        seconds = fault[1]
+        self._ends.append((cluster.now() + seconds, fault))
 
     async def _kill(self, name: str) -> None:
         self.killed.add(name)
@@ -157,5 +186,6 @@ class Attack:
 
     def _links(self, src: str, dst: str) -> list[tuple[str, str]]:
         """Return the links from `src` to `dst`. An empty name stands for every server and clerk."""
-        names = self.cluster.names
-        return [(a, b) for a in names for b in names if a != b and src in ("", a) and dst in ("", b)]
+        sources = [name for name in self.cluster.names if src in ("", name)]
+        targets = [name for name in self.cluster.names if dst in ("", name)]
+        return [(source, target) for source, target in product(sources, targets) if source != target]

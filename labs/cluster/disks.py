@@ -49,11 +49,16 @@ class DiskFaults:
 
     def in_words(self) -> str:
         """Describe these faults for the trace."""
-        slow = f"{self.delay:g} s slower" if self.delay else ""
-        full = f"full at {self.capacity} bytes" if self.capacity < CAPACITY else ""
-        failing = "syncs fail" if self.sync_fails else ""
-        losing = "loses unsynced changes" if self.loses_unsynced else ""
-        return ", ".join(filter(None, [slow, full, failing, losing])) or "no faults"
+        phrases = []
+        if self.delay:
+            phrases.append(f"{self.delay:g} s slower")
+        if self.capacity < CAPACITY:
+            phrases.append(f"full at {self.capacity} bytes")
+        if self.sync_fails:
+            phrases.append("syncs fail")
+        if self.loses_unsynced:
+            phrases.append("loses unsynced changes")
+        return ", ".join(phrases) or "no faults"
 
 
 SOUND: Final = DiskFaults()
@@ -126,7 +131,8 @@ class ServerDisk:
     def flip_bit_of(self, data: bytes) -> bool:
         """Flip a bit in the middle of these bytes, on the disk of a dead server. Return whether a file has them."""
         for file in self.files.names():
-            if (start := self.files.read(file).rfind(data)) >= 0:
+            start = self.files.read(file).rfind(data)
+            if start >= 0:
                 byte = start + len(data) // 2
                 self.files.flip(file, 8 * byte)
                 self.tell(f"bit 0 of byte {byte} of {file} is flipped", is_fault=True)
@@ -142,11 +148,17 @@ class ServerDisk:
         """Decide which unsynced changes survive the server's death. Return whether the test caused the death."""
         if self.life is None:
             return False
-        is_excused, self.life = self.life.is_excused, None
+        is_excused = self.life.is_excused
+        self.life = None
         odds = 0.0 if self.faults.loses_unsynced else self._random.choice(ODDS_KEPT)
-        fates = self.files.die(lambda change: self._choose("unsynced change", partial(self._draw, change, odds), KEPT))
+
+        def choose_fate(change: Change) -> Fate:
+            return self._choose("unsynced change", partial(self._draw, change, odds), KEPT)
+
+        fates = self.files.die(choose_fate)
         if fates:
-            lost, torn = fates.count(LOST), sum(len(fate) > 1 for fate in fates)
+            lost = fates.count(LOST)
+            torn = sum(len(fate) > 1 for fate in fates)  # such as ["cut", 3]
             self.tell(f"{len(fates)} unsynced changes of names or data: {lost} lost, {torn} partly", is_fault=True)
         return is_excused
 
@@ -171,7 +183,8 @@ class ServerDisk:
         names = [name for name in self.files.names() if self.files.read(name)]
         if not names:
             return []
-        name = self._random.choice([name for name in names if near in self.files.read(name)] or names)
+        preferred = [name for name in names if near in self.files.read(name)]
+        name = self._random.choice(preferred or names)
         return [name, self._random.randrange(8 * len(self.files.read(name)))]
 
     def sync_seconds(self) -> float:
@@ -230,7 +243,8 @@ class MemoryDisk:
     async def sync(self) -> None:
         self._check()
         disk = self._disk
-        until, now = disk.files.changes, disk.now()
+        last_change = disk.files.changes
+        now = disk.now()
         self._busy_until = max(now, self._busy_until) + disk.sync_seconds()
         await self._sleep(self._busy_until - now)
         while disk.now() < disk.hangs_until and not self.is_closed:  # the test may change this time
@@ -238,7 +252,7 @@ class MemoryDisk:
         self._check()
         if disk.faults.sync_fails:
             self._fail("a sync failed")
-        disk.files.sync(until)
+        disk.files.sync(last_change)
         disk.syncs += 1
         disk.tell("sync")
 

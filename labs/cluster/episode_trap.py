@@ -16,7 +16,7 @@ BLOCKED_AFTER: Final = 1.0
 
 
 class Roles(Protocol):
-    """What a `Stage` says about its servers."""
+    """The methods of a `Stage` that name the roles and groups of its servers."""
 
     def role(self, name: str) -> str:
         """Return what episodes call a server or a clerk."""
@@ -37,7 +37,8 @@ class StepCounter:
 
     def step_of(self, message: Message) -> Step | None:
         """Count a message, and return its step. Return None if one of its ends has no role."""
-        caller, callee = self._roles.role(message.src), self._roles.callee_role(message.src, message.dst)
+        caller = self._roles.role(message.src)
+        callee = self._roles.callee_role(message.src, message.dst)
         if not (caller and callee):
             return None
         method = word(message.method)
@@ -47,7 +48,10 @@ class StepCounter:
 
 
 class EpisodeTrap:
-    """The trap of one episode. It calls `on_step` with the message of the step, and the server that stalls, if any."""
+    """The trap of one episode.
+
+    When the step comes, the trap calls `on_step` with its message, and with the server that stalls, or "" if none does.
+    """
 
     def __init__(
         self, cluster: Cluster, roles: Roles, episode: Episode, on_step: Callable[[Message, str], None]
@@ -69,8 +73,9 @@ class EpisodeTrap:
         self.is_released = True
         if not self._trap.held:
             self.repeat()
-        step = [each for each in self._trap.held if self._is_like_the_step(each)]
-        for messages in step, [each for each in self._trap.held if each.is_reply and each not in step]:
+        step_messages = [message for message in self._trap.held if self._is_like_the_step(message)]
+        other_replies = [message for message in self._trap.held if message.is_reply and message not in step_messages]
+        for messages in (step_messages, other_replies):
             for message in messages:
                 message.release()
             await self._cluster.sleep(BEAT if messages else 0)
@@ -103,8 +108,10 @@ class EpisodeTrap:
         if self._step is None:
             return False
         if self._stalled:
-            ends = message.src, message.dst
-            return self._stalled in ends and all(end in self._roles.group(self._stalled) for end in ends)
+            if self._stalled not in (message.src, message.dst):
+                return False
+            group = self._roles.group(self._stalled)
+            return message.src in group and message.dst in group
         if not (self._is_like_the_step(message) and self._has_the_callee(message)):
             return False
         if self._episode.trap in ("late", "copied"):  # retries must get through, or else nothing could move on
@@ -112,12 +119,18 @@ class EpisodeTrap:
         return True
 
     def _look_for_the_step(self, message: Message) -> None:
-        step, wanted = self._counter.step_of(message), self._episode.step
-        if step is not None and step._replace(callee=wanted.callee) == wanted and self._has_the_callee(message):
-            self._step = message
-            self._stalled = {"caller_stalls": message.src, "callee_stalls": message.dst}.get(self._episode.trap, "")
-            self._on_step(message, self._stalled)
-            self.arisen.set()
+        """Count a message. If it is the step of the episode, let the episode begin."""
+        step = self._counter.step_of(message)
+        if step is None:
+            return
+        wanted = self._episode.step
+        equal_except_for_callee = step._replace(callee=wanted.callee) == wanted
+        if not (equal_except_for_callee and self._has_the_callee(message)):
+            return
+        self._step = message
+        self._stalled = stalled_by(self._episode.trap, message.src, message.dst) or ""
+        self._on_step(message, self._stalled)
+        self.arisen.set()
 
     def _is_like_the_step(self, message: Message) -> bool:
         """Whether this is the step, or the same request by the same caller: a retry, or one to another server."""
@@ -125,7 +138,10 @@ class EpisodeTrap:
         return step is not None and _kind(message) == _kind(step)
 
     def _has_the_callee(self, message: Message) -> bool:
-        """An episode that the user names may single out one role, where the order has one name for several."""
+        """Whether the callee of this message is the one that the episode names.
+
+        `callee_role` may have one name for several roles. In `--episode`, the user may also name just one of them.
+        """
         roles = self._roles.callee_role(message.src, message.dst), self._roles.role(message.dst)
         return self._episode.step.callee in map(word, roles)
 
@@ -135,19 +151,29 @@ class EpisodeTrap:
         A server may call others before it serves. Its calls are stopped like any others at first, because the harness
         cannot tell them from those just after it has begun to serve. If it still does not serve, they go on.
         """
-        cluster, began = self._cluster, self._cluster.starting.get(message.src)
+        cluster = self._cluster
+        began = cluster.starting.get(message.src)
         if began is None or not cluster.episode_arose:
             return False
-        left = began + BLOCKED_AFTER * cluster.patience - cluster.now()
+        seconds_left = began + BLOCKED_AFTER * cluster.patience - cluster.now()
 
         async def release_later() -> None:
-            await cluster.sleep(left)
+            await cluster.sleep(seconds_left)
             if cluster.starting.get(message.src) == began:
                 message.release()
 
-        if left > 0:
+        if seconds_left > 0:
             cluster.spawn(release_later())
-        return left <= 0
+        return seconds_left <= 0
+
+
+def stalled_by(trap: str, caller: str, callee: str) -> str | None:
+    """Return the server that stalls in an episode with this trap, or None if no server does."""
+    if trap == "caller_stalls":
+        return caller
+    if trap == "callee_stalls":
+        return callee
+    return None
 
 
 def _kind(message: Message) -> tuple[str, str, bool]:

@@ -20,10 +20,12 @@ TRAPS: Final = {
 }
 """Each trap, with the sentence that describes its episodes."""
 STALLED: Final = ". All messages between this server and its group are held back until then"
+"""This is added to the description of an episode in which a server stalls."""
 OUTAGE: Final = "the_caller_is_cut_off_for_ten_seconds"
-"""The meanwhile that drops the held step. Other traps would add nothing to it."""
+"""The name of the meanwhile that drops the held step. It is only combined with "held": other traps add nothing."""
 LONGEST_WORD: Final = 60
-_NAME: Final = re.compile(r"([^:]+):([^:]+):([^:]+):(request|reply):([1-9]\d{0,5}):(\w+):(\w+)")
+_NAME: Final = re.compile(r"([^:]+):([^:]+):([^:]+):(request|reply):([1-9]\d{0,5}):(?P<trap>\w+):(\w+)")
+"""The name of an episode: caller, callee, method, direction, number, trap and meanwhile."""
 
 
 def word(text: str) -> str:
@@ -60,16 +62,17 @@ class Episode(NamedTuple):
     def named(cls, name: str) -> "Episode":
         """Return the episode with this name. Raises `ValueError`."""
         parts = _NAME.fullmatch(name)
-        if parts is None or parts[6] not in TRAPS:
+        if parts is None or parts["trap"] not in TRAPS:
             raise ValueError(f"{name!r} is not the name of an episode. Copy one from the command below a failed sweep.")
-        caller, callee, method, way, number, trap, meanwhile = parts.groups()
-        return cls(Step(caller, callee, method, way == "reply", int(number)), trap, meanwhile)
+        caller, callee, method, direction, number, trap, meanwhile = parts.groups()
+        return cls(Step(caller, callee, method, direction == "reply", int(number)), trap, meanwhile)
 
     @property
     def name(self) -> str:
         """The name for `--episode`."""
         caller, callee, method, is_reply, number = self.step
-        return f"{caller}:{callee}:{method}:{'reply' if is_reply else 'request'}:{number}:{self.trap}:{self.meanwhile}"
+        direction = "reply" if is_reply else "request"
+        return f"{caller}:{callee}:{method}:{direction}:{number}:{self.trap}:{self.meanwhile}"
 
     @property
     def is_outage(self) -> bool:
@@ -88,49 +91,58 @@ class Episode(NamedTuple):
     def in_words(self) -> str:
         """Describe the episode in a sentence."""
         step = self.step
-        caller, callee, meanwhile = (each.replace("_", " ") for each in (step.caller, step.callee, self.meanwhile))
-        which = {1: "the", 2: "the second", 3: "the third"}.get(step.number, f"number {step.number} of the")
-        message = f"{which} {step.method} from {caller} to {callee}"
+        caller = step.caller.replace("_", " ")
+        callee = step.callee.replace("_", " ")
+        meanwhile = self.meanwhile.replace("_", " ")
+        ordinal = {1: "the", 2: "the second", 3: "the third"}.get(step.number, f"number {step.number} of the")
+        message = f"{ordinal} {step.method} from {caller} to {callee}"
         if step.is_reply:
             message = f"the reply to {message}"
         if self.is_outage:
             return f"{message} is lost, and then {caller} cannot reach {callee} for ten seconds"
-        said = TRAPS[self.trap].format(message=message, caller=caller, callee=callee, meanwhile=meanwhile)
-        return said + STALLED * self.trap.endswith("stalls")
+        sentence = TRAPS[self.trap].format(message=message, caller=caller, callee=callee, meanwhile=meanwhile)
+        if self.trap.endswith("stalls"):
+            sentence += STALLED
+        return sentence
 
 
 def routine_steps(of_action: Collection[Step], idle: Collection[Step], is_needed: Callable[[Step], bool]) -> set[Step]:
     """Return the steps that are only idle traffic, given those seen during the action and in the idle service.
 
-    Whether an idle message falls into the action is a race, and so is which of several replicas sends it. So a request
-    is routine for all roles if any server has sent it while the service was idle.
+    A race decides whether an idle message is sent during the action, and which of several replicas sends it. So a
+    request is routine for all roles if any server has sent it while the service was idle.
 
-    But some idle replicas agree on empty operations, with the same requests as for real ones. `is_needed` says that the
-    action cannot end unless a step's caller calls its callee. If all steps between these two look like idle traffic,
-    they must be those of the action.
+    But some idle replicas agree on empty operations, with the same requests as for real ones. `is_needed` returns true
+    if the action cannot end unless a step's caller calls its callee. If all steps between these two roles look like
+    idle traffic, the action must use them, too. So they are not routine.
     """
     idle_methods = {step.method for step in idle}
     steps = {*of_action, *idle}
     routine = {step for step in steps if step.method in idle_methods}
-    with_own_steps = {(step.caller, step.callee) for step in steps - routine}
-    return {step for step in routine if (step.caller, step.callee) in with_own_steps or not is_needed(step)}
+    pairs_of_action = {(step.caller, step.callee) for step in steps - routine}
+    return {step for step in routine if (step.caller, step.callee) in pairs_of_action or not is_needed(step)}
 
 
 def in_order(weights: Mapping[Episode, float], title: str) -> list[Episode]:
-    """Return the episodes, the most telling first. Leave out those whose weight is 0.
+    """Return the episodes in the order in which a sweep plays them, heavy ones first. Leave out those of weight 0.
 
-    Of the episodes with the same step and trap, the second counts two thirds, the third half, and so on. So the order
-    soon reaches every step. Real processes may show a step more or less from run to run. That never reorders the other
-    episodes, because ties are broken by a checksum of the name. It includes the test's `title`, so that similar sweeps
+    Of the episodes with the same step and trap, the second gets two thirds of its weight, the third half, and so on. So
+    the order soon reaches every step.
+
+    With real processes, one run may learn a step that another run does not. That never reorders the other episodes,
+    because ties are broken by a checksum of the name. The checksum includes the test's `title`, so that similar sweeps
     begin with different episodes.
     """
 
-    def first(episode: Episode, weight: float) -> tuple[float, bytes]:
+    def sort_key(episode: Episode, weight: float) -> tuple[float, bytes]:
         return -weight, sha256(f"{episode.name} {title}".encode()).digest()
 
-    alike: defaultdict[tuple[Step, str], list[Episode]] = defaultdict(list)
-    for episode in sorted(weights, key=lambda each: first(each, weights[each])):
+    by_step_and_trap: defaultdict[tuple[Step, str], list[Episode]] = defaultdict(list)
+    for episode in sorted(weights, key=lambda each: sort_key(each, weights[each])):
         if weights[episode] > 0:
-            alike[episode.step, episode.trap].append(episode)
-    scores = {each: weights[each] / (2 + rank) for group in alike.values() for rank, each in enumerate(group)}
-    return sorted(scores, key=lambda each: first(each, scores[each]))
+            by_step_and_trap[episode.step, episode.trap].append(episode)
+    scores = {}
+    for group in by_step_and_trap.values():
+        for rank, episode in enumerate(group):
+            scores[episode] = weights[episode] / (2 + rank)
+    return sorted(scores, key=lambda each: sort_key(each, scores[each]))

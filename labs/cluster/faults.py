@@ -51,9 +51,9 @@ class Faults:
         """Choose at random what happens to the next request on this link."""
         if random.random() < self.request_lost:
             return LOSE
-        copies = 2 if random.random() < self.duplicate else 1
+        delays = self._delays(is_duplicated=random.random() < self.duplicate)
         return Fate(
-            tuple(delay + self._held_back(random) for delay in self._delays[:copies]),
+            tuple(delay + self._held_back(random) for delay in delays),
             random.random() < self.reply_lost,
             self._held_back(random),
         )
@@ -63,21 +63,31 @@ class Faults:
         """Return what happens to a request if no faults occur, except those that always occur."""
         if self.request_lost >= 1.0:
             return LOSE
-        return Fate(self._delays[: 2 if self.duplicate >= 1.0 else 1], self.reply_lost >= 1.0, 0.0)
+        delays = self._delays(is_duplicated=self.duplicate >= 1.0)
+        return Fate(delays, reply_lost=self.reply_lost >= 1.0, reply_delay=0.0)
 
-    @property
-    def _delays(self) -> tuple[float, float]:
-        return self.delay, self.delay + self.copy_delay
+    def _delays(self, is_duplicated: bool) -> tuple[float, ...]:
+        """Return the delay of each copy of a request, without reordering."""
+        return (self.delay, self.delay + self.copy_delay) if is_duplicated else (self.delay,)
 
     def in_words(self) -> str:
         """Describe these faults in words. Leave out faults that never happen."""
-        said = [f"{name.replace('_', ' ')} {value:g}" for name, value in self.as_dict().items() if value]
-        times = ("delay 1", "copy delay 1", "reorder window 1")
-        return ", ".join(word if word in times else word.removesuffix(" 1") for word in said) or "no faults"
+        phrases = []
+        for name, value in self.as_dict().items():
+            if not value:
+                continue
+            phrase = f"{name.replace('_', ' ')} {value:g}"
+            if name not in ("delay", "copy_delay", "reorder_window"):  # these are seconds
+                phrase = phrase.removesuffix(" 1")  # a fault that always happens needs no odds
+            phrases.append(phrase)
+        return ", ".join(phrases) or "no faults"
 
     def as_dict(self) -> dict[str, Any]:
         """Return the fields as JSON. The usual window is left out, so that saved runs keep their digests."""
-        return {name: each for name, each in asdict(self).items() if (name, each) != ("reorder_window", REORDER_WINDOW)}
+        fields = asdict(self)
+        if self.reorder_window == REORDER_WINDOW:
+            del fields["reorder_window"]
+        return fields
 
     def _held_back(self, random: Random) -> float:
         return random.random() * self.reorder_window if random.random() < self.reorder else 0.0
@@ -104,7 +114,8 @@ LOSE: Final = Fate((), False, 0.0)
 NONE: Final = Faults()
 """No faults. A tap with these odds only counts requests."""
 WATCHING: Final = Faults()
-"""Equal to `NONE`, but the simulation draws no random numbers for it. For `NONE`, saved runs depend on them."""
+"""Equal to `NONE`, but the simulation draws no random numbers for it. It must draw them for `NONE`, because saved runs
+depend on that."""
 UNRELIABLE: Final = Faults(request_lost=0.1, reply_lost=0.2)
 """The unreliable network of the original course: 10 % of requests are lost, then 20 % of the remaining replies."""
 EVIL: Final = Faults(request_lost=0.1, reply_lost=0.2, duplicate=0.1, reorder=0.2)

@@ -13,7 +13,7 @@ from labs.traces.state_table import NO_SUBJECT
 from labs.traces.tables import TableFeed, fields_of
 
 ASK_WITHIN: Final = 0.2
-"""Seconds to wait for a reply. A server that misses one is asked nothing more."""
+"""Seconds to wait for a reply. A server that does not reply in time is asked nothing more."""
 LARGEST: Final = 100_000
 """A reply with more bytes is left out."""
 
@@ -35,4 +35,5 @@ async def last_look(cluster: Cluster, subject: Subject = NO_SUBJECT) -> None:
                         cluster.last_answers.append(answer)
                         feed.hear(answer)
 
-    await asyncio.gather(*map(ask, filter(cluster.running, cluster.started_as)))
+    running = [name for name in cluster.started_as if cluster.running(name)]
+    await asyncio.gather(*map(ask, running))

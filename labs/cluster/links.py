@@ -79,7 +79,9 @@ class Links(Recording):
         self._holding: set[tuple[str, str, bool]] = set()
         """The links that hold messages back, each with True for replies or False for requests."""
         self._held: dict[tuple[str, str], dict[int, tuple[Held, Message]]] = {}
+        """For each link, the messages that it holds now, by their number."""
         self._held_ever: Counter[tuple[str, str]] = Counter()
+        """For each link, how many messages it has held since the run began."""
         self._restricted: dict[str, ReplyCheck] = {}
         self._forbidden = ""
         """A message about the first reply that was not allowed."""
@@ -92,7 +94,8 @@ class Links(Recording):
             for src, dst in ((name, other), (other, name)):
                 up = self.may_call(src, dst)
                 tap = self._taps.get(dst, self._usual_tap) if up and src != dst else None
-                self._links[src, dst] = link = Link(up, tap)
+                link = Link(up, tap)
+                self._links[src, dst] = link
                 self._record_link(src, dst, Link(up), link)
 
     def may_call(self, src: str, dst: str) -> bool:
@@ -103,8 +106,10 @@ class Links(Recording):
         """
         if src == dst:
             return True
-        known = self._clerks.get(src)
-        return dst not in self._clerks and src not in self._restricted and (known is None or dst in known)
+        if dst in self._clerks or src in self._restricted:
+            return False
+        known_servers = self._clerks.get(src)
+        return known_servers is None or dst in known_servers
 
     def restrict(self, name: str, check: ReplyCheck) -> None:
         """Let a server call nobody, and check all its replies to servers and clerks. Call this before it starts."""
@@ -182,7 +187,8 @@ class Links(Recording):
         """
         if sources is None:
             self._taps[dst] = faults
-        for src in self.names if sources is None else sources:
+            sources = self.names
+        for src in sources:
             if src != dst:
                 self._change(src, dst, tap=faults)
 
@@ -204,7 +210,7 @@ class Links(Recording):
     def hold_replies(self, src: str, dst: str) -> None:
         """Let new requests from src to dst arrive, but hold back their replies until `release`."""
         self._change(src, dst, tap=self._links[src, dst].tap or NONE)
-        self._set_holding(src, dst, True, True)
+        self._set_holding(src, dst, replies=True, holds=True)
 
     def holds_replies(self, src: str, dst: str) -> bool:
         """Whether the replies to requests from src to dst are held back."""
@@ -213,7 +219,7 @@ class Links(Recording):
     def release(self, src: str, dst: str) -> None:
         """Let the held requests and replies of a link arrive, and hold back no further ones."""
         self._change(src, dst, held=False)
-        self._set_holding(src, dst, True, False)
+        self._set_holding(src, dst, replies=True, holds=False)
 
     def trap(
         self,
@@ -235,19 +241,24 @@ class Links(Recording):
         Caught messages stay in memory until the test ends. If those of one link have more than 256 MB, real processes
         lose all further requests on it.
         """
-        links = dict.fromkeys(product(*([each] if isinstance(each, str) else each for each in (src, dst))))
+        callers = [src] if isinstance(src, str) else src
+        callees = [dst] if isinstance(dst, str) else dst
+        links = dict.fromkeys(product(callers, callees))  # a set with a fixed order
         for caller, callee in links:
             if caller != callee:
                 self._change(caller, callee, tap=self._links[caller, callee].tap or NONE)
-        return self.trap_if(
-            lambda each: each.is_reply == replies and (each.src, each.dst) in links and method in ("", each.method),
-            count,
-            holds,
-        )
+
+        def wants(message: Message) -> bool:
+            if message.is_reply != replies or (message.src, message.dst) not in links:
+                return False
+            return method in ("", message.method)
+
+        return self.trap_if(wants, count, holds)
 
     def trap_if(self, wants: Callable[[Message], bool], count: float = math.inf, holds: bool = True) -> Trap:
         """Like `trap`, for the messages on all tapped links for which `wants` is true."""
-        self._traps.append(trap := Trap(self, self._catchers, wants, count, holds))
+        trap = Trap(self, self._catchers, wants, count, holds)
+        self._traps.append(trap)
         return trap
 
     @contextmanager
@@ -276,9 +287,9 @@ class Links(Recording):
         the end of the `async with` block. So a test can stop a server before it can tell the others anything else. The
         value of the `async with` is the server that has sent the most requests. If there is a leader, this is it.
         """
-        taps = {(src, dst): self.link(src, dst).tap for src in servers for dst in servers if src != dst}
+        old_taps = {(src, dst): self.link(src, dst).tap for src, dst in product(servers, servers) if src != dst}
         slowdown = Slowdown()
-        for link, tap in taps.items():
+        for link, tap in old_taps.items():
             self._change(*link, tap=tap or NONE)
             self._slow_down(*link, slowdown)
         before = self.calls_among(servers)
@@ -288,7 +299,7 @@ class Links(Recording):
             yield self.busiest(before)
             await self.sleep(slowdown.delay)  # until the taps have read everything that a dead server has sent
         finally:
-            for link, tap in taps.items():
+            for link, tap in old_taps.items():
                 self._slow_down(*link, None)
                 self._change(*link, tap=tap)
 
@@ -302,8 +313,12 @@ class Links(Recording):
 
     def all_held(self) -> list[Message]:
         """Return the messages that all links and traps hold."""
-        on_links = [message for held in self._held.values() for _, message in held.values()]
-        return on_links + [message for trap in self._traps for message in trap.held]
+        messages = []
+        for held_on_link in self._held.values():
+            messages += [message for _, message in held_on_link.values()]
+        for trap in self._traps:
+            messages += trap.held
+        return messages
 
     def deliver(self, src: str, dst: str, number: int) -> None:
         """Let one held message arrive, even before older ones. Raises `ValueError` if there is no such message.
@@ -319,26 +334,35 @@ class Links(Recording):
     def _take(self, src: str, dst: str, number: int) -> Message:
         held = self._held.get((src, dst), {})
         if number not in held:
-            there = ", ".join(map(str, held)) or "none"
-            raise ValueError(f"message {number} is not held from {src} to {dst}. Held messages: {there}.")
-        return held.pop(number)[1]
+            numbers = ", ".join(map(str, held)) or "none"
+            raise ValueError(f"message {number} is not held from {src} to {dst}. Held messages: {numbers}.")
+        _, message = held.pop(number)
+        return message
 
     def _set_holding(self, src: str, dst: str, replies: bool, holds: bool) -> None:
         """Let a link hold its requests or its replies, or else release them."""
-        if holds == ((src, dst, replies) in self._holding):
+        key = src, dst, replies
+        was_holding = key in self._holding
+        if holds == was_holding:
             return
+        # `_hold_back` is a catcher only while some link holds messages, because the network is faster without catchers.
         if self._holding:
             self._catchers.remove(self._hold_back)
-        self._holding ^= {(src, dst, replies)}
-        if self._holding:  # without catchers, the network is faster
+        if holds:
+            self._holding.add(key)
+        else:
+            self._holding.remove(key)
+        if self._holding:
             self._catchers.insert(0, self._hold_back)
         if replies:
-            self.record("note", "", text=f"the replies of {dst} to {src} are {'held back' if holds else 'released'}")
-        for each in self.held(src, dst):
-            if each.is_reply == replies:
-                self.deliver(src, dst, each.number)
+            state = "held back" if holds else "released"
+            self.record("note", "", text=f"the replies of {dst} to {src} are {state}")
+        for held in self.held(src, dst):
+            if held.is_reply == replies:
+                self.deliver(src, dst, held.number)
 
     def _hold_back(self, message: Message) -> bool:
+        """The catcher for `hold` and `hold_replies`. Return whether it takes the message."""
         link = message.src, message.dst
         if (*link, message.is_reply) not in self._holding:
             return False
@@ -405,9 +429,9 @@ class Links(Recording):
             self._links[src, dst] = new
             self._record_link(src, dst, old, new)
             self._relink(src, dst)
-            self._set_holding(src, dst, False, new.held)
+            self._set_holding(src, dst, replies=False, holds=new.held)
             if new.tap is None:
-                self._set_holding(src, dst, True, False)
+                self._set_holding(src, dst, replies=True, holds=False)
 
     @abstractmethod
     def _relink(self, src: str, dst: str) -> None:

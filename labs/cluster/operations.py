@@ -22,6 +22,11 @@ A_WHILE: Final = 1.0
 """Seconds for which a test waits to see that an operation is not answered."""
 A_LONG_WHILE: Final = 5.0
 """One test of each lab waits this long instead, so that even calls with a long timeout have failed by then."""
+SHARE_OF_GETS: Final = 0.4
+SHARE_OF_PUTS: Final = 0.1
+"""The mix of operations in `use_shared_keys`. The others are Appends."""
+LONGEST_PAUSE: Final = 0.06
+"""The longest time between two operations of `use_shared_keys`, in seconds."""
 
 
 class Waiting:
@@ -55,14 +60,16 @@ class Waiting:
         limit = (ANSWER_WITHIN if within is None else within) * cluster.patience
         while not await cluster.finishes(task, began + limit - cluster.now()):
             if within is None and cluster.unhurried and cluster.last_answer is not None:
-                longer = max(0.0, cluster.last_answer - began) + STALLED * cluster.patience
-                longer = min(longer, STARVED * cluster.patience)
-                if longer > limit:
-                    limit = longer
+                stalled_after = max(0.0, cluster.last_answer - began) + STALLED * cluster.patience
+                new_limit = min(stalled_after, STARVED * cluster.patience)
+                if new_limit > limit:
+                    limit = new_limit
                     continue
             task.cancel()
             situation = await self.situation()
-            message = f"{what} was not answered within {round(limit, 2):g} s" + (f": {situation}" if situation else "")
+            message = f"{what} was not answered within {round(limit, 2):g} s"
+            if situation:
+                message += f": {situation}"
             raise attach(NotInTime(message), self._request_of(task))
         return task.result()
 
@@ -117,8 +124,13 @@ async def use_shared_keys(ck: Clerk, over: asyncio.Event, keys: Sequence[str] = 
     number = 0
 
     def draw() -> list[str]:
-        key, kind = random.choice(keys), random.random()
-        return ["get" if kind < 0.4 else "put" if kind < 0.5 else "append", key]
+        key = random.choice(keys)
+        roll = random.random()
+        if roll < SHARE_OF_GETS:
+            return ["get", key]
+        if roll < SHARE_OF_GETS + SHARE_OF_PUTS:
+            return ["put", key]
+        return ["append", key]
 
     while number == 0 or not over.is_set():
         number += 1
@@ -130,4 +142,4 @@ async def use_shared_keys(ck: Clerk, over: asyncio.Event, keys: Sequence[str] = 
                 await ck.put(key, f"{ck.name}:{number} ")
             case ["append", key]:
                 await ck.append(key, f"{ck.name}:{number} ")
-        await cluster.sleep(random.uniform(0.0, 0.06))
+        await cluster.sleep(random.uniform(0.0, LONGEST_PAUSE))

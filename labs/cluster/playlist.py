@@ -1,8 +1,9 @@
-"""Which episodes of its order a sweep plays. Real processes and the simulation both use this loop.
+"""Choose the episodes that a sweep plays, and count them. Real processes and the simulation both use this loop.
 
 The invariant: an episode counts only if it arose, that is, if its step was stopped and its meanwhile ran.
 """
 
+import math
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
@@ -27,7 +28,7 @@ class Tally(msgspec.Struct):
     """The episodes that one sweep has played."""
 
     known: int = 0
-    """How many episodes its order has."""
+    """The number of episodes that the sweep has learned."""
     played: set[str] = set()
     missed: set[str] = set()
     """The episodes that were tried, but never arose."""
@@ -40,17 +41,22 @@ class Tally(msgspec.Struct):
 
     def played_few(self, size: int) -> bool:
         """Whether a sweep of `size` episodes has played none, or has missed so many that it played less than half."""
-        return not self.played or (bool(self.missed) and 2 * len(self.played) < min(size, self.known))
+        if not self.played:
+            return True
+        planned = min(size, self.known)
+        return bool(self.missed) and 2 * len(self.played) < planned
 
 
 def play(order: Sequence[str], size: int, run: Callable[[str], EpisodeRun], tries: int, seed: int = 1) -> Tally:
     """Run episodes until `size` of them have arisen, or one does not pass.
 
-    Seed 1 begins with the first episode, seed 2 after the first `size`, and so on. At the end, the seeds begin again.
-    An episode that does not arise in any of its `tries` is replaced by the next one in the order.
+    The order is divided into blocks of `size` episodes. Seed 1 plays the first block, seed 2 the second, and so on.
+    After the last block, the next seed plays the first one again. An episode that does not arise in any of its `tries`
+    is replaced by the next one in the order.
     """
-    seeds_for_all = max(1, -(-len(order) // size))
-    first = (seed - 1) % seeds_for_all * size
+    blocks = max(1, math.ceil(len(order) / size))
+    block = (seed - 1) % blocks
+    first = block * size
     tally = Tally(len(order))
     for name in order[first : first + size + MOST_REPLACEMENTS]:
         for _ in range(tries):

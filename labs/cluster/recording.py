@@ -67,12 +67,14 @@ class Recording(Timing):
             self.started_as[src] = text
         if self.recorder is not None:
             if kind == "start" and not self._has_started:
-                body, self._has_started = self.shapes or None, True
+                self._has_started = True
+                body = self.shapes or None
             self.recorder.add(Event(self.now(), kind, src, dst, number, method, body, text))
 
     def stop_recording(self) -> None:
         """End the recording, because the test is over. Calling this again does nothing."""
-        self.last_messages = self.last_messages or dict(self.seen.last)
+        if not self.last_messages:
+            self.last_messages = dict(self.seen.last)
         if self.recorder is not None:
             self.recorded_until = self.now()
             self.recorder = None
@@ -83,8 +85,7 @@ class Recording(Timing):
         if self.recorder is None:
             return
         if operation.return_ is None:
-            asked = {"key": operation.key, "expected": operation.expected, "value": operation.value}
-            body = _cut_values(asked)
+            body = _cut_values({"key": operation.key, "expected": operation.expected, "value": operation.value})
             if operation.reads:
                 body["reads"] = [cut_text(key, MOST) for key in operation.reads]
             if operation.writes:

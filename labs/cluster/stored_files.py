@@ -119,8 +119,8 @@ class StoredFiles:
         self._unsynced_bytes = 0
         self._seen = Files()
         self._durable = Files()
-        self._last = 0
-        """The number of the latest file."""
+        self._last_file = 0
+        """The number of the latest file. Files are numbered from 1."""
 
     @property
     def size(self) -> int:
@@ -139,9 +139,10 @@ class StoredFiles:
     def write(self, name: str, data: bytes) -> None:
         """Replace or create a file. Raises `DiskFailed` if it does not fit."""
         old = self._seen.names.get(check_name(name))
-        self._check_space(len(data) - len(self._seen.contents.get(old or 0, b"")))
+        old_size = 0 if old is None else len(self._seen.contents[old])
+        self._check_space(len(data) - old_size)
         self._create(name, old)
-        self._change(DataChange(self._last, 0, data))
+        self._change(DataChange(self._last_file, 0, data))
 
     def append(self, name: str, data: bytes) -> None:
         """Add to a file, or create it. Raises `DiskFailed` if it does not fit."""
@@ -149,7 +150,7 @@ class StoredFiles:
         number = self._seen.names.get(check_name(name))
         if number is None:
             self._create(name, None)
-            number = self._last
+            number = self._last_file
         self._change(DataChange(number, len(self._seen.contents[number]), data))
 
     def rename(self, old: str, new: str) -> None:
@@ -158,13 +159,13 @@ class StoredFiles:
         if number is None:
             raise ValueError(f"cannot rename {old!r} to {new!r}: there is no file {old!r}")
         if old != new:
-            self._change(NameChange({old: None, check_name(new): number}, self._seen.names.get(new)))
+            self._change(NameChange({old: None, check_name(new): number}, nameless=self._seen.names.get(new)))
 
     def remove(self, name: str) -> None:
         """Delete a file."""
         number = self._seen.names.get(check_name(name))
         if number is not None:
-            self._change(NameChange({name: None}, number))
+            self._change(NameChange({name: None}, nameless=number))
 
     def sync(self, until: int) -> None:
         """Make all changes up to number `until` durable. `self.changes` is the number of the latest change."""
@@ -188,33 +189,33 @@ class StoredFiles:
         files = {name: self._durable.contents[number] for name, number in self._durable.names.items()}
         if sum(map(len, files.values())) > MAX_SURVIVING_BYTES:
             files.clear()
-        self._hold({name: bytes(content) for name, content in files.items()})
+        self._replace_all({name: bytes(content) for name, content in files.items()})
         return fates
 
     def lose(self) -> None:
         """Replace the disk by an empty one."""
-        self._hold({})
+        self._replace_all({})
 
     def flip(self, name: str, bit: int) -> None:
         """Flip one bit of a file. Bit 0 is the lowest bit of the first byte. The server must be dead."""
         number = self._seen.names[name]
         for files in (self._seen, self._durable):
-            files.contents[number][bit // 8] ^= 1 << bit % 8
+            files.contents[number][bit // 8] ^= 1 << (bit % 8)
 
-    def _hold(self, contents: dict[str, bytes]) -> None:
+    def _replace_all(self, contents: dict[str, bytes]) -> None:
         """Replace all files by these, and make them durable. No two names refer to the same file then."""
         self.unsynced.clear()
         self._unsynced_bytes = 0
         self._seen, self._durable = Files(), Files()
-        for change in self._made_of(contents):
+        for change in self._changes_that_create(contents):
             self._seen.apply(change)
             self._durable.apply(change)
 
-    def _made_of(self, contents: dict[str, bytes]) -> Iterator[Change]:
+    def _changes_that_create(self, contents: dict[str, bytes]) -> Iterator[Change]:
         for name, content in contents.items():
-            self._last += 1
-            yield NameChange({name: self._last})
-            yield DataChange(self._last, 0, content)
+            self._last_file += 1
+            yield NameChange({name: self._last_file})
+            yield DataChange(self._last_file, 0, content)
 
     def _check_space(self, more: int) -> None:
         if more > 0 and self.size + more > self.capacity:
@@ -223,8 +224,8 @@ class StoredFiles:
     def _create(self, name: str, old: int | None) -> None:
         if old is None and len(self._seen.names) >= MAX_FILES:
             raise DiskFailed(f"the disk is full: it has {MAX_FILES} files, which is the limit")
-        self._last += 1
-        self._change(NameChange({name: self._last}, old))
+        self._last_file += 1
+        self._change(NameChange({name: self._last_file}, nameless=old))
 
     def _change(self, change: Change) -> None:
         self._seen.apply(change)

@@ -15,6 +15,14 @@ PAUSE: Final = (0.1, 1.2)
 """The shortest and the longest time for which a server is paused, in seconds."""
 DEAD: Final = (0.0, 1.2)
 """The shortest and the longest time until a killed server is restarted, in seconds."""
+MOST_LOSS: Final = 0.3
+"""The highest odds that a request is lost, and that a reply is lost."""
+MOST_DUPLICATION: Final = 0.3
+"""The highest odds that a request arrives twice."""
+MOST_REORDERING: Final = 0.5
+"""The highest odds that a message is reordered."""
+LONGEST_DELAY: Final = 0.03
+"""The longest delay that is added to every request, in seconds."""
 
 
 Fault = list[Any]
@@ -41,14 +49,15 @@ class Storm:
         """The number of deaths. A majority of each group must survive, so without `restarts`, there is a limit."""
         self.restarts = restarts
         self._dead: dict[str, float] = {}
-        """The killed servers that will be restarted, each with the time."""
+        """The killed servers that will be restarted, each with the time of its restart."""
         self.slowness = slowness
         """The time between two faults is multiplied by this."""
         self.random = Random(f"storm {cluster.seed}")
         self._asleep: dict[str, float] = {}
         """The paused servers, with the time when each continues."""
-        blows = [self._partition, self._cut, self._heal, self._weather, self._pause]
-        self._odds: dict[Callable[[], Fault], float] = {blow: self.random.random() ** 2 for blow in blows}
+        draws = [self._partition, self._cut, self._heal, self._weather, self._pause]
+        self._odds: dict[Callable[[], Fault], float] = {draw: self.random.random() ** 2 for draw in draws}
+        """The methods that draw one kind of fault, each with its weight. The trace shows their names."""
         self._deaths: list[float] = []
         """The times at which servers will be killed, in order."""
 
@@ -62,7 +71,7 @@ class Storm:
 
         Killed servers stay dead, unless the storm has `restarts`.
         """
-        mix = ", ".join(f"{blow.__name__.strip('_')} {odds:.2f}" for blow, odds in self._odds.items())
+        mix = ", ".join(f"{draw.__name__.strip('_')} {odds:.2f}" for draw, odds in self._odds.items())
         self.cluster.record("note", "", text=f"storm: {mix}, {self.deaths} deaths")
         end = self.cluster.now() + seconds
         self._deaths = sorted(end - self.random.uniform(0.0, seconds) for _ in range(self.deaths))
@@ -70,9 +79,9 @@ class Storm:
             self.cluster.check()  # after a crash, there may be no server left that the storm may kill
             self._wake(until=self.cluster.now())
             await self._restart(until=self.cluster.now())
-            blow: Fault = self.cluster.choose("storm", self._draw, [])
-            if blow:
-                await self._strike(*blow)
+            fault: Fault = self.cluster.choose("storm", self._draw, [])
+            if fault:
+                await self._strike(*fault)
             await self.cluster.sleep(self.slowness * self.random.uniform(*LULL))
         self._wake(until=float("inf"))
         await self._restart(until=float("inf"))
@@ -80,37 +89,40 @@ class Storm:
             self.cluster.untap(name)
         self.cluster.heal()
 
-    # --- blows -------------------------------------------------------------------------------------------------------
+    # --- faults ------------------------------------------------------------------------------------------------------
 
-    async def _strike(self, what: str, *whom: Any) -> None:
+    async def _strike(self, kind: str, *details: Any) -> None:
         """Carry out a fault, if it is possible. It can be impossible if `lab shrink` has left out earlier faults."""
         cluster = self.cluster
-        cluster.record("note", "", text=" ".join(["storm:", what, *map(str, whom)]))
-        if what == "partition":
-            cluster.partition(*whom)
-        elif what == "cut":
-            cluster.cut(*whom)
-        elif what == "weather":
+        cluster.record("note", "", text=" ".join(["storm:", kind, *map(str, details)]))
+        if kind == "partition":
+            cluster.partition(*details)
+        elif kind == "cut":
+            cluster.cut(*details)
+        elif kind == "weather":
             for name in self.servers:
-                cluster.tap(name, Faults(**whom[0]))
-        elif what == "pause" and whom[0] in self._dispensable():
-            name, seconds = whom
+                cluster.tap(name, Faults(**details[0]))
+        elif kind == "pause" and details[0] in self._dispensable():
+            name, seconds = details
             self._asleep[name] = cluster.now() + seconds
             cluster.pause(name)
-        elif what == "kill" and cluster.running(whom[0]):
-            if whom[0] not in self._dispensable():
+        elif kind == "kill" and cluster.running(details[0]):
+            name = details[0]
+            if name not in self._dispensable():
                 self._wake(until=float("inf"))
-            if self.restarts and whom[0] not in self._dispensable():
+            if self.restarts and name not in self._dispensable():
                 await self._restart(until=float("inf"))
-            await cluster.kill(whom[0])
+            await cluster.kill(name)
             if self.restarts:
-                self._dead[whom[0]] = cluster.now() + whom[1]
+                seconds = details[1]
+                self._dead[name] = cluster.now() + seconds
 
     def _draw(self) -> Fault:
         if self._deaths and self._deaths[0] <= self.cluster.now():
             self._deaths.pop(0)
             return self._kill()
-        return self.random.choices(list(self._odds), list(self._odds.values()))[0]()
+        [draw] = self.random.choices(list(self._odds), weights=list(self._odds.values()))
+        return draw()
 
     def _partition(self) -> Fault:
         groups: list[list[str]] = [[], [], []]
@@ -125,27 +137,32 @@ class Storm:
         return ["partition", self.servers]
 
     def _weather(self) -> Fault:
+        """Draw new odds of message faults, for the links to all servers."""
         random = self.random
         faults = Faults(
-            request_lost=random.uniform(0.0, 0.3),
-            reply_lost=random.uniform(0.0, 0.3),
-            duplicate=random.uniform(0.0, 0.3),
-            reorder=random.uniform(0.0, 0.5),
-            delay=random.choice([0.0, 0.0, random.uniform(0.0, 0.03)]),
+            request_lost=random.uniform(0.0, MOST_LOSS),
+            reply_lost=random.uniform(0.0, MOST_LOSS),
+            duplicate=random.uniform(0.0, MOST_DUPLICATION),
+            reorder=random.uniform(0.0, MOST_REORDERING),
+            delay=random.choice([0.0, 0.0, random.uniform(0.0, LONGEST_DELAY)]),  # in one of three cases
         )
         return ["weather", faults.as_dict()]
 
     def _pause(self) -> Fault:
         dispensable = self._dispensable()
-        return ["pause", self.random.choice(dispensable), self.random.uniform(*PAUSE)] if dispensable else []
+        if not dispensable:
+            return []
+        return ["pause", self.random.choice(dispensable), self.random.uniform(*PAUSE)]
 
     def _kill(self) -> Fault:
         if not self._dispensable():
             self._wake(until=float("inf"))
-        if self.restarts:  # if too many are dead, they are restarted first
-            mortal = self._dispensable() or self.survivors or self.servers
-            return ["kill", self.random.choice(mortal), self.random.uniform(*DEAD)]
-        return ["kill", self.random.choice(self._dispensable())]
+        candidates = self._dispensable()
+        if not self.restarts:
+            return ["kill", self.random.choice(candidates)]
+        if not candidates:  # any server will do, because `_strike` restarts the dead ones before it kills another
+            candidates = self.survivors or self.servers
+        return ["kill", self.random.choice(candidates), self.random.uniform(*DEAD)]
 
     def _dispensable(self) -> list[str]:
         """Return the servers that may fail now. If any one of them fails, a majority of its group is still active."""
@@ -157,12 +174,14 @@ class Storm:
         return dispensable
 
     async def _restart(self, until: float) -> None:
-        for name in [name for name, back in self._dead.items() if back <= until]:
+        due = [name for name, restart_at in self._dead.items() if restart_at <= until]
+        for name in due:
             del self._dead[name]
             await self.cluster.restart(name)
 
     def _wake(self, until: float) -> None:
-        for name in [name for name, wakes in self._asleep.items() if wakes <= until]:
+        due = [name for name, wake_at in self._asleep.items() if wake_at <= until]
+        for name in due:
             del self._asleep[name]
             self.cluster.resume(name)
 

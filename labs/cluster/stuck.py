@@ -39,16 +39,18 @@ LONGEST_REPORT: Final = 50_000
 MOST_WAITS: Final = 2
 MOST_UNANSWERED: Final = 3
 MOST_SERVERS: Final = 6
-HANDLES: Final = "_wait"
-"""The function that waits for a handler, in both worlds."""
-LOCKS: Final = os.path.join("asyncio", "locks.py")
-MUTEX: Final = "waits for a mutex"
-IDLE: Final = ("sleeps", "listens")
-"""Activities of goroutines, as `labs.course.go.stacks` words them."""
 MOST_SUSPECTS: Final = 2
 MOST_CLERKS: Final = 2
 MOST_CLERK_PLACES: Final = 3
+"""These six limits keep the first paragraph of the report short."""
+AWAITS_HANDLER: Final = "_wait"
+"""The name of the harness's function that awaits a handler, in both worlds."""
+LOCKS: Final = os.path.join("asyncio", "locks.py")
+MUTEX: Final = "waits for a mutex"
+IDLE: Final = ("sleeps", "listens")
+"""`MUTEX` and `IDLE` are activities of goroutines, in the words of `labs.course.go.stacks`."""
 MOST_TASKS: Final = 8
+"""For each server, at most this many different tasks are shown."""
 MOST_PLACES: Final = 4
 """For each task, at most this many lines of code are shown: the innermost ones."""
 
@@ -67,21 +69,24 @@ class Wait(NamedTuple):
 
 async def describe(cluster: Cluster) -> str:
     """Inspect all servers of a cluster that is stuck, and return the report."""
-    now, found = cluster.now(), await examine(cluster)
-    return report(cluster, found, await ask(cluster, found), now)
+    now = cluster.now()
+    snapshots = await examine(cluster)
+    answers = await ask(cluster, snapshots)
+    return report(cluster, snapshots, answers, now)
 
 
 async def examine(cluster: Cluster) -> dict[str, Snapshot]:
     """Return the snapshot of every server, in any language."""
     names = list(cluster.names)
-    return dict(zip(names, await cluster.gather(*map(cluster._examine, names)), strict=True))
+    snapshots = await cluster.gather(*map(cluster._examine, names))
+    return dict(zip(names, snapshots, strict=True))
 
 
-async def ask(cluster: Cluster, found: Mapping[str, Snapshot]) -> dict[str, list[str]]:
-    """Ask the running servers for their state. `found` contains the snapshot of every server."""
-    able = [name for name in cluster.names if found[name].state == "running"]
-    told = await cluster.gather(*(_ask(cluster, name) for name in able))
-    return dict(zip(able, told, strict=True))
+async def ask(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> dict[str, list[str]]:
+    """Ask the running servers for their state. `snapshots` contains the snapshot of every server."""
+    running = [name for name in cluster.names if snapshots[name].state == "running"]
+    answers = await cluster.gather(*(_ask(cluster, name) for name in running))
+    return dict(zip(running, answers, strict=True))
 
 
 async def _ask(cluster: Cluster, name: str) -> list[str]:
@@ -90,7 +95,8 @@ async def _ask(cluster: Cluster, name: str) -> list[str]:
     async def ask(question: Request[Any]) -> str:
         asked = f"{type(question).__name__}()"
         try:
-            return f"{asked} returned {_in_short(await cluster.call(name, question, ASK_WITHIN * cluster.patience))}"
+            reply = await cluster.call(name, question, ASK_WITHIN * cluster.patience)
+            return f"{asked} returned {_in_short(reply)}"
         except CallRefused:
             return ""
         except CallFailed:
@@ -98,7 +104,8 @@ async def _ask(cluster: Cluster, name: str) -> list[str]:
         except AssertionError:  # a server has ended by itself, which is reported elsewhere
             return ""
 
-    return [said for said in await asyncio.gather(*map(ask, cluster.rules.questions)) if said]
+    lines = await asyncio.gather(*map(ask, cluster.rules.questions))
+    return [line for line in lines if line]
 
 
 def _in_short(answer: object) -> str:
@@ -110,47 +117,42 @@ def _in_short(answer: object) -> str:
 
 def report(
     cluster: Cluster,
-    found: Mapping[str, Snapshot],
-    told: Mapping[str, list[str]],
+    snapshots: Mapping[str, Snapshot],
+    answers: Mapping[str, list[str]],
     now: float,
     is_for_ever: bool = False,
 ) -> str:
-    """Return the whole report as text, for the time `now`. `told` contains the answers of each server.
+    """Return the whole report as text, for the time `now`. `answers` contains the answers of each server.
 
     `is_for_ever` means that nothing can happen any more, so that even a short wait will never end.
     """
-    waits = sorted(
-        (
-            Wait(name, call.to, call.request, call.seconds)
-            for name in found
-            for call in found[name].calls[:MOST_READ]
-            if call.to in found  # a dishonest server can name anybody
-        ),
-        key=lambda wait: -wait.seconds,
-    )
-    handlers = {name: _waiting_handlers(snapshot) for name, snapshot in found.items()}
+    waits = _longest_waits_first(snapshots)
+    handlers = {name: _waiting_handlers(snapshot) for name, snapshot in snapshots.items()}
     lasting = {wait for wait in waits if _lasts(wait, handlers[wait.dst][wait.request], is_for_ever)}
     # A paused server cannot read its replies, and a held request has not arrived. Neither is a deadlock.
-    awake = [wait for wait in waits if found[wait.src].state != "paused"]
-    cycle = find_cycle([wait for wait in awake if wait in lasting and not cluster.link(wait.src, wait.dst).held])
+    awake = [wait for wait in waits if snapshots[wait.src].state != "paused"]
+    blocked = [wait for wait in awake if wait in lasting and not cluster.link(wait.src, wait.dst).held]
+    cycle = find_cycle(blocked)
     others = [wait for wait in awake if wait not in cycle and (wait.seconds >= LONG or is_for_ever)]
-    paragraphs = ["\n".join(_summary(cluster, found, cycle, others, now))]
+    paragraphs = ["\n".join(_summary(cluster, snapshots, cycle, others, now))]
     open_operations = [operation for operation in cluster.history if operation.return_ is None]
     if open_operations:
-        lines = [
-            f"  {operation.client}: {operation.op} {', '.join(map(shown, operation.all_keys))},"
-            f" for {now - operation.call:.1f} s"
-            for operation in open_operations
-        ]
-        paragraphs.append("\n".join(["operations without an answer:", *lines]))
-    for name, snapshot in found.items():
+        lines = ["operations without an answer:"]
+        for operation in open_operations:
+            keys = ", ".join(map(shown, operation.all_keys))
+            lines.append(f"  {operation.client}: {operation.op} {keys}, for {now - operation.call:.1f} s")
+        paragraphs.append("\n".join(lines))
+    for name, snapshot in snapshots.items():
         lines = [f"  {wait}" for wait in waits if wait.src == name]
-        lines += [f"  {said}" for said in told.get(name, ())]
-        lines += [f"  {sent}"] if (sent := _last_message(cluster, name)) else []
-        lines += [f"  last line of its log: {line}" for line in _log_lines(cluster, name)[-1:]]
+        lines += [f"  {answer}" for answer in answers.get(name, ())]
+        if last_message := _last_message(cluster, name):
+            lines.append(f"  {last_message}")
+        if log_lines := _log_lines(cluster, name):
+            lines.append(f"  last line of its log: {log_lines[-1]}")
         lines += _tasks(cluster, snapshot)
         paragraphs.append("\n".join([f"{name}: {snapshot.state}", *lines]))
-    return shortened("\n\n".join(map(shortened, paragraphs)), LONGEST_REPORT) + "\n"
+    text = "\n\n".join(shortened(paragraph) for paragraph in paragraphs)
+    return shortened(text, LONGEST_REPORT) + "\n"
 
 
 def summary(text: str) -> str:
@@ -158,7 +160,17 @@ def summary(text: str) -> str:
     return text.partition("\n\n")[0].strip()
 
 
+def _longest_waits_first(snapshots: Mapping[str, Snapshot]) -> list[Wait]:
+    waits = []
+    for name, snapshot in snapshots.items():
+        # A dishonest server can name anybody as the callee.
+        calls = [call for call in snapshot.calls[:MOST_READ] if call.to in snapshots]
+        waits += [Wait(name, call.to, call.request, call.seconds) for call in calls]
+    return sorted(waits, key=lambda wait: -wait.seconds)
+
+
 def _waiting_handlers(snapshot: Snapshot) -> Counter[str]:
+    """Return how many handlers of a server wait, for each name of a request."""
     return Counter(task.name for task in snapshot.tasks[:MOST_READ] if _is_handler(task))
 
 
@@ -171,50 +183,66 @@ def _lasts(wait: Wait, handlers: int, is_for_ever: bool) -> bool:
 
 
 def _summary(
-    cluster: Cluster, found: Mapping[str, Snapshot], cycle: list[Wait], others: list[Wait], now: float
+    cluster: Cluster, snapshots: Mapping[str, Snapshot], cycle: list[Wait], others: list[Wait], now: float
 ) -> Iterator[str]:
-    yield from log_warnings.describe(map(cluster.log, found)).splitlines()
+    """Yield the lines of the report's first paragraph. `others` are the long waits that are not in the cycle."""
+    yield from log_warnings.describe(map(cluster.log, snapshots)).splitlines()
     yield f"At {now:.1f} s:"
-    yield from _clerks(cluster, found)
+    yield from _clerks(cluster, snapshots)
     if cycle:
         yield f"  {', '.join(map(str, cycle))}: a cycle"
     for wait in others[:MOST_WAITS]:
-        state = found[wait.dst].state if wait.dst in found else "running"
-        yield f"  {wait}" + (f", which is {state}" if state != "running" else "")
+        state = snapshots[wait.dst].state
+        yield f"  {wait}" if state == "running" else f"  {wait}, which is {state}"
     if len(others) > MOST_WAITS:
         yield f"  … and {len(others) - MOST_WAITS} more waits"
-    for name, snapshot in found.items():
+    for name, snapshot in snapshots.items():
         if snapshot.state == "busy":
             own = _own(snapshot.tasks[0].places) if snapshot.tasks else []
-            yield f"  {name} is busy and does not react" + (f", at {own[-1]}" if own else "")
+            where = f", at {own[-1]}" if own else ""
+            yield f"  {name} is busy and does not react{where}"
     for state in ("paused", "killed"):
-        names = [name for name, snapshot in found.items() if snapshot.state == state]
+        names = [name for name, snapshot in snapshots.items() if snapshot.state == state]
         if names:
             yield f"  {state}: {', '.join(names)}"
     yield from (f"  {cut}" for cut in cuts(cluster))
-    unanswered = list(_unanswered({name: each for name, each in found.items() if name not in cluster._clerks}))
+    unanswered = list(_unanswered(_without_clerks(cluster, snapshots)))
     yield from unanswered[:MOST_UNANSWERED]
     if len(unanswered) > MOST_UNANSWERED:
         yield f"  … and {len(unanswered) - MOST_UNANSWERED} more requests are not answered"
-    yield from islice(_suspects(cluster, found), MOST_SUSPECTS)
-    running = {name: snapshot for name, snapshot in found.items() if snapshot.state == "running"}
+    yield from islice(_suspects(cluster, snapshots), MOST_SUSPECTS)
+    running = {name: snapshot for name, snapshot in snapshots.items() if snapshot.state == "running"}
+    running_servers = _without_clerks(cluster, running)
+    is_waiting = cycle or others or unanswered or any(snapshot.calls for snapshot in running_servers.values())
     # If a real process reports no tasks, it is a program in another language. We do not know what it waits for.
-    is_waiting = cycle or others or unanswered or any(running[name].calls for name in running.keys() - cluster._clerks)
-    if not is_waiting and (cluster.world == "sim" or all(each.tasks for each in running.values())):
+    knows_all_waits = cluster.world == "sim" or all(snapshot.tasks for snapshot in running.values())
+    if knows_all_waits and not is_waiting:
         yield "  no server waits for a reply from another server"
-    yield from _activities(cluster, {name: each for name, each in running.items() if name not in cluster._clerks})
+    yield from _activities(cluster, running_servers)
 
 
-def _clerks(cluster: Cluster, found: Mapping[str, Snapshot]) -> Iterator[str]:
-    """Describe where clerks wait with a request of the test, the outermost line first. Equal ones share the lines."""
+def _without_clerks(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> dict[str, Snapshot]:
+    return {name: snapshot for name, snapshot in snapshots.items() if name not in cluster._clerks}
+
+
+def _clerks(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
+    """Describe where clerks wait while they handle a request of the test, the outermost line first.
+
+    Clerks that wait at the same lines with the same request share one description.
+    """
     alike: dict[tuple[str, tuple[CodeLine, ...]], list[str]] = {}
-    for name in (name for name in found if name in cluster._clerks):
-        handlers = (task for task in found[name].tasks[:MOST_READ] if _is_handler(task))
-        if task := next(handlers, None):
-            alike.setdefault((task.name, tuple(_own(task.places)[-MOST_CLERK_PLACES:])), []).append(name)
+    for name, snapshot in snapshots.items():
+        if name not in cluster._clerks:
+            continue
+        for task in snapshot.tasks[:MOST_READ]:
+            if _is_handler(task):
+                places = tuple(_own(task.places)[-MOST_CLERK_PLACES:])
+                alike.setdefault((task.name, places), []).append(name)
+                break
     for (request, places), names in list(alike.items())[:MOST_CLERKS]:
-        yield f"  {', '.join(names)} {'has' if len(names) == 1 else 'have'} not answered {request}, waiting at"
-        yield from (f"    {_short(each)}" for each in places)
+        verb = "has" if len(names) == 1 else "have"
+        yield f"  {', '.join(names)} {verb} not answered {request}, waiting at"
+        yield from (f"    {_short(place)}" for place in places)
     if len(alike) > MOST_CLERKS:
         yield f"  … more clerks that wait are in {FILE}"
 
@@ -226,46 +254,63 @@ def _short(place: CodeLine) -> CodeLine:
 
 def _is_handler(task: Task) -> bool:
     """Whether a task handles a request, and waits in the solution's own code."""
-    return bool(task.places and (task.is_handler or task.places[0].function == HANDLES) and _own(task.places))
+    if not task.places:
+        return False
+    handles_request = task.is_handler or task.places[0].function == AWAITS_HANDLER
+    return handles_request and bool(_own(task.places))
 
 
 def _activities(cluster: Cluster, running: Mapping[str, Snapshot]) -> Iterator[str]:
     """Describe what each server did last, and where its tasks wait. Servers with the same description share a line."""
     alike: dict[str, list[str]] = {}
     for name, snapshot in running.items():
-        last = cluster.last_messages.get(name)
-        sent = "" if last and is_of_layer_below(last[2], cluster.package) else _last_message(cluster, name)
-        parts = [sent or _last_output(cluster, name), "" if _awaits_mutex(snapshot) else _own_tasks(cluster, snapshot)]
-        if any(parts):
-            alike.setdefault("; ".join(filter(None, parts)), []).append(name)
+        parts = [_last_action(cluster, name)]
+        if not _awaits_mutex(snapshot):
+            parts.append(_own_tasks(cluster, snapshot))
+        activity = "; ".join(part for part in parts if part)
+        if activity:
+            alike.setdefault(activity, []).append(name)
     for activity, names in list(alike.items())[:MOST_SERVERS]:
         yield f"  {', '.join(names)}: {activity}"
     if len(alike) > MOST_SERVERS:
         yield f"  … the others are in {FILE}"
 
 
-def _unanswered(found: Mapping[str, Snapshot]) -> Iterator[str]:
+class _WaitingHandler(NamedTuple):
+    """A handler that has not answered its request."""
+
+    server: str
+    request: str
+    doing: str
+    waits_for_lock: bool
+
+
+def _unanswered(snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
     """Describe where the servers' handlers wait. Handlers that wait for a lock come first.
 
     Another handler may hold this lock while it waits for something else.
     """
-    waiting = Counter(
-        (name, task.name, _doing(task), task.activity == MUTEX or LOCKS in task.places[-1].file)
-        for name, snapshot in found.items()
-        for task in _deepest_first(snapshot)
-        if _is_handler(task)
-    )
-    for (name, request, doing, _), count in sorted(waiting.items(), key=lambda item: (not item[0][3], -item[1])):
-        times = f" ({count} times)" if count > 1 else ""
-        yield f"  {name} has not answered {request}{times}: it {doing}"
+    counts: Counter[_WaitingHandler] = Counter()
+    for name, snapshot in snapshots.items():
+        for task in _deepest_first(snapshot):
+            if _is_handler(task):
+                waits_for_lock = task.activity == MUTEX or LOCKS in task.places[-1].file
+                counts[_WaitingHandler(name, task.name, _doing(task), waits_for_lock)] += 1
+    for handler in sorted(counts, key=lambda each: (not each.waits_for_lock, -counts[each])):
+        times = f" ({counts[handler]} times)" if counts[handler] > 1 else ""
+        yield f"  {handler.server} has not answered {handler.request}{times}: it {handler.doing}"
 
 
-def _suspects(cluster: Cluster, found: Mapping[str, Snapshot]) -> Iterator[str]:
-    """Describe the background tasks of servers in which a mutex is awaited. Go does not record who holds a mutex."""
-    for name, snapshot in found.items():
+def _suspects(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
+    """If a goroutine of a server waits for a mutex, describe the server's background tasks.
+
+    One of them may hold the mutex. Go does not record which.
+    """
+    for name, snapshot in snapshots.items():
         if _awaits_mutex(snapshot):
             tasks = (task for task in _deepest_first(snapshot) if not task.is_handler and _own(task.places))
-            yield from dict.fromkeys(f"  {name}: a {_noun(cluster)} {_doing(task)}" for task in tasks)
+            lines = [f"  {name}: a {_noun(cluster)} {_doing(task)}" for task in tasks]
+            yield from dict.fromkeys(lines)  # without duplicates
 
 
 def _awaits_mutex(snapshot: Snapshot) -> bool:
@@ -279,14 +324,15 @@ def _deepest_first(snapshot: Snapshot) -> list[Task]:
     """
 
     def rank(task: Task) -> tuple[bool, int]:
-        return task.activity in IDLE, -len(task.places) if task.activity else 0
+        depth = len(task.places) if task.activity else 0  # only goroutines have an activity
+        return task.activity in IDLE, -depth
 
     return sorted(snapshot.tasks[:MOST_READ], key=rank)
 
 
 def _doing(task: Task) -> str:
     """Say what a task does, and at which line. For a goroutine, add the callers: one of them may hold a mutex."""
-    innermost, *callers = reversed(_telling(task.places))
+    innermost, *callers = reversed(_places_to_show(task.places))
     if not task.activity:
         return f"waits at {_short(innermost)}"
     return "\n    called from ".join([f"{task.activity} at {innermost}", *map(str, callers)])
@@ -300,16 +346,26 @@ def find_cycle(waits: list[Wait]) -> list[Wait]:
     for wait in waits:
         links.setdefault((wait.src, wait.dst), wait)
     for first in links.values():
-        paths, seen = [[first]], {first.dst}
-        while paths and paths[0][-1].dst != first.src:  # breadth first, so the first cycle found is a shortest one
-            path = paths.pop(0)
-            for wait in links.values():
-                if wait.src == path[-1].dst and (wait.dst not in seen or wait.dst == first.src):
-                    seen.add(wait.dst)
-                    paths.append([*path, wait])
-        if paths and (not shortest or len(paths[0]) < len(shortest)):
-            shortest = paths[0]
+        cycle = _shortest_cycle_from(first, list(links.values()))
+        if cycle and (not shortest or len(cycle) < len(shortest)):
+            shortest = cycle
     return shortest
+
+
+def _shortest_cycle_from(first: Wait, waits: list[Wait]) -> list[Wait]:
+    """Search breadth first for a cycle that begins with the call `first`. Return [] if there is none."""
+    paths = [[first]]
+    seen = {first.dst}
+    while paths:
+        path = paths.pop(0)
+        end = path[-1].dst
+        if end == first.src:
+            return path
+        for wait in waits:
+            if wait.src == end and wait.dst not in seen:
+                seen.add(wait.dst)
+                paths.append([*path, wait])
+    return []
 
 
 def cuts(cluster: Cluster) -> list[str]:
@@ -317,22 +373,20 @@ def cuts(cluster: Cluster) -> list[str]:
     names = [name for name in cluster.names if cluster.running(name)]
     pairs = [(src, dst) for src in names for dst in names if src != dst and cluster.may_call(src, dst)]
     is_up = {pair: cluster.link(*pair).up for pair in pairs}
-    deaf = {dst for _, dst in pairs} - {dst for src, dst in pairs if is_up[src, dst]}
-    groups: dict[tuple[str, ...], list[str]] = {}
+    callees = {dst for _, dst in pairs}
+    reachable = {dst for src, dst in pairs if is_up[src, dst]}
+    deaf = callees - reachable
+    groups: dict[tuple[str, ...], list[str]] = {}  # servers that cannot call the same others share a line
     for src in names:
         unreachable = tuple(dst for dst in names if dst not in deaf and not is_up.get((src, dst), True))
         if unreachable:
             groups.setdefault(unreachable, []).append(src)
-    return [
-        *(f"nobody can call {name}: its links are cut" for name in names if name in deaf),
-        *(f"{', '.join(group)} cannot call {', '.join(others)}: the links are cut" for others, group in groups.items()),
-        *(
-            f"requests from {src} to {dst} are held back"
-            for src in names
-            for dst in names
-            if cluster.link(src, dst).held
-        ),
-    ]
+    lines = [f"nobody can call {name}: its links are cut" for name in names if name in deaf]
+    for unreachable, group in groups.items():
+        lines.append(f"{', '.join(group)} cannot call {', '.join(unreachable)}: the links are cut")
+    for src in names:
+        lines += [f"requests from {src} to {dst} are held back" for dst in names if cluster.link(src, dst).held]
+    return lines
 
 
 # --- one server ------------------------------------------------------------------------------------------------------
@@ -350,10 +404,21 @@ def _log_lines(cluster: Cluster, name: str) -> list[str]:
     return [line.strip() for line in _STACKS.sub("", cluster.log(name)).rstrip().splitlines()]
 
 
+def _last_action(cluster: Cluster, name: str) -> str:
+    """Describe the last message of a server. If it is unknown or belongs to a lower layer, describe the last output."""
+    if name in cluster.last_messages:
+        _, _, request, _ = cluster.last_messages[name]
+        if is_of_layer_below(request, cluster.package):
+            return _last_output(cluster, name)
+    return _last_message(cluster, name) or _last_output(cluster, name)
+
+
 def _last_output(cluster: Cluster, name: str) -> str:
-    own = (line for line in reversed(_log_lines(cluster, name)) if line and not _MARK.match(line))
-    own = (line for line in own if not log_warnings.WARNING.match(line))
-    return next((f"last wrote {shown(line)}" for line in own), "")
+    """Describe the last line that the server itself has written to its log. Return "" if there is none."""
+    for line in reversed(_log_lines(cluster, name)):
+        if line and not _MARK.match(line) and not log_warnings.WARNING.match(line):
+            return f"last wrote {shown(line)}"
+    return ""
 
 
 def _last_message(cluster: Cluster, name: str) -> str:
@@ -361,8 +426,9 @@ def _last_message(cluster: Cluster, name: str) -> str:
     if name not in cluster.last_messages:
         return "sent no message to the others" if cluster.world == "sim" else ""
     time, is_reply, request, other = cluster.last_messages[name]
-    what = f"answered {request.__name__} from" if is_reply else f"sent {request.__name__} to"
-    return f"last {what} {other} at {time:.2f} s"
+    if is_reply:
+        return f"last answered {request.__name__} from {other} at {time:.2f} s"
+    return f"last sent {request.__name__} to {other} at {time:.2f} s"
 
 
 def _own_tasks(cluster: Cluster, snapshot: Snapshot) -> str:
@@ -370,15 +436,29 @@ def _own_tasks(cluster: Cluster, snapshot: Snapshot) -> str:
 
     Lines of this lab come before those of a lab that it builds on.
     """
-    tasks = [own for task in _deepest_first(snapshot) if (own := _own(task.places))]
-    of_lab = [lab for own in tasks if (lab := [each for each in own if cluster.package in each.file.split("/")])]
-    places = Counter(own[-1] for own in of_lab or tasks)
-    if not places:
+    in_own_code: Counter[CodeLine] = Counter()
+    in_this_lab: Counter[CodeLine] = Counter()
+    for task in _deepest_first(snapshot):
+        own = _own(task.places)
+        if own:
+            in_own_code[own[-1]] += 1
+        of_lab = [place for place in own if cluster.package in place.file.split("/")]
+        if of_lab:
+            in_this_lab[of_lab[-1]] += 1
+    counts = in_this_lab or in_own_code
+    if not counts:
         return f"no {_noun(cluster)} is running" if cluster.world == "sim" and not snapshot.tasks else ""
-    ((place, _),) = places.most_common(1)
+    place = max(counts, key=lambda each: counts[each])
     file = os.path.basename(place.file) if os.path.isabs(place.file) else place.file  # Go's paths are short already
-    activity = next((task.activity for task in snapshot.tasks[:MOST_READ] if task.places[-1:] == [place]), "")
-    return f"a {_noun(cluster)} {activity or 'waits'} at {file}:{place.line} in {place.function}"
+    return f"a {_noun(cluster)} {_activity_at(snapshot, place)} at {file}:{place.line} in {place.function}"
+
+
+def _activity_at(snapshot: Snapshot, place: CodeLine) -> str:
+    """Return the activity of the first task whose innermost line is `place`. By default, it is "waits"."""
+    for task in snapshot.tasks[:MOST_READ]:
+        if task.places and task.places[-1] == place:
+            return task.activity or "waits"
+    return "waits"
 
 
 def _noun(cluster: Cluster) -> str:
@@ -390,25 +470,34 @@ def _tasks(cluster: Cluster, snapshot: Snapshot) -> list[str]:
 
     Tasks that wait at the same line are counted together.
     """
-    alike = Counter(
-        (f"{task.name} {task.activity}".rstrip(), _telling(task.places))
-        for task in snapshot.tasks[:MOST_READ]
-        if task.places
-    )
+    counts: Counter[tuple[str, tuple[CodeLine, ...]]] = Counter()
+    for task in snapshot.tasks[:MOST_READ]:
+        if task.places:
+            title = f"{task.name} {task.activity}".rstrip()
+            counts[title, _places_to_show(task.places)] += 1
+
+    def rank(title_and_places: tuple[str, tuple[CodeLine, ...]]) -> tuple[bool, int]:
+        _, places = title_and_places
+        return not _own(places), -len(places)
+
     lines = []
-    ordered = sorted(alike.items(), key=lambda item: (not _own(item[0][1]), -len(item[0][1])))
-    for (name, places), count in ordered[:MOST_TASKS]:
-        lines.append(f"  {_noun(cluster)} {name}" + (f" ({count} of them)" if count > 1 else ""))
-        lines += [f"    {each}" for each in places]
-    return lines + ([f"  … and {len(alike) - MOST_TASKS} more"] if len(alike) > MOST_TASKS else [])
+    for title, places in sorted(counts, key=rank)[:MOST_TASKS]:
+        count = counts[title, places]
+        how_many = f" ({count} of them)" if count > 1 else ""
+        lines.append(f"  {_noun(cluster)} {title}{how_many}")
+        lines += [f"    {place}" for place in places]
+    if len(counts) > MOST_TASKS:
+        lines.append(f"  … and {len(counts) - MOST_TASKS} more")
+    return lines
 
 
-def _telling(places: list[CodeLine]) -> tuple[CodeLine, ...]:
+def _places_to_show(places: list[CodeLine]) -> tuple[CodeLine, ...]:
     """Return the innermost lines of the server's own code.
 
     If there are none, return the innermost lines of all code.
     """
-    return tuple((_own(places) or places)[-MOST_PLACES:])
+    candidates = _own(places) or places
+    return tuple(candidates[-MOST_PLACES:])
 
 
 def _own(places: Sequence[CodeLine]) -> list[CodeLine]:

@@ -40,12 +40,25 @@ def about(
     try:
         yield
     except Exception as error:
-        # Whatever the test has passed, its failure must stay a failure.
-        texts = str(asked), str(request), str(key)
-        numbers = [number if isinstance(number, int) else None for number in (shard, instance, view)]
-        lists = tuple(map(str, servers)), tuple(map(str, values))
-        attach(error, Subject(*texts, numbers[0], numbers[1], numbers[2], *lists, sent, tuple(rules.split())))
+        # Convert the arguments: if the test has passed a wrong type, that must not turn its failure into a crash.
+        subject = Subject(
+            asked=str(asked),
+            request=str(request),
+            key=str(key),
+            shard=_int_or_none(shard),
+            instance=_int_or_none(instance),
+            view=_int_or_none(view),
+            servers=tuple(map(str, servers)),
+            values=tuple(map(str, values)),
+            sent=sent,
+            rules=tuple(rules.split()),
+        )
+        attach(error, subject)
         raise
+
+
+def _int_or_none(value: object) -> int | None:
+    return value if isinstance(value, int) else None
 
 
 def attach(error: E, subject: Subject) -> E:

@@ -46,9 +46,11 @@ class Timing(ABC):
 
     async def timed_sleep(self, seconds: float) -> float:
         """Sleep, and return how many seconds too long that took because the machine was busy with other programs."""
-        began, used = self.now(), self.processor_time()
+        began, computed_before = self.now(), self.processor_time()
         await self.sleep(seconds)
-        return max(0.0, self.now() - began - seconds - (self.processor_time() - used))
+        overslept = self.now() - began - seconds
+        computed = self.processor_time() - computed_before
+        return max(0.0, overslept - computed)
 
     def processor_time(self) -> float:
         """Return the seconds for which the servers and the harness have computed. The simulation counts none."""
@@ -60,9 +62,11 @@ class Timing(ABC):
 
     def cancel(self, *tasks: "asyncio.Task[Any]") -> None:
         """Cancel these tasks. If one of them has already failed, raise its exception."""
-        ended = [task for task in tasks if not task.cancel() and not task.cancelled()]
-        for task in ended:
-            task.result()
+        for task in tasks:
+            task.cancel()
+        for task in tasks:
+            if task.done() and not task.cancelled():
+                task.result()
 
     async def gather(self, *coroutines: Coroutine[Any, Any, T]) -> list[T]:
         """Run coroutines concurrently and return their results, in order. The first exception cancels the others."""
@@ -128,8 +132,12 @@ class Timing(ABC):
                 return result
             self.check()
             waited = self.now() - started
-            if waited >= within * self.patience:
-                said = what if isinstance(what, str) else what()
-                raise NotInTime(f"waited {within * self.patience:g} s for this: {said}")
-            longer = min((waited - BACK_OFF_AFTER) * BACK_OFF, within * self.patience - waited)
-            await self.sleep(max(every, longer) if back_off and self.world == "sim" else every)
+            limit = within * self.patience
+            if waited >= limit:
+                description = what if isinstance(what, str) else what()
+                raise NotInTime(f"waited {limit:g} s for this: {description}")
+            pause = every
+            if back_off and self.world == "sim":
+                longer_pause = min((waited - BACK_OFF_AFTER) * BACK_OFF, limit - waited)
+                pause = max(every, longer_pause)
+            await self.sleep(pause)

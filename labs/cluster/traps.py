@@ -74,7 +74,7 @@ class Message(ABC):
 
 
 Catcher = Callable[[Message], bool]
-"""Sees a message. Returns True if it takes the message out of the network."""
+"""A function that is offered each message. It returns True if it takes the message out of the network."""
 
 
 def is_caught(message: Message, catchers: list[Catcher]) -> bool:
@@ -99,7 +99,8 @@ class Trap:
         self._count = count
         self._holds = holds
         self._returned = 0
-        self._news = asyncio.Event()
+        """The number of messages that `next` has returned."""
+        self._caught_more = asyncio.Event()
         catchers.append(self._catch)
 
     def _catch(self, message: Message) -> bool:
@@ -111,7 +112,7 @@ class Trap:
             message.drop()
             return self._holds
         self.caught.append(message)
-        self._news.set()
+        self._caught_more.set()
         if len(self.caught) >= self._count:
             self.close()
         return self._holds
@@ -122,12 +123,12 @@ class Trap:
         Return None after `within` seconds, because a correct solution need not send the message that a test expects.
         """
         if self._returned == len(self.caught):
-            self._news.clear()
-            news = self._timing.spawn(self._news.wait())
+            self._caught_more.clear()
+            waiting = self._timing.spawn(self._caught_more.wait())
             try:
-                await self._timing.finishes(news, within)
+                await self._timing.finishes(waiting, within)
             finally:
-                news.cancel()
+                waiting.cancel()
         if self._returned == len(self.caught):
             return None
         self._returned += 1

@@ -1,4 +1,4 @@
-"""The verdict of one run. Real processes and the simulation both ask this module."""
+"""Decide the verdict of one run, and describe its failure. Both real processes and the simulation use this module."""
 
 import traceback
 from collections.abc import Iterator
@@ -62,23 +62,30 @@ def message_of(error: Exception, cluster: Cluster) -> str:
 
 
 def describe(error: Exception, cluster: Cluster) -> Finding:
-    """Return the exception that has ended a test as a value."""
-    subject, origin, frames = subject_of(error), _origin(error, cluster), tuple(_own_frames(error))
+    """Convert the exception that has ended a test to a `Finding`."""
+    subject = subject_of(error)
+    origin = _origin(error, cluster)
+    frames = tuple(_own_frames(error))
     proof: tuple[int, ...] = ()
     if isinstance(error, NotLinearizable):
-        subject, origin, proof = _disputed(error.verdict), error.verdict.anomaly, _proof(error.verdict, cluster)
+        subject = _disputed(error.verdict)
+        origin = error.verdict.anomaly
+        proof = _proof(error.verdict, cluster)
     if subject.key and subject.shard is None and cluster.shard_of is not None:
         subject = replace(subject, shard=cluster.shard_of(subject.key))
+    # Shorten the key and the values in the same way as the trace does.
     values = tuple(cut_text(value, MOST) for value in subject.values[:MOST_VALUES])
-    subject = replace(subject, key=cut_text(subject.key, MOST), values=values)  # as the trace has them
+    subject = replace(subject, key=cut_text(subject.key, MOST), values=values)
     cause, symptom = _cause(error, cluster), _symptom(error)
     return Finding(type(error).__name__, origin, cause, symptom, subject, proof, frames, cluster.episode_hint)
 
 
 def _cause(error: Exception, cluster: Cluster) -> Cause:
     status = status_of(error)
-    if status != "failed":
-        return "crash" if status == "error" else ""
+    if status == "error":
+        return "crash"
+    if status == "inconclusive":
+        return ""
     if cluster.not_loaded:
         return "not loaded"
     return "no start" if isinstance(error, NoStart) or cluster.fixtures else ""
@@ -99,7 +106,10 @@ def _symptom(error: Exception) -> Symptom:
 
 
 def _origin(error: Exception, cluster: Cluster) -> str:
-    """Return the line of the server that has stopped, or else that of the check. All missing answers are alike."""
+    """Return the line of code at which a server has stopped, or else the line of the test's failed check.
+
+    All requests that were not answered have the same origin, "no answer".
+    """
     if isinstance(error, ServerStopped) or cluster.not_loaded:
         return place_in_log(str(error))
     if _symptom(error) == "hang" and subject_of(error).asked:
@@ -114,7 +124,12 @@ def _own_frames(error: BaseException | None) -> Iterator[Frame]:
         for frame in traceback.extract_tb(error.__traceback__):
             if is_own_code(frame.filename):
                 yield Frame(frame.filename, frame.lineno or 0)
-        error = error.__cause__ or (None if error.__suppress_context__ else error.__context__)
+        if error.__cause__:
+            error = error.__cause__
+        elif error.__suppress_context__:  # `raise … from None`
+            return
+        else:
+            error = error.__context__
 
 
 def _disputed(verdict: linearizability.Verdict) -> Subject:
@@ -123,10 +138,15 @@ def _disputed(verdict: linearizability.Verdict) -> Subject:
         return Subject(key=verdict.key or "")
     wrong = verdict.operations[0]
     key = verdict.key or wrong.key
-    written = (each.writes.get(key) if each.writes else each.value for each in verdict.operations)
-    return Subject(asked=wrong.client, key=key, values=tuple(filter(None, written)))
+    values = []
+    for operation in verdict.operations:
+        written = operation.writes.get(key) if operation.writes else operation.value
+        if written:
+            values.append(written)
+    return Subject(asked=wrong.client, key=key, values=tuple(values))
 
 
 def _proof(verdict: linearizability.Verdict, cluster: Cluster) -> tuple[int, ...]:
+    """Return the numbers that the verdict's operations have in the history, counted from 1."""
     numbers = {operation.call: number for number, operation in enumerate(cluster.history, 1)}
     return tuple(numbers[operation.call] for operation in verdict.operations)

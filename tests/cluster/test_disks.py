@@ -47,12 +47,12 @@ async def kill_and_restart(cluster: Cluster) -> None:
         await cluster.call("a", Add("unsynced", sync=False))
         await cluster.kill("a")
         await cluster.restart("a")
-        found = await cluster.call("a", Log())
-        assert found.startswith(expected)
-        rest = found[len(expected) :]
+        log = await cluster.call("a", Log())
+        assert log.startswith(expected)
+        rest = log[len(expected) :]
         assert "unsynced".startswith(rest.rstrip("\0"))
         assert len(rest) <= len("unsynced")
-        expected = found
+        expected = log
     assert expected.count("unsynced") < 10, "nothing was ever lost"
     assert cluster.disks["a"].syncs == 10
     assert cluster.disks["a"].size == len(expected) + len("log")
@@ -113,8 +113,8 @@ def test_one_bit_can_flip(play: Callable[[Scenario], None]) -> None:
         await cluster.kill("a")
         cluster.flip_bit("a")
         await cluster.restart("a")
-        found = (await cluster.call("a", Log())).encode("latin-1")
-        assert sum((one ^ other).bit_count() for one, other in zip(found, b"xxxx", strict=True)) == 1
+        log = (await cluster.call("a", Log())).encode("latin-1")
+        assert sum((one ^ other).bit_count() for one, other in zip(log, b"xxxx", strict=True)) == 1
 
     play(scenario)
 
@@ -147,7 +147,7 @@ def test_concurrent_syncs_wait_for_each_other() -> None:
 
 
 def test_unsynced_data_can_be_lost_in_every_way() -> None:
-    found: Counter[str] = Counter()
+    logs: Counter[str] = Counter()
 
     async def scenario(cluster: Cluster) -> None:
         await cluster.start("writer", "a", disk=True)
@@ -155,11 +155,11 @@ def test_unsynced_data_can_be_lost_in_every_way() -> None:
         await cluster.call("a", Add("cd", sync=False))
         await cluster.kill("a")
         await cluster.restart("a")
-        found[await cluster.call("a", Log())] += 1
+        logs[await cluster.call("a", Log())] += 1
 
     for seed in range(400):
         assert run(scenario, "disk_lab", seed).status == "passed"
-    assert {"", "abcd", "ab", "a", "ab\0\0", "\0\0cd", "a\0cd", "abc"} <= set(found)
+    assert {"", "abcd", "ab", "a", "ab\0\0", "\0\0cd", "a\0cd", "abc"} <= set(logs)
 
 
 def test_an_attack_loses_unsynced_data_and_a_few_disks() -> None:
@@ -216,7 +216,7 @@ def test_files_are_shown_in_the_debugger_but_do_not_count_as_memory() -> None:
 
 def test_lost_data_can_be_left_out_of_a_schedule() -> None:
     """A run loses no data if its schedule has no choices about lost data. `lab shrink` needs this."""
-    found: list[str] = []
+    logs: list[str] = []
 
     async def scenario(cluster: Cluster) -> None:
         await cluster.start("writer", "a", disk=True)
@@ -224,9 +224,9 @@ def test_lost_data_can_be_left_out_of_a_schedule() -> None:
             await cluster.call("a", Add("x", sync=False))
             await cluster.kill("a")
             await cluster.restart("a")
-        found.append(await cluster.call("a", Log()))
+        logs.append(await cluster.call("a", Log()))
 
     choices = run(scenario, "disk_lab", 1, note_choices=True).choices
     run(scenario, "disk_lab", 1, schedule=choices)
     run(scenario, "disk_lab", 1, schedule=[])
-    assert found[0] == found[1] != found[2] == "x" * 20
+    assert logs[0] == logs[1] != logs[2] == "x" * 20

@@ -25,8 +25,8 @@ def outcome(*, unhurried, answered_at, within=None, seconds=100):
         await service.answer(cluster.sleep(seconds), "the operation", within)
         await working
 
-    found = run(test, "lab2_kvpaxos", 1, 200.0)
-    return found.status, round(found.virtual_seconds)
+    result = run(test, "lab2_kvpaxos", 1, 200.0)
+    return result.status, round(result.virtual_seconds)
 
 
 @pytest.mark.parametrize(

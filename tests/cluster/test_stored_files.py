@@ -42,9 +42,9 @@ def do(files: StoredFiles, operations: list[Operation]) -> None:
 
 def contents(files: StoredFiles) -> dict[str, bytes]:
     """Return the contents of all files."""
-    found = {name: files.read(name) for name in files.names()}
-    assert files.size == sum(map(len, found.values()))
-    return found
+    by_name = {name: files.read(name) for name in files.names()}
+    assert files.size == sum(map(len, by_name.values()))
+    return by_name
 
 
 def possible(operations: list[Operation]) -> set[tuple[tuple[str, bytes], ...]]:
@@ -52,13 +52,13 @@ def possible(operations: list[Operation]) -> set[tuple[tuple[str, bytes], ...]]:
     files = StoredFiles()
     do(files, operations)
     choices = [_fates(change) for change in files.unsynced]
-    found = set()
+    states = set()
     for fates in map(iter, product(*choices)):
         files = StoredFiles()
         do(files, operations)
         files.die(partial(_next, fates))
-        found.add(tuple(contents(files).items()))
-    return found
+        states.add(tuple(contents(files).items()))
+    return states
 
 
 def _next(fates: Iterator[Fate], change: Change) -> Fate:
@@ -97,8 +97,8 @@ def test_a_replaced_file_can_be_lost_if_the_new_one_was_not_synced_first() -> No
 def test_an_append_to_a_renamed_file_does_not_change_the_old_file() -> None:
     """A log is replaced by a shorter one, and the next record is appended before the rename is synced."""
     before: list[Operation] = [("write", "log", b"12345"), ("write", "new", b"5"), ("sync",)]
-    for found in possible([*before, ("rename", "new", "log"), ("append", "log", b"6")]):
-        assert dict(found)["log"] in (b"12345", b"5", b"56", b"5\0")
+    for state in possible([*before, ("rename", "new", "log"), ("append", "log", b"6")]):
+        assert dict(state)["log"] in (b"12345", b"5", b"56", b"5\0")
 
 
 @given(OPERATIONS, OPERATIONS, st.data())
@@ -110,12 +110,12 @@ def test_no_synced_change_is_ever_lost(before: list[Operation], after: list[Oper
     synced = contents(files)
     do(files, after)
     files.die(lambda _: data.draw(FATES))
-    found = contents(files)
-    touched = {name for what, *names in after if what != "append" for name in names if isinstance(name, str)}
+    survived = contents(files)
+    touched = {name for method, *names in after if method != "append" for name in names if isinstance(name, str)}
     for name in synced.keys() - touched:
-        assert found[name].startswith(synced[name])
+        assert survived[name].startswith(synced[name])
     untouched = touched | {operation[1] for operation in after}
-    assert {name: found.get(name) for name in synced.keys() - untouched} == {
+    assert {name: survived.get(name) for name in synced.keys() - untouched} == {
         name: synced[name] for name in synced.keys() - untouched
     }
 
