@@ -13,7 +13,7 @@ from labs.simulation.errors import NotSimulated
 from labs.simulation.event_loop import SimLoop
 
 
-class _Editor:
+class _LineEditor:
     """Reads lines from the terminal, with editing and a history. Python's readline only works on standard input."""
 
     def __init__(self, keys: TextIO, screen: TextIO) -> None:
@@ -36,18 +36,18 @@ class _Prompt(pdb.Pdb):
 
     def __init__(self, loop: SimLoop, keys: TextIO, screen: TextIO) -> None:
         super().__init__(
-            stdin=cast(IO[str], _Editor(keys, screen)),
+            stdin=cast(IO[str], _LineEditor(keys, screen)),
             stdout=screen,
             skip=["labs.*", "common.*", "asyncio.*"],
             nosigint=True,
         )
-        self.prompt = ""  # the editor shows it
+        self.prompt = ""  # the line editor shows the prompt
         self._loop = loop
 
     def interaction(self, *arguments: Any) -> None:
         if self._loop.is_halted:
             return
-        self.message(f"{guard.who()} at {self._loop.now:.4f} s; the whole cluster stands still")
+        self.message(f"{guard.running_name()} at {self._loop.now:.4f} s; the whole cluster stands still")
         with guard.suspended():
             super().interaction(*arguments)
 
@@ -85,7 +85,7 @@ class Breakpoints:
             return
         self.reached = True
         if not self._terminal:
-            error = NotSimulated(f"{NO_PROMPT}\n{guard.who()} is at {caller()}")
+            error = NotSimulated(f"{NO_PROMPT}\n{guard.running_name()} is at {caller()}")
             loop.halt(error)
             raise error
         if self._prompt is None:

@@ -25,7 +25,7 @@ FATE: Final = "fate of "
 DISK: Final = "disk of "
 """The beginning of `Choice.of` for a disk: how long a sync takes, which data is lost, or which bit flips."""
 LOCK: Final = "lock of "
-"""The beginning of `Choice.of` for a call of `Lock` in a Go server: how late the goroutine comes to it."""
+"""The beginning of `Choice.of` for a call of `Lock` in a Go server: how long the goroutine is delayed before it."""
 
 NEVER: Final = 1e6
 """The delay of a message that never arrives, in seconds."""

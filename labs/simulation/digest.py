@@ -11,7 +11,8 @@ class Digest:
 
     def add(self, time: float, event: str, message: bytes = b"") -> None:
         """Add an event and, if a message was sent, its bytes."""
-        self._sum = crc32(message, crc32(f"{time!r} {event}\n".encode(), self._sum))
+        with_event = crc32(f"{time!r} {event}\n".encode(), self._sum)
+        self._sum = crc32(message, with_event)
 
     def __str__(self) -> str:
         return f"{self._sum:08x}"

@@ -19,18 +19,25 @@ import psutil
 from labs.simulation import guard
 
 MOST_BUSY: Final = 5.0
-"""A server may use this many seconds of processor time without coming to rest. Waiting for the processor is free."""
+"""A server may use this many seconds of processor time without becoming idle. Waiting for a core does not count."""
 LOOK_EVERY: Final = 0.25
-"""Real seconds between two looks of the watchdog."""
+"""Real seconds between two looks of the watchdog, which checks whether the process hangs."""
 LOOKS_ASLEEP: Final = 8
 """A server is blocked in a system call if it sleeps in the middle of a step for this many looks in a row."""
 LAST_WORDS_WITHIN: Final = 10.0
-"""Real seconds in which a server that is stopped must go on printing its stacks."""
+"""While a server that hangs prints its stacks, wait for this many real seconds for each piece of the text."""
+READ_SIZE: Final = 1 << 16
+"""The most bytes that are read from the process at once."""
 
 _HEADER: Final = struct.Struct(">2sccqI")
+"""The header of a frame: two zero bytes, the source, the kind, a number, and the length of the body."""
+_LOCKSTEP: Final = b"L"
+"""The source of all frames except those with printed text, which Go's runtime writes."""
+_PRINTED_BEGINS: Final = b"\0\0PB"
+"""The first bytes of the header that Go's runtime writes before printed text."""
 
 Frame = tuple[str, int, bytes]
-"""Its `Kind`, its number and its body."""
+"""The `Kind`, the number and the body of a frame."""
 
 
 class Kind(StrEnum):
@@ -63,7 +70,7 @@ class Ended(Exception):
 
 
 class Hangs(Exception):
-    """The process does not come to rest."""
+    """The process does not become idle."""
 
     def __init__(self, is_asleep: bool) -> None:
         self.is_asleep = is_asleep
@@ -72,7 +79,7 @@ class Hangs(Exception):
 
 def frame(kind: Kind, number: int = 0, body: bytes = b"") -> bytes:
     """Return a frame for the process."""
-    return _HEADER.pack(b"", b"L", kind.encode(), number, len(body)) + body
+    return _HEADER.pack(b"\0\0", _LOCKSTEP, kind.encode(), number, len(body)) + body
 
 
 class GoChild:
@@ -97,32 +104,33 @@ class GoChild:
         self._unread = bytearray()
         self._next_look = 0.0
         self._busy_since: float | None = None
-        """Its processor time at the watchdog's first look since it was last at rest."""
-        self._last_seen = 0.0
+        """The processor time of the process at the watchdog's first look since the process was last idle."""
+        self._used_at_last_look = 0.0
         self._looks_asleep = 0
-        self.rests()
+        self.note_idle()
 
     def send(self, frames: bytes) -> None:
         """Write to the process. If it has ended, `receive` says so."""
-        left = memoryview(frames)
+        unsent = memoryview(frames)
         with suppress(BrokenPipeError):
-            while left:
-                left = left[self._input.write(left) :]
+            while unsent:
+                unsent = unsent[self._input.write(unsent) :]
 
     def receive(self) -> Frame:
         """Wait for the next frame. Raises `Ended` and `Hangs`."""
-        while (found := self._whole_frame()) is None:
+        while (received := self._take_frame()) is None:
             if self._poll.poll(1000 * LOOK_EVERY):
                 self._read()
             if perf_counter() >= self._next_look:
                 self._look()
-        return found
+        return received
 
-    def rests(self) -> None:
+    def note_idle(self) -> None:
         """Tell the watchdog that all goroutines wait for something."""
         self._next_look, self._busy_since = perf_counter() + LOOK_EVERY, None
 
-    def _whole_frame(self) -> Frame | None:
+    def _take_frame(self) -> Frame | None:
+        """Remove the first frame from the unread bytes, and return it. Return None if it is not complete yet."""
         unread = self._unread
         if len(unread) < _HEADER.size:
             return None
@@ -132,26 +140,35 @@ class GoChild:
             return None
         body = bytes(memoryview(unread)[_HEADER.size : end])
         del unread[:end]
-        return kind.decode() if source == b"L" else Kind.PRINTED, number, body
+        if source != _LOCKSTEP:
+            return Kind.PRINTED, number, body
+        return kind.decode(), number, body
 
     def _read(self) -> None:
-        piece = os.read(self._output.fileno(), 1 << 16)
+        piece = os.read(self._output.fileno(), READ_SIZE)
         if not piece:
             raise Ended
         self._unread += piece
-        self._looks_asleep = -1  # the next look may find it waiting for us
+        self._looks_asleep = -1  # the next look does not count, because the process may be waiting for the harness
 
     def _look(self) -> None:
+        """Raise `Hangs` if the process has slept or computed for too long."""
         self._next_look = perf_counter() + LOOK_EVERY
         with suppress(psutil.Error):  # if it has ended, so has its output
             process = psutil.Process(self._process.pid)
-            used = sum(process.cpu_times()[:2])
-            is_asleep = used == self._last_seen and process.status() == psutil.STATUS_SLEEPING
-            self._last_seen, self._looks_asleep = used, self._looks_asleep + 1 if is_asleep else 0
+            times = process.cpu_times()
+            used = times.user + times.system
+            if used == self._used_at_last_look and process.status() == psutil.STATUS_SLEEPING:
+                self._looks_asleep += 1
+            else:
+                self._looks_asleep = 0
+            self._used_at_last_look = used
             if self._busy_since is None:
                 self._busy_since = used
-            if self._looks_asleep >= LOOKS_ASLEEP or used - self._busy_since > MOST_BUSY:
-                raise Hangs(self._looks_asleep >= LOOKS_ASLEEP)
+            if self._looks_asleep >= LOOKS_ASLEEP:
+                raise Hangs(is_asleep=True)
+            if used - self._busy_since > MOST_BUSY:
+                raise Hangs(is_asleep=False)
 
     def last_stacks(self) -> str:
         """Make a process that hangs print the stacks of its goroutines, which ends it. Return them."""
@@ -160,9 +177,10 @@ class GoChild:
             while self._poll.poll(1000 * LAST_WORDS_WITHIN):
                 self._read()
         # The signal may have come between a header and its body, so the frames cannot be trusted any more.
-        text = bytes(self._unread).rpartition(b"SIGQUIT")[2]
-        pieces = text.split(b"\0\0PB")[1:]
-        return b"".join(piece[_HEADER.size - 4 :] for piece in pieces).decode(errors="replace")
+        _, _, text = bytes(self._unread).rpartition(b"SIGQUIT")
+        pieces = text.split(_PRINTED_BEGINS)[1:]
+        rest_of_header = _HEADER.size - len(_PRINTED_BEGINS)
+        return b"".join(piece[rest_of_header:] for piece in pieces).decode(errors="replace")
 
     def stop(self) -> int:
         """End the process, and return its exit status."""

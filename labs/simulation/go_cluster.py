@@ -24,7 +24,8 @@ class GoCluster(SimCluster):
 
     def _load_roles(self) -> None:
         if self.recorder is not None:
-            self.shapes = loaded_shapes()  # those of the tests. Go's messages carry the names of their fields.
+            # These are the shapes of the tests' messages. Go's messages need none: they contain their field names.
+            self.shapes = loaded_shapes()
 
     def close(self) -> None:
         """End the real processes."""
@@ -57,7 +58,7 @@ class GoCluster(SimCluster):
         return self._processes[name].heap()
 
     async def snapshot(self, name: str) -> Snapshot:
-        """Return only the state, as for a real process. Graded tests take a server with tasks for one in Python."""
+        """Return only the state, as for a real process. Graded tests assume that a server with tasks is in Python."""
         if not self.running(name):
             return Snapshot("killed")
         return Snapshot("paused" if name in self._paused else "running")

@@ -36,7 +36,8 @@ OVERSLEEP: Final = 10_000
 """A timer fires this many nanoseconds late. Code may rely on more time having passed than it has slept."""
 LATE: Final = (0.001, 0.003)
 VERY_LATE: Final = (0.003, 0.020)
-"""How late a goroutine comes to a Lock, in seconds. It is very late in one of ten cases."""
+"""The shortest and the longest delay of a goroutine before a Lock, in seconds."""
+ODDS_OF_VERY_LATE: Final = 0.1
 MOST_LAST_LINES: Final = 10
 """If a server ends without a panic, its message has this many of the lines that it printed in its last step."""
 
@@ -47,7 +48,7 @@ _INSTEAD: Final = {
 }
 """For each thing that no seed can repeat: what the server did, and what it should do."""
 _LAST_WORDS: Final = (b"panic: ", b"fatal error: ")
-"""Go's runtime writes these by themselves. They begin a line, even if the solution has not ended its last one."""
+"""Go's runtime writes each of these as a frame of its own. The log starts a new line for it, if necessary."""
 _ERROR: Final = re.compile(r"^(panic|fatal error): .*?(?=\n\n|\n\[signal |\Z)", re.MULTILINE | re.DOTALL)
 _read_call = msgspec.msgpack.Decoder(tuple[Any, Any, msgspec.Raw]).decode
 _read_response = msgspec.msgpack.Decoder(ResponseFrame).decode
@@ -61,7 +62,7 @@ def _request_type(method: str) -> type[Request[Any]]:
 
 
 class GoProcess(SimProcess):
-    """One life of a server or a clerk."""
+    """A server or a clerk in Go, from one start until its death."""
 
     def __init__(self, program: GoProgram, name: str, incarnation: int, world: Network, log: list[str]) -> None:
         super().__init__(name, incarnation, world, log)
@@ -76,9 +77,12 @@ class GoProcess(SimProcess):
         self._printed = bytearray()
         """The output that is not in the log yet."""
         self._last_lines = ""
+        """The text that the process has printed in its latest step."""
         self._requests: dict[int, SimCall[Any]] = {}
+        """The calls to this process that it has not answered yet, by their number."""
         self._last_request = 0
         self._calls: dict[int, SimCall[Any]] = {}
+        """The calls of this process that have not ended yet, by their number."""
 
     def start(self, role: str, arguments: dict[str, Any]) -> None:
         """Start the program, and run its first step."""
@@ -93,7 +97,7 @@ class GoProcess(SimProcess):
     def end(self) -> None:
         self.stop_child()
         super().end()
-        self._tell_all_of_new_links()
+        self._mark_links_as_changed()
 
     def stop_child(self) -> int:
         """End the real process, and return its exit status."""
@@ -111,7 +115,11 @@ class GoProcess(SimProcess):
         call.future.set_result((error, result))
 
     def _call_ended(self, number: int, future: "asyncio.Future[tuple[str | None, bytes]]") -> None:
-        error, result = (LOST, NOTHING) if future.exception() else future.result()
+        error: str | None
+        if future.exception():
+            error, result = LOST, NOTHING
+        else:
+            error, result = future.result()
         if call := self._calls.pop(number, None):  # otherwise the caller has given up
             del self.waiting[call]
             self._step(Kind.MESSAGE, response_frame(number, error, result))
@@ -133,18 +141,21 @@ class GoProcess(SimProcess):
         return EPOCH + round(self.world.loop.now * 1e9)
 
     def _links(self) -> bytes:
-        """Return a frame with the servers that a dial reaches, unless the process knows them."""
+        """Return a frame with the servers that the process can dial now. Return b"" if it knows them already."""
         if self.knows_links:
             return b""
-        self.knows_links, names = True, []
+        self.knows_links = True
+        names = []
         for name, other in self.world.processes.items():
             link = self.world.links.get((self.name, name))
-            # As in real processes, a tap also listens for a dead server.
-            if link and link.up and (link.tap is not None or (other.alive and other.handlers is not None)):
+            if link is None or not link.up:
+                continue
+            is_serving = other.alive and other.handlers is not None
+            if is_serving or link.tap is not None:  # as in real processes, a tap also listens for a dead server
                 names.append(name)
         return frame(Kind.LINKS, body=msgspec.msgpack.encode(names))
 
-    def _tell_all_of_new_links(self) -> None:
+    def _mark_links_as_changed(self) -> None:
         for process in self.world.processes.values():
             assert isinstance(process, GoProcess)
             process.knows_links = False
@@ -153,11 +164,13 @@ class GoProcess(SimProcess):
 
     def goroutines(self) -> list[Task]:
         """Return where the goroutines wait. This has no effect on the run."""
-        return self._goroutines_in(self._exchange(frame(Kind.GOROUTINES))[1].decode(errors="replace"))
+        _, text = self._exchange(frame(Kind.GOROUTINES))
+        return self._goroutines_in(text.decode(errors="replace"))
 
     def heap(self) -> int:
         """Return the bytes of all objects that are in use."""
-        return self._exchange(frame(Kind.HEAP))[0]
+        size, _ = self._exchange(frame(Kind.HEAP))
+        return size
 
     def _goroutines_in(self, text: str) -> list[Task]:
         return stacks.with_lines(stacks.goroutines(text), Path(self._program.folder))
@@ -165,18 +178,22 @@ class GoProcess(SimProcess):
     # --- what the process does ---------------------------------------------------------------------------------------
 
     def _exchange(self, frames: bytes) -> tuple[int, bytes]:
-        """Send frames, and act on those of the process until it waits again. Return its answer, if there is one."""
-        child, self._last_lines = self._child, ""
+        """Send frames to the process, and act on the frames that it sends until it waits again.
+
+        Return the number and the body of its answer, or 0 and b"" if there is no answer.
+        """
+        self._last_lines = ""
+        child = self._child
         if child is None:
             return 0, b""
-        with guard.suspended():  # the guard would take the wait for a server in Python that blocks the loop
+        with guard.suspended():  # otherwise the guard would think that a server in Python blocks the loop
             try:
                 child.send(frames)
                 return self._follow(child)
             except Ended:
-                self._has_crashed()
+                self._report_crash()
             except Hangs as hangs:
-                self._hangs(child.last_stacks(), hangs.is_asleep)
+                self._report_hang(child.last_stacks(), hangs.is_asleep)
         return 0, b""
 
     def _follow(self, child: GoChild) -> tuple[int, bytes]:
@@ -192,7 +209,7 @@ class GoProcess(SimProcess):
             if kind == Kind.ANSWER:
                 return number, body
             if kind == Kind.IDLE:
-                child.rests()
+                child.note_idle()
             if kind in (Kind.IDLE, Kind.BUSY):
                 self._set_timer(number)
                 break
@@ -207,16 +224,17 @@ class GoProcess(SimProcess):
             case Kind.CALLS:
                 self._call(number, *_read_call(body))
             case Kind.GIVES_UP if call := self._calls.pop(number, None):
-                call.time_out(round(self.world.loop.now - self.waiting.pop(call), 3))
+                began = self.waiting.pop(call)
+                call.time_out(round(self.world.loop.now - began, 3))
             case Kind.LOCKS:
                 self._choose_lateness(*_read_lock(body))
             case Kind.SERVES:
                 self.serve({})
-                self._tell_all_of_new_links()
+                self._mark_links_as_changed()
             case Kind.EXITS:
-                self._has_exited(number, body.decode(errors="replace"))
+                self._report_exit(number, body.decode(errors="replace"))
             case Kind.REFUSES:
-                self._refuse(*body.decode(errors="replace").split("\0", 2))
+                self._refuse(*body.decode(errors="replace").split("\0", maxsplit=2))
 
     def _call(self, number: int, server: str | bytes, method: str | bytes, params: msgspec.Raw) -> None:
         loop = self.world.loop
@@ -225,7 +243,8 @@ class GoProcess(SimProcess):
             loop.call_later(USUAL_DELAY[0], self._step, Kind.MESSAGE, lost, context=self.context)
             return
         call = self.world.call_encoded(self, server, _request_type(str(method)), bytes(params), None, control=False)
-        self._calls[number], self.waiting[call] = call, loop.now
+        self._calls[number] = call
+        self.waiting[call] = loop.now
         call.future.add_done_callback(partial(self._call_ended, number), context=self.context)
 
     def _set_timer(self, due: int) -> None:
@@ -235,17 +254,21 @@ class GoProcess(SimProcess):
             self._timer.cancel()
         self._due = due
         if due:
-            when = (max(due + OVERSLEEP, self._now() + SHORTEST_SLEEP) - EPOCH) / 1e9
+            wake_at_ns = max(due + OVERSLEEP, self._now() + SHORTEST_SLEEP)
+            when = (wake_at_ns - EPOCH) / 1e9
             self._timer = self.world.loop.call_at(when, self._wake, when, context=self.context)
 
     def _choose_lateness(self, site: str, place: str) -> None:
-        """Tell the process how late a goroutine comes to a Lock. The process decides which calls may be late."""
+        """Tell the process how long to delay a goroutine before a Lock. The process decides for which calls it asks."""
         assert self._child
-        drawn = seconds = self._lateness.uniform(*(VERY_LATE if self._lateness.random() < 0.1 else LATE))
+        shortest, longest = VERY_LATE if self._lateness.random() < ODDS_OF_VERY_LATE else LATE
+        drawn = self._lateness.uniform(shortest, longest)
+        seconds = drawn
         if self.world.choices is not None:
             seconds = self.world.choices.choose(f"{LOCK}{self.name} in {site}", lambda: drawn, 0.0, place)
         if seconds and self.world.recorder is not None:
-            self.world.tell("note", self.name, f"{self.name} comes {1000 * seconds:.1f} ms late to the Lock at {place}")
+            text = f"{self.name} comes {1000 * seconds:.1f} ms late to the Lock at {place}"
+            self.world.record("note", self.name, text)
         self._child.send(frame(Kind.ANSWER, round(seconds * 1e9)))
 
     def _take_printed(self) -> str:
@@ -258,39 +281,42 @@ class GoProcess(SimProcess):
 
     # --- wrong code --------------------------------------------------------------------------------------------------
 
-    def _has_crashed(self) -> None:
+    def _report_crash(self) -> None:
         """Report a process that has ended. Of its stacks, only the solution's lines of the first one are kept."""
-        status, printed = self.stop_child(), self._take_printed()
+        status = self.stop_child()
+        printed = self._take_printed()
         errors = list(_ERROR.finditer(printed))
         if not errors:
             self._log(printed)
-            self._ends(f"it got signal {-status}" if status < 0 else f"it ended with status {status}")
+            self._report_end(f"it got signal {-status}" if status < 0 else f"it ended with status {status}")
             return
         error = errors[-1]
         self.write(printed[: error.start()])
         self._last_lines = ""
-        self._ends(error[0], self._goroutines_in(printed[error.end() :]))
+        self._report_end(error[0], self._goroutines_in(printed[error.end() :]))
 
-    def _has_exited(self, status: int, stack: str) -> None:
+    def _report_exit(self, status: int, stack: str) -> None:
         how = "log.Fatal" if re.search(r"^log\..*Fatal", stack, re.MULTILINE) else f"os.Exit({status})"
-        self._ends(f"it called {how}", self._goroutines_in(stack))
+        self._report_end(f"it called {how}", self._goroutines_in(stack))
 
-    def _ends(self, reason: str, goroutines: list[Task] | None = None) -> None:
-        said = self._last_lines.splitlines()[-MOST_LAST_LINES:]
+    def _report_end(self, reason: str, goroutines: list[Task] | None = None) -> None:
+        last_lines = self._last_lines.splitlines()[-MOST_LAST_LINES:]
         report = f"{reason}{stacks.where(goroutines or [])}\n"
         self.write(report)
-        self.end_by_itself(reason.partition("\n")[0], "\n".join([*said, report]))
+        self.end_by_itself(reason.partition("\n")[0], "\n".join([*last_lines, report]))
 
     def _refuse(self, kind: str, name: str, stack: str) -> None:
-        did, instead = _INSTEAD[kind]
+        action, instead = _INSTEAD[kind]
         where = stacks.where(self._goroutines_in(stack))
-        self._halt(NotSimulated(f"{self.name} {did.format(name)}{where}\nA simulation cannot repeat that: {instead}."))
+        self._halt(
+            NotSimulated(f"{self.name} {action.format(name)}{where}\nA simulation cannot repeat that: {instead}.")
+        )
 
-    def _hangs(self, text: str, is_asleep: bool) -> None:
-        found = self._goroutines_in(text)
+    def _report_hang(self, text: str, is_asleep: bool) -> None:
+        goroutines = self._goroutines_in(text)
         active = (stacks.IN_SYSTEM_CALL, stacks.RUNNING, stacks.LOOPING)
         # A goroutine that only waits for its turn is "runnable", and Go prints the one that runs before it.
-        where = stacks.where([each for each in found if each.activity in active])
+        where = stacks.where([each for each in goroutines if each.activity in active])
         if is_asleep:
             advice = "A simulation cannot repeat that: wait with time.Sleep, a channel or a sync.Cond."
             self._halt(NotSimulated(f"{self.name} is blocked in a system call{where}\n{advice}"))

@@ -53,6 +53,7 @@ class _Active:
 
 _active: _Active | None = None
 _installed = 0
+"""The number of nested `with installed()` blocks that have begun and not ended."""
 
 
 def _in_run() -> bool:
@@ -80,8 +81,8 @@ def suspended() -> Iterator[None]:
         _active = before
 
 
-def who() -> str:
-    """Return the name of the server whose code is running."""
+def running_name() -> str:
+    """Return the name of the server whose code is running, or "the test"."""
     owner = OWNER.get()
     return "the test" if owner is None else str(owner.name)
 
@@ -123,13 +124,14 @@ _audit_hook_added = False
 def _clock(original: Callable[..., Any], name: str, scale: int) -> Callable[..., Any]:
     """Return a replacement for one of Python's clocks.
 
-    During a run, it returns the virtual time, and only logging and asyncio may call it.
+    During a run, it returns the virtual time, and only logging and asyncio may call it. `scale` is the number of the
+    clock's units in a second.
     """
 
     def clock(*arguments: Any) -> Any:
         if _active is not None and _in_run():
-            module = sys._getframe(1).f_globals.get("__name__", "")
-            if not module.startswith(("logging", "asyncio.")):
+            calling_module = sys._getframe(1).f_globals.get("__name__", "")
+            if not calling_module.startswith(("logging", "asyncio.")):
                 forbid(f"time.{name}()", USE_NOW)
             return int(_active.loop.now * scale) if scale > 1 else _active.loop.now
         return original(*arguments)
@@ -139,8 +141,10 @@ def _clock(original: Callable[..., Any], name: str, scale: int) -> Callable[...,
 
 def _forbidden(original: Callable[..., Any], what: str, instead: str) -> Callable[..., Any]:
     def function(*arguments: Any, **options: Any) -> Any:
-        if _active is not None and not sys._getframe(1).f_globals.get("__name__", "").startswith("logging"):
-            forbid(what, instead)
+        if _active is not None:
+            calling_module = sys._getframe(1).f_globals.get("__name__", "")
+            if not calling_module.startswith("logging"):
+                forbid(what, instead)
         return original(*arguments, **options)
 
     return function
@@ -189,15 +193,16 @@ def _seed(original: Callable[..., None]) -> Callable[..., None]:
 def _replacements() -> Iterator[tuple[Any, str, Any]]:
     """Yield each replacement: the module or class, the name, and the new function."""
     for name in ("time", "monotonic", "perf_counter", "process_time", "thread_time"):
-        yield time, name, _clock(getattr(time, name), name, 1)
-        yield time, name + "_ns", _clock(getattr(time, name + "_ns"), name + "_ns", 1_000_000_000)
+        yield time, name, _clock(getattr(time, name), name, scale=1)
+        name_ns = f"{name}_ns"
+        yield time, name_ns, _clock(getattr(time, name_ns), name_ns, scale=1_000_000_000)
     yield time, "sleep", _forbidden(time.sleep, "time.sleep()", USE_SLEEP)
     yield threading.Thread, "start", _forbidden(threading.Thread.start, "a thread", USE_SPAWN)
     yield _thread, "start_new_thread", _forbidden(_thread.start_new_thread, "a thread", USE_SPAWN)
     yield datetime, "datetime", _GuardedDatetime
     for name in random.__all__:
         function = getattr(random, name)
-        if getattr(function, "__self__", None) is random._inst:
+        if getattr(function, "__self__", None) is random._inst:  # a method of the module's global generator
             yield random, name, _forbidden(function, f"random.{name}()", USE_RANDOM)
     yield random.Random, "seed", _seed(random.Random.seed)
     yield os, "urandom", _forbidden(os.urandom, "the system's random numbers", USE_RANDOM)
@@ -225,7 +230,9 @@ def _unawaited(original: Callable[[Any], None]) -> Callable[[Any], None]:
         for file, line, function in origin or ():
             where = f" It was created at {place(file, line, function)}"
         _active.loop.halt(
-            ForgottenAwait(f"{who()} never awaited the coroutine {coroutine.__qualname__}: is an await missing?{where}")
+            ForgottenAwait(
+                f"{running_name()} never awaited the coroutine {coroutine.__qualname__}: is an await missing?{where}"
+            )
         )
 
     return unawaited
@@ -254,21 +261,34 @@ def installed() -> Iterator[None]:
 
 def _output(otherwise: Any) -> Output:
     """Return standard output and error for runs. Outside a run, the text goes to the stream `otherwise`."""
-    return Output(lambda text: (otherwise.write if _active is None else _print)(text), otherwise.fileno)
+
+    def write(text: str) -> None:
+        if _active is None:
+            otherwise.write(text)
+        else:
+            _print(text)
+
+    return Output(write, otherwise.fileno)
 
 
 def _print(text: str) -> None:
     """Add text to the log of the process that is running, or to the output of the test."""
     assert _active is not None
     owner = OWNER.get()
-    (_active.test_output if owner is None else owner.write)(text)
+    if owner is None:
+        _active.test_output(text)
+    else:
+        owner.write(text)
+
+
+_STDOUT_AND_STDERR: Final = (1, 2)
 
 
 def _write(original: Callable[[int, Any], int]) -> Callable[[int, Any], int]:
     """Return a replacement for `os.write`, which adds a server's standard output and error to its log."""
 
     def write(descriptor: int, data: Any) -> int:
-        if descriptor not in (1, 2) or not _in_run():
+        if descriptor not in _STDOUT_AND_STDERR or not _in_run():
             return original(descriptor, data)
         return _output(sys.__stderr__).buffer.write(data)
 
@@ -317,7 +337,7 @@ def _alarm(loop: SimLoop) -> Iterator[None]:
         if loop.is_halted:  # the code has caught the error below, and still does not wait
             signal.raise_signal(signal.SIGVTALRM)
         where = place(own.f_code.co_filename, own.f_lineno, own.f_code.co_name)
-        error = Runaway(f"{who()} does not go on at {where}\n{BLOCKED}")
+        error = Runaway(f"{running_name()} does not go on at {where}\n{BLOCKED}")
         loop.halt(error)
         raise error
 

@@ -35,13 +35,13 @@ class SimJob(msgspec.Struct):
     histories: list[int] = []
     """The outcomes of these seeds include the history of the run, even if it passed."""
     longest_history: int | None = None
-    """They do not if the history has more bytes than about this."""
+    """A passed run's history is left out all the same if it has more than about this many bytes."""
     digests: bool = True
     """Whether every outcome needs a digest. A run without one is faster."""
     first_twice: bool = False
     """Whether to run the first seed twice, to check that both runs are the same."""
     failed_twice: bool = True
-    """The same for each seed that fails. Only the second run saves a trace."""
+    """Whether to run each seed that fails twice, for the same check. Only the second run saves a trace."""
     note_choices: bool = False
     """Whether the outcomes include the random choices. With a schedule, they always do."""
     note_origins: bool = False

@@ -19,9 +19,10 @@ def _coverage(run: Path, suffix: bool | None = None, include: list[str] | None =
 @cache
 def measuring(run: str, *folders: str) -> Coverage:
     """Start to measure the code in these folders, unless this process does so already. `run` is the run's folder."""
-    # These are patterns, and coverage.py cannot escape a character such as the bracket in "CS [2026]".
+    # coverage.py takes glob patterns, and cannot escape a special character, such as the brackets in "CS [2026]". So
+    # each of these becomes "?", which matches any character.
     patterns = [re.sub(r"[][*$\\]", "?", str(Path(folder).resolve())) + "/*" for folder in folders]
-    coverage = _coverage(Path(run), True, patterns)
+    coverage = _coverage(Path(run), suffix=True, include=patterns)
     coverage.start()
     return coverage
 

@@ -104,8 +104,8 @@ class SimProcess:
         """Answer these requests from now on."""
         self.methods = Methods(handlers)
         self.handlers = dict(handlers)
-        self.world.note("serve", self.name)
-        self.world.tell("serve", self.name)
+        self.world.add_to_digest("serve", self.name)
+        self.world.record("serve", self.name)
         if not self.serving.done():
             self.serving.set_result(None)
 
@@ -119,8 +119,8 @@ class SimProcess:
 
     def end_by_itself(self, reason: str, details: str) -> None:
         """End the process although the test has not killed it. The trace gets `reason`, and the failure `details`."""
-        self.world.note("crash", self.name)
-        self.world.tell("crash", self.name, reason)
+        self.world.add_to_digest("crash", self.name)
+        self.world.record("crash", self.name, reason)
         self.end()
         self.world.on_crash(self, details)
 
@@ -138,7 +138,7 @@ class SimProcess:
         for piece in text.splitlines(keepends=True):
             self._write(piece)
             if self.world.recorder is not None and piece.endswith("\n"):
-                self.world.tell("log", self.name, self.log[-1][_STAMP:].rstrip())
+                self.world.record("log", self.name, self.log[-1][_TIME_WIDTH:].rstrip())
 
     def mark(self, text: str) -> None:
         """Add a line of the harness to the log."""
@@ -227,7 +227,7 @@ class SimProcess:
         return result
 
 
-_STAMP: Final = len(f"{0.0:10.6f} ")
+_TIME_WIDTH: Final = len(f"{0.0:10.6f} ")
 """The length of the time at the beginning of each line of a log."""
 
 
@@ -242,6 +242,7 @@ class SimCall(msgspec.Struct, Generic[R], eq=False):
     """The encoded request."""
     future: "asyncio.Future[R]"
     control: bool = False
+    """Whether the call comes from the harness, so that no fault affects it."""
     dst: SimProcess | None = None
     arrived: bool = False
     reply_lost: bool = False
@@ -255,26 +256,29 @@ class SimCall(msgspec.Struct, Generic[R], eq=False):
     hung_up: bool = False
     """Whether the test has told the caller that no reply will come."""
 
-    def fail(self, why: str) -> None:
+    def fail(self, reason: str) -> None:
         """Tell the caller that no reply will come."""
         if not self.future.done():
-            self.src.world.tell_of(self, "fail", text=why)
+            self.src.world.record_call(self, "fail", text=reason)
             self.future.set_exception(
-                CallFailed(f"{self.src.name} called {self.dst_name}.{self.request.__name__}: {why}")
+                CallFailed(f"{self.src.name} called {self.dst_name}.{self.request.__name__}: {reason}")
             )
 
     def time_out(self, seconds: float) -> None:
         """End the call because no reply came in time."""
         self.fail(f"no reply within {seconds:g} s")
 
-    def refuse(self, why: str) -> None:
+    def refuse(self, reason: str) -> None:
         """End the call: the server refused the request, or the caller cannot decode the reply."""
-        self.future.set_exception(CallRefused(f"{self.src.name} called {self.dst_name}: {why}"))
+        self.future.set_exception(CallRefused(f"{self.src.name} called {self.dst_name}: {reason}"))
 
 
-def _task_of(process: SimProcess) -> int | None:
+def _test_request_of(process: SimProcess) -> int | None:
     """If this process is executing a request from the test, return the request's number. Otherwise return None."""
-    return next((call.number for call in process.incoming.values() if call.control), None)
+    for call in process.incoming.values():
+        if call.control:
+            return call.number
+    return None
 
 
 def _check_length(frame: bytes) -> None:
@@ -306,7 +310,7 @@ class Network:
         self._randoms: dict[tuple[str, str], Random] = {}
         self.slowdowns: dict[tuple[str, str], Slowdown] = {}
         self.catchers: list[Catcher] = []
-        self._unheard: dict[SimProcess, tuple[int, type[Request[Any]]]] = {}
+        self._lost_replies: dict[SimProcess, tuple[int, type[Request[Any]]]] = {}
         """The processes, such as clerks, that may repeat a request because its reply was lost.
 
         When the reply was lost, the process was carrying out a request from the test. The value contains the number of
@@ -314,33 +318,34 @@ class Network:
         """
         self._calls = 0
 
-    def note(self, kind: str, src: str = "", dst: str = "", text: str = "") -> None:
+    def add_to_digest(self, kind: str, src: str = "", dst: str = "", text: str = "") -> None:
         """Add an event to the digest."""
         if self.digest is not None:
             self.digest.add(self.loop.now, f"{kind} {src} {dst} {text}")
 
-    def _note_request(self, kind: str, call: "SimCall[Any]") -> None:
+    def _digest_request(self, kind: str, call: "SimCall[Any]") -> None:
         """Add an event of a request to the digest."""
         if self.digest is not None:
             self.digest.add(
                 self.loop.now, f"{kind} {call.src.name} {call.dst_name} {call.request.__name__}", call.params
             )
 
-    def _note_reply(self, kind: str, call: "SimCall[Any]", result: bytes, error: str | None) -> None:
+    def _digest_reply(self, kind: str, call: "SimCall[Any]", result: bytes, error: str | None) -> None:
         """Add an event of a reply to the digest."""
         if self.digest is not None:
             self.digest.add(self.loop.now, f"{kind} {call.dst_name} {call.src.name} {error}", result)
 
-    def tell(self, kind: Kind, name: str, text: str = "") -> None:
+    def record(self, kind: Kind, name: str, text: str = "") -> None:
         """Record an event of a process in the trace."""
         if self.recorder is not None:
             self.recorder.add(Event(self.loop.now, kind, name, text=text))
 
-    def tell_of(self, call: "SimCall[Any]", kind: Kind, encoded: bytes = b"", text: str = "") -> None:
+    def record_call(self, call: "SimCall[Any]", kind: Kind, encoded: bytes = b"", text: str = "") -> None:
         """Record an event of a call in the trace. The cluster itself records the calls of the harness."""
         if self.recorder is None or call.control:
             return
-        call.id = call.id or self.recorder.number()
+        if not call.id:
+            call.id = self.recorder.number()
         body = body_of(encoded) if encoded else None
         self.recorder.add(
             Event(self.loop.now, kind, call.src.name, call.dst_name, call.id, call.request.__name__, body, text)
@@ -348,14 +353,15 @@ class Network:
 
     def random(self, src: str, dst: str) -> Random:
         """Return the random numbers of one link."""
-        found = self._randoms.get((src, dst))
-        if found is None:
-            found = self._randoms[src, dst] = Random(f"{self.seed} {src} {dst}")
-        return found
+        random = self._randoms.get((src, dst))
+        if random is None:
+            random = self._randoms[src, dst] = Random(f"{self.seed} {src} {dst}")
+        return random
 
     def delay(self, src: str, dst: str) -> float:
         """Choose the delay of the next message from src to dst, in seconds."""
-        draw = (self._randoms.get((src, dst)) or self.random(src, dst)).random()
+        random = self._randoms.get((src, dst)) or self.random(src, dst)  # this usually saves a function call
+        draw = random.random()  # one number decides both whether the delay is long, and how long it is
         if draw < ODDS_OF_LONG_DELAY:
             delay = LONG_DELAY[0] + (LONG_DELAY[1] - LONG_DELAY[0]) * (draw / ODDS_OF_LONG_DELAY)
         else:
@@ -381,7 +387,8 @@ class Network:
     ) -> SimCall[R]:
         """Like `call`, for a request that is already encoded."""
         loop = self.loop
-        self._calls = number = self._calls + 1
+        self._calls += 1
+        number = self._calls
         if len(params) > LARGE:
             _check_length(request_frame(number, method.__name__, params))
         call: SimCall[R] = SimCall(number, src, dst, method, params, asyncio.Future(loop=loop), control)
@@ -392,8 +399,8 @@ class Network:
             return call
         self.seen.last[src.name] = loop.now, False, method, dst
         if self.recorder is not None:
-            self.tell_of(call, "request", params)
-        if self._unheard:
+            self.record_call(call, "request", params)
+        if self._lost_replies:
             self._look_for_repetition(call)
         link = self.links.get((src.name, dst))
         if link is None:
@@ -405,7 +412,8 @@ class Network:
             self.counted[src.name, dst] += 1
             self.counted_bytes[src.name, dst] += len(params)
             call.tapped = True
-            if not (self.catchers and is_caught(SimMessage(self, call), self.catchers)):
+            caught = self.catchers and is_caught(SimMessage(self, call), self.catchers)
+            if not caught:
                 self._send_through_tap(call, link.tap)
             return call
         self._send(call, self.delay(src.name, dst))
@@ -420,7 +428,7 @@ class Network:
         target.incoming[call.number] = call
         self.messages += 1
         if self.digest is not None:
-            self._note_request("request", call)
+            self._digest_request("request", call)
         slowdown = self._slowdown(call) if self.slowdowns else None
         if slowdown is None:
             self.loop.call_at(self.loop.now + delay, self._arrive, call, context=target.context)
@@ -435,7 +443,7 @@ class Network:
         if slowdown.is_over:
             assert call.dst is not None
             call.dst.incoming.pop(call.number, None)
-            self.tell_of(call, "lose request")
+            self.record_call(call, "lose request")
             self._lose(call)
         else:
             self._arrive(call)
@@ -448,8 +456,8 @@ class Network:
         fate = self._fate(src, dst, faults)
         call.silent = faults.silent
         if not fate.copies:
-            self._note_request("lose request", call)
-            self.tell_of(call, "lose request")
+            self._digest_request("lose request", call)
+            self.record_call(call, "lose request")
             self._lose(call)
             return
         call.reply_lost, call.reply_delay = fate.reply_lost, fate.reply_delay
@@ -469,17 +477,17 @@ class Network:
         if not call.silent:
             self.fail(call, "the request or its reply was lost")
 
-    def fail(self, call: SimCall[Any], why: str) -> None:
+    def fail(self, call: SimCall[Any], reason: str) -> None:
         """Tell the caller, after a short delay, that no reply will come."""
         delay = CONTROL_DELAY if call.control else self.delay(call.dst_name, call.src.name)
-        self.loop.call_at(self.loop.now + delay, call.fail, why, context=call.src.context)
+        self.loop.call_at(self.loop.now + delay, call.fail, reason, context=call.src.context)
 
     def _arrive(self, call: SimCall[Any]) -> None:
         """Handle a request that has arrived. Runs in the context of the called process."""
         process = call.dst
         assert process is not None
         if self.recorder is not None:
-            self.tell_of(call, "arrive")
+            self.record_call(call, "arrive")
         if call.arrived:
             self.seen.duplicates += 1
         call.arrived = True
@@ -493,24 +501,26 @@ class Network:
             return  # nobody waits for this reply, for example because it answers a duplicate
         self.messages += 1
         if self.recorder is not None:
-            self.tell_of(call, "reply", result, error or "")
+            self.record_call(call, "reply", result, error or "")
         if not call.control:
             self.seen.last[process.name] = self.loop.now, True, call.request, call.src.name
             self.on_reply(call.src.name, process.name, error, result)
         if call.reply_lost:
-            self._note_reply("lose reply", call, result, error)
-            self.tell_of(call, "lose reply")
-            task = _task_of(call.src)
-            if task is not None:
-                self._unheard[call.src] = task, call.request
+            self._digest_reply("lose reply", call, result, error)
+            self.record_call(call, "lose reply")
+            test_request = _test_request_of(call.src)
+            if test_request is not None:
+                self._lost_replies[call.src] = test_request, call.request
             self._lose(call)
-        elif not (self.catchers and call.tapped and is_caught(SimMessage(self, call, (result, error)), self.catchers)):
+            return
+        caught = self.catchers and call.tapped and is_caught(SimMessage(self, call, (result, error)), self.catchers)
+        if not caught:
             self._send_reply(call, result, error)
 
     def _send_reply(self, call: SimCall[Any], result: bytes, error: str | None) -> None:
         delay = CONTROL_DELAY if call.control else call.reply_delay + self.delay(call.dst_name, call.src.name)
         if self.digest is not None:
-            self._note_reply("reply", call, result, error)
+            self._digest_reply("reply", call, result, error)
         slowdown = self._slowdown(call) if self.slowdowns else None
         if slowdown is None:
             self.loop.call_at(self.loop.now + delay, self._return, call, result, error, context=call.src.context)
@@ -520,7 +530,7 @@ class Network:
 
     def _return_slowly(self, call: SimCall[Any], result: bytes, error: str | None, slowdown: Slowdown) -> None:
         if slowdown.is_over:
-            self.tell_of(call, "lose reply")
+            self.record_call(call, "lose reply")
             self._lose(call)
         else:
             self._return(call, result, error)
@@ -530,7 +540,7 @@ class Network:
         if call.future.done():
             return
         if self.recorder is not None:
-            self.tell_of(call, "return")
+            self.record_call(call, "return")
         call.src.take_reply(call, result, error)
 
     def _look_for_repetition(self, call: SimCall[Any]) -> None:
@@ -538,10 +548,10 @@ class Network:
 
         It only counts if the process is still working on the same request from the test.
         """
-        task, request = self._unheard.get(call.src, (None, None))
+        test_request, request = self._lost_replies.get(call.src, (None, None))
         if request is call.request:
-            del self._unheard[call.src]
-            if task == _task_of(call.src):
+            del self._lost_replies[call.src]
+            if test_request == _test_request_of(call.src):
                 self.seen.repeated += 1
 
     def set_link(self, src: str, dst: str, link: Link) -> None:
@@ -549,7 +559,7 @@ class Network:
         if self.links.get((src, dst)) != link:
             self.links[src, dst] = link
             if self.digest is not None:
-                self.note("link", src, dst, str(link))
+                self.add_to_digest("link", src, dst, str(link))
 
 
 class SimMessage(Message):
@@ -563,7 +573,7 @@ class SimMessage(Message):
 
     def hold(self) -> None:
         super().hold()
-        self._network._note_request("hold", self.call)
+        self._network._digest_request("hold", self.call)
 
     def hang_up(self) -> None:
         if not self.call.hung_up:
@@ -571,7 +581,10 @@ class SimMessage(Message):
             self._network.fail(self.call, "the connection was closed")
 
     def text(self) -> str:
-        return params_text(self._reply[0] if self._reply else self.call.params)
+        if self._reply is None:
+            return params_text(self.call.params)
+        result, _ = self._reply
+        return params_text(result)
 
     def _pass_on(self) -> None:
         network, call = self._network, self.call
@@ -582,9 +595,9 @@ class SimMessage(Message):
 
     def _lose(self) -> None:
         kind: Kind = "lose reply" if self.is_reply else "lose request"
-        self._network._note_request(kind, self.call)
-        self._network.tell_of(self.call, kind)
-        self._network.fail(self.call, f"the {kind.removeprefix('lose ')} was dropped")
+        self._network._digest_request(kind, self.call)
+        self._network.record_call(self.call, kind)
+        self._network.fail(self.call, "the reply was dropped" if self.is_reply else "the request was dropped")
 
     def _copy(self) -> None:
         network, target = self._network, self._network.processes[self.dst]

@@ -6,10 +6,10 @@ compares the variables before and after each run.
 """
 
 import itertools
+import operator
 import sys
 from collections import deque
 from collections.abc import Iterator, Mapping
-from operator import is_
 from random import Random
 from types import ModuleType
 from typing import Any, Final
@@ -19,7 +19,7 @@ import msgspec
 _CONTAINERS: Final = (list, set, deque, bytearray)
 
 
-class _Space:
+class _Namespace:
     """The variables of one namespace: a module, a class, or an object in a variable of a module."""
 
     def __init__(self, name: str, namespace: Mapping[str, Any]) -> None:
@@ -28,58 +28,67 @@ class _Space:
         self.names = list(namespace)
         self.values = list(namespace.values())
         self.variables = {f"{name}.{variable}": value for variable, value in _own(namespace)}
-        self.containers = {known: value for known, value in self.variables.items() if _content(value) is not None}
+        """The program's own variables, by their full names."""
+        self.containers = {
+            full_name: value for full_name, value in self.variables.items() if _content(value) is not None
+        }
 
-    def is_as_it_was(self) -> bool:
+    def is_unchanged(self) -> bool:
         """Whether all variables still refer to the same objects."""
-        now = self.namespace
-        return len(now) == len(self.values) and all(map(is_, now.values(), self.values)) and list(now) == self.names
+        if list(self.namespace) != self.names:
+            return False
+        return all(map(operator.is_, self.namespace.values(), self.values))
 
 
 class VariableValues(msgspec.Struct):
     """The variables at one moment, and the contents of those that are containers."""
 
-    spaces: list[_Space]
+    spaces: list[_Namespace]
     contents: dict[str, Any]
 
 
-_known: dict[str, tuple[int, list[_Space]]] = {}
-"""For each package, the result of the last search for variables, and how many modules were imported at that time."""
+_known: dict[str, tuple[int, list[_Namespace]]] = {}
+"""For each package, how many modules were imported at the last search for variables, and the result of that search."""
 
 
 def snapshot(package: str) -> VariableValues:
     """Return the variables of a package: those of its modules, their classes, and objects in the modules."""
-    modules, spaces = _known.get(package, (0, []))
-    if modules != len(sys.modules) or not all(space.is_as_it_was() for space in spaces):
+    module_count, spaces = _known.get(package, (0, []))
+    if module_count != len(sys.modules) or not all(space.is_unchanged() for space in spaces):
         spaces = list(_spaces(package))
         _known[package] = len(sys.modules), spaces
-    return VariableValues(
-        spaces, {name: _content(value) for space in spaces for name, value in space.containers.items()}
-    )
+    contents = {}
+    for space in spaces:
+        contents.update({name: _content(value) for name, value in space.containers.items()})
+    return VariableValues(spaces, contents)
 
 
 def changes(before: VariableValues, after: VariableValues) -> list[str]:
     """Return the names of the variables that have changed. Modules that were imported in the meantime do not count."""
-    changed = [name for name, content in after.contents.items() if before.contents.get(name, content) != content]
+    changed = [
+        name for name, content in after.contents.items() if name in before.contents and before.contents[name] != content
+    ]
     if before.spaces is not after.spaces:
         old = {space.name: space.variables for space in before.spaces}
         for space in after.spaces:
-            variables = old.get(space.name, space.variables)
+            if space.name not in old:
+                continue
+            old_variables = old[space.name]
             for name, value in space.variables.items():
-                if name not in variables or variables[name] is not value:
+                if name not in old_variables or old_variables[name] is not value:
                     changed.append(name)
     return list(dict.fromkeys(changed))
 
 
-def _spaces(package: str) -> Iterator[_Space]:
+def _spaces(package: str) -> Iterator[_Namespace]:
     for name, module in list(sys.modules.items()):
         if name == package or name.startswith(package + "."):
-            yield _Space(name, vars(module))
+            yield _Namespace(name, vars(module))
             for variable, value in _own(vars(module)):
                 if isinstance(value, type) and value.__module__ == name:
-                    yield _Space(f"{name}.{variable}", vars(value))
+                    yield _Namespace(f"{name}.{variable}", vars(value))
                 elif type(value).__module__.startswith(package):
-                    yield _Space(f"{name}.{variable}", getattr(value, "__dict__", {}))
+                    yield _Namespace(f"{name}.{variable}", getattr(value, "__dict__", {}))
 
 
 def _own(namespace: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:

@@ -6,7 +6,7 @@ import importlib
 import inspect
 import sys
 from collections import defaultdict
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Mapping
 from contextvars import Context, copy_context
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
@@ -72,10 +72,10 @@ class SimCluster(Cluster):
         """Records or replays the random choices. None if they are neither recorded nor replayed."""
         self._waiting: dict[asyncio.Future[Any], None] = {}
         """The futures that the test waits for, in the order in which it began to wait."""
-        self._mistake: str | None = None
+        self._crash_message: str | None = None
         """A message about the first server that ended by itself, or None."""
-        self._crashed = ""
-        """The server that has made this mistake."""
+        self._crashed_server = ""
+        """The name of that server."""
 
     def _load_roles(self) -> None:
         roles = importlib.import_module(f"{self.package}.roles")
@@ -90,7 +90,7 @@ class SimCluster(Cluster):
         super().stop_recording()
         self.network.recorder = None
 
-    def afterwards(self, what: Coroutine[Any, Any, R]) -> R:
+    def afterwards(self, coroutine: Coroutine[Any, Any, R]) -> R:
         """Run a coroutine after the end of the run, to ask the servers for their state. The test does not continue.
 
         The coroutine may take `AFTERWARDS` seconds. Raises its exception, or a `SimulationError`.
@@ -98,7 +98,7 @@ class SimCluster(Cluster):
         self._loop.stop_owner(None)
         self._loop.limit = self._loop.now + AFTERWARDS
         self._harness = SimProcess("the harness", 0, self.network, [])  # the old process was stopped with the test
-        return self._harness.context.copy().run(self._loop.run_until_complete, what)
+        return self._harness.context.copy().run(self._loop.run_until_complete, coroutine)
 
     def choose(self, of: str, draw: Callable[[], R], simplest: R) -> R:
         return draw() if self.choices is None else self.choices.choose(of, draw, simplest)
@@ -170,7 +170,8 @@ class SimCluster(Cluster):
 
     async def _run_role(self, process: SimProcess, role: str, arguments: dict[str, Any]) -> None:
         """Start the code of a server. Wait until it serves or has ended."""
-        main = process.run(process.context.run(self._roles[role], process.host, **arguments))
+        coroutine = process.context.run(self._roles[role], process.host, **arguments)
+        main = process.run(coroutine)
         await asyncio.wait([main, process.serving], return_when=asyncio.FIRST_COMPLETED)
 
     async def kill(self, name: str) -> None:
@@ -200,30 +201,32 @@ class SimCluster(Cluster):
             self.check()
             raise ValueError(f"{name} is not running")
 
-    def _mark(self, name: str, event: Kind, what: str = "") -> None:
+    def _mark(self, name: str, event: Kind, role: str = "") -> None:
         """Record in the trace and in the server's log that the server was started, killed, paused or resumed."""
-        self.network.note(event, name, text=what)
-        self.record(event, name, text=what)
-        self.network.processes[name].mark(f"{event} {what}".rstrip())
+        self.network.add_to_digest(event, name, text=role)
+        self.record(event, name, text=role)
+        self.network.processes[name].mark(f"{event} {role}".rstrip())
 
     def running(self, name: str) -> bool:
         process = self.network.processes.get(name)
         return process is not None and process.alive
 
     def _check_servers(self) -> None:
-        if self._mistake is not None:
+        if self._crash_message is not None:
             raise self._stopped()
 
     def _stopped(self) -> ServerStopped:
-        return attach(ServerStopped(self._mistake), Subject(servers=(self._crashed,)))
+        return attach(ServerStopped(self._crash_message), Subject(servers=(self._crashed_server,)))
 
     def _on_crash(self, process: SimProcess, traceback: str) -> None:
         if self._disk_after_death(process.name):
             return  # a server has to stop when its disk has failed
-        if self._mistake is None:
+        if self._crash_message is None:
             role, _, _ = self._started[process.name]
-            self._crashed = process.name
-            self._mistake = f"{process.name} ({role}) ended by itself. A server runs until it is killed.\n{traceback}"
+            self._crashed_server = process.name
+            self._crash_message = (
+                f"{process.name} ({role}) ended by itself. A server runs until it is killed.\n{traceback}"
+            )
         for future in self._waiting:
             if not future.done():
                 future.set_exception(self._stopped())
@@ -232,16 +235,22 @@ class SimCluster(Cluster):
         process = self.network.processes[name]
         if not process.alive:
             return 0
-        return deep_size([process.handlers, *(task.get_coro() for task in self._tasks_of(process))])
+        coroutines = [task.get_coro() for task in self._tasks_of(process)]
+        return deep_size([process.handlers, *coroutines])
 
     def log(self, name: str) -> str:
         return "".join(self._logs[name])
 
     def output(self) -> list[tuple[float, str, str]]:
         """Return the time, server and text of each line that a server has written."""
-        lines = ((name, *line.strip().partition(" ")) for name, log in self._logs.items() for line in log)
-        marks = ("--- start ", "--- kill", "--- pause", "--- resume")
-        return [(float(time), name, text) for name, time, _, text in lines if not text.startswith(marks)]
+        harness_marks = ("--- start ", "--- kill", "--- pause", "--- resume")
+        output = []
+        for name, log in self._logs.items():
+            for line in log:
+                time, _, text = line.strip().partition(" ")
+                if not text.startswith(harness_marks):
+                    output.append((float(time), name, text))
+        return output
 
     async def snapshot(self, name: str) -> Snapshot:
         return self.look_into(name)
@@ -251,14 +260,11 @@ class SimCluster(Cluster):
         process = self.network.processes.get(name)
         if process is None or not process.alive:
             return Snapshot("killed")
-        return Snapshot(
-            "paused" if name in self._paused else "running",
-            [
-                UnansweredCall(call.dst_name, call.request.__name__, self.now() - since)
-                for call, since in process.waiting.items()
-            ],
-            self._places_of(process),
-        )
+        calls = [
+            UnansweredCall(call.dst_name, call.request.__name__, self.now() - since)
+            for call, since in process.waiting.items()
+        ]
+        return Snapshot("paused" if name in self._paused else "running", calls, self._places_of(process))
 
     def _places_of(self, process: SimProcess) -> list[Task]:
         return places_of(self._tasks_of(process))
@@ -275,10 +281,10 @@ class SimCluster(Cluster):
     # --- network -----------------------------------------------------------------------------------------------------
 
     def calls(self, dst: str, src: str = "") -> int:
-        return sum(count for link, count in self.network.counted.items() if link[1] == dst and src in ("", link[0]))
+        return _sum_over_links(self.network.counted, src, dst)
 
     def bytes_to(self, dst: str, src: str = "") -> int:
-        return sum(size for link, size in self.network.counted_bytes.items() if link[1] == dst and src in ("", link[0]))
+        return _sum_over_links(self.network.counted_bytes, src, dst)
 
     def _slow_down(self, src: str, dst: str, slowdown: Slowdown | None) -> None:
         if slowdown is None:
@@ -290,7 +296,12 @@ class SimCluster(Cluster):
         self.network.set_link(src, dst, self.link(src, dst))
 
 
-_SHARED: Final = (
+def _sum_over_links(counts: Mapping[tuple[str, str], int], src: str, dst: str) -> int:
+    """Add up the counts of the links from `src` to `dst`. An empty `src` stands for every server and clerk."""
+    return sum(count for (caller, callee), count in counts.items() if callee == dst and src in ("", caller))
+
+
+_NOT_COUNTED: Final = (
     ModuleType,
     CodeType,
     type,
@@ -316,7 +327,7 @@ def deep_size(roots: list[Any]) -> int:
     pending: list[Any] = list(roots)
     while pending:
         thing = pending.pop()
-        if id(thing) in seen or isinstance(thing, _SHARED):
+        if id(thing) in seen or isinstance(thing, _NOT_COUNTED):
             continue
         seen.add(id(thing))
         size += sys.getsizeof(thing)

@@ -11,8 +11,14 @@ def describe(errors: Iterable[tuple[str, str]]) -> str:
 
     Failed calls come last, because a server may leave those behind on purpose.
     """
-    for name, text in sorted(errors, key=lambda error: "CallFailed" in error[1]):
-        if any(is_own_code(place.file) for place in read_trace(text.replace(", in ", " in "))):
+
+    def is_failed_call(error: tuple[str, str]) -> bool:
+        _, text = error
+        return "CallFailed" in text
+
+    for name, text in sorted(errors, key=is_failed_call):
+        places = read_trace(text.replace(", in ", " in "))  # `read_trace` expects the format of `faulthandler`
+        if any(is_own_code(place.file) for place in places):
             lines = "".join(f"{line}\n" for line in own_lines(text).splitlines() if line)
             return f"A task of {name} ended with this exception, and nothing has awaited the task:\n{lines}"
     return ""

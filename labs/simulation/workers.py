@@ -31,6 +31,12 @@ MANY_SEEDS: Final = 10
 """If a test runs with at least this many seeds, the first seed runs twice, to check that both runs are the same."""
 SHARE: Final = 16
 """If there are several processes, each gets at most this many seeds at a time."""
+SHARES_PER_PROCESS: Final = 4
+"""The shares are made small enough that there are at least this many for each process, if there are enough seeds."""
+READ_SIZE: Final = 1 << 20
+"""The most bytes that are read from a child process at once."""
+LONGEST_LAST_WORDS: Final = 4000
+"""The message about the end of a child process has at most this many characters of its error output."""
 
 
 class _Result(NamedTuple):
@@ -40,12 +46,13 @@ class _Result(NamedTuple):
     """Whether this seed ended its process."""
 
 
-_early: list["_Seeds"] = []
+_early: list["_WorkerProcess"] = []
+"""The processes that `start_early` has started, and that no `SimWorker` has taken yet."""
 
 
 def start_early() -> None:
     """Start a process for the next `SimWorker`. It imports the simulation while this process imports pytest."""
-    _early.append(_Seeds())
+    _early.append(_WorkerProcess())
     _early[-1].start()
 
 
@@ -58,7 +65,7 @@ class SimWorker:
 
     def __init__(self, processes: int = 1, real_limit: float = REAL_LIMIT) -> None:
         self.real_limit = real_limit
-        self._processes = [_early.pop() if _early else _Seeds() for _ in range(processes)]
+        self._processes = [_early.pop() if _early else _WorkerProcess() for _ in range(processes)]
         self._path: list[str] | None = None
         self.deadline = math.inf
         """At this time of `time.monotonic`, all runs are stopped, and they give no outcome."""
@@ -77,17 +84,12 @@ class SimWorker:
         closed early, the processes are stopped.
         """
         seeds = job.seeds
-        count = len(self._processes)
-        share = max(1, len(seeds) if count == 1 else min(SHARE, len(seeds) // (4 * count)))
-        waiting = deque(
-            msgspec.structs.replace(job, seeds=seeds[start : start + share], first_twice=job.first_twice and not start)
-            for start in range(0, len(seeds), share)
-        )
-        fatal = _Fatal(seeds)
-        left = dict.fromkeys(seeds)
-        with closing(self._work(job.path, waiting, iter(()))) as results:
+        waiting = deque(self._shares(job))
+        fatal = _FatalSeeds(seeds)
+        unfinished = dict.fromkeys(seeds)  # a set with a fixed order
+        with closing(self._work(job.path, waiting, more=iter(()))) as results:
             for _, outcome, died in results:
-                left.pop(outcome.seed, None)
+                unfinished.pop(outcome.seed, None)
                 yield outcome
                 if job.until_failure and outcome.is_wrong:
                     waiting.clear()
@@ -95,30 +97,48 @@ class SimWorker:
                     fatal.add(outcome.seed)
                     if fatal.in_a_row:
                         break
-        for seed in left if fatal.in_a_row else ():
-            yield Outcome(seed, "error", f"not tried: {ENDS_IN_A_ROW} seeds in a row ended the simulation's process")
+        if fatal.in_a_row:
+            message = f"not tried: {ENDS_IN_A_ROW} seeds in a row ended the simulation's process"
+            for seed in unfinished:
+                yield Outcome(seed, "error", message)
+
+    def _shares(self, job: SimJob) -> Iterator[SimJob]:
+        """Divide a job into smaller ones, each with some of its seeds."""
+        size = len(job.seeds)
+        if len(self._processes) > 1:
+            size = min(SHARE, size // (SHARES_PER_PROCESS * len(self._processes)))
+        size = max(1, size)
+        for start in range(0, len(job.seeds), size):
+            seeds = job.seeds[start : start + size]
+            yield msgspec.structs.replace(job, seeds=seeds, first_twice=job.first_twice and start == 0)
 
     def run_jobs(self, jobs: Iterable[SimJob]) -> Generator[tuple[SimJob, Outcome], None, None]:
         """Give each job to the next free process. Yield each outcome with its job as soon as it is ready.
 
-        With a `deadline`, there may be no end to the jobs.
+        If there is a `deadline`, `jobs` may be endless.
         """
-        for path, alike in groupby(jobs, lambda job: job.path):
-            with closing(self._work(path, deque(), alike)) as results:
+        for path, jobs_with_path in groupby(jobs, lambda job: job.path):
+            with closing(self._work(path, deque(), jobs_with_path)) as results:
                 for job, outcome, _ in results:
                     yield job, outcome
             if time.monotonic() >= self.deadline:
                 return
 
     def _work(self, path: list[str], waiting: deque[SimJob], more: Iterator[SimJob]) -> Generator[_Result, None, None]:
-        """Run jobs that have this module path. If the generator is closed early, stop the processes."""
+        """Run the jobs in `waiting`, and then those in `more`. They all have this module path.
+
+        If the generator is closed early, stop the processes.
+        """
         if self._path not in (None, path):
             self.stop()  # the processes may have imported modules with the same names from other folders
         self._path = path
         try:
             while time.monotonic() < self.deadline:
                 for process in self._processes:
-                    if not process.todo and (job := waiting.popleft() if waiting else next(more, None)):
+                    if process.todo:
+                        continue
+                    job = waiting.popleft() if waiting else next(more, None)
+                    if job is not None:
                         process.begin(job)
                 if not any(process.todo for process in self._processes):
                     return
@@ -131,19 +151,24 @@ class SimWorker:
     def _collect(self, waiting: deque[SimJob]) -> Iterator[_Result]:
         """Wait for the next outcomes. If a process dies, its other seeds go back to `waiting`."""
         busy = [process for process in self._processes if process.todo]
-        left = min(self.deadline, *(process.since + self.real_limit for process in busy)) - time.monotonic()
+        next_time_limit = min(process.since + self.real_limit for process in busy)
+        seconds_left = min(self.deadline, next_time_limit) - time.monotonic()
+        timeout = None if seconds_left == math.inf else max(0.0, seconds_left)
         with selectors.DefaultSelector() as selector:
             for process in busy:
                 selector.register(process, selectors.EVENT_READ)
-            ready = {key.fileobj for key, _ in selector.select(None if left == math.inf else max(0.0, left))}
+            ready = {key.fileobj for key, _ in selector.select(timeout)}
         for process in busy:
             lines = process.read() if process in ready else []
-            for line in lines or ():
-                yield _Result(process.job, process.told(line), died=False)
-            if lines is None or (not lines and time.monotonic() - process.since > self.real_limit):
-                if rest := process.todo[1:]:
-                    waiting.appendleft(msgspec.structs.replace(process.job, seeds=rest, first_twice=False))
-                yield _Result(process.job, process.give_up(None if lines is None else self.real_limit), died=True)
+            has_ended = lines is None
+            if lines:
+                for line in lines:
+                    yield _Result(process.job, process.take_outcome(line), died=False)
+            elif has_ended or time.monotonic() - process.since > self.real_limit:
+                if other_seeds := process.todo[1:]:
+                    waiting.appendleft(msgspec.structs.replace(process.job, seeds=other_seeds, first_twice=False))
+                exceeded_limit = None if has_ended else self.real_limit
+                yield _Result(process.job, process.give_up(exceeded_limit), died=True)
 
     def stop(self) -> None:
         """End the processes."""
@@ -151,21 +176,22 @@ class SimWorker:
             process.stop()
 
 
-class _Fatal:
+class _FatalSeeds:
     """The seeds at which a worker process died. Seeds are successive if they are neighbours in the list of seeds."""
 
     def __init__(self, seeds: list[int]) -> None:
         self.in_a_row = False
         """Whether a worker died at `ENDS_IN_A_ROW` successive seeds. If so, the remaining seeds are not tried."""
-        self._place = {seed: place for place, seed in enumerate(seeds)}
-        self._places: set[int] = set()
+        self._index_of = {seed: index for index, seed in enumerate(seeds)}
+        self._fatal_indices: set[int] = set()
 
     def add(self, seed: int) -> None:
-        """Add a seed."""
-        place = self._place[seed]
-        self._places.add(place)
-        firsts = range(place - ENDS_IN_A_ROW + 1, place + 1)
-        self.in_a_row |= any(self._places.issuperset(range(first, first + ENDS_IN_A_ROW)) for first in firsts)
+        """Note that a worker process died at this seed."""
+        index = self._index_of[seed]
+        self._fatal_indices.add(index)
+        for first in range(index - ENDS_IN_A_ROW + 1, index + 1):  # each row of seeds that contains this one
+            if self._fatal_indices.issuperset(range(first, first + ENDS_IN_A_ROW)):
+                self.in_a_row = True
 
 
 class Child:
@@ -189,14 +215,14 @@ class Child:
         self.start()
         assert self._process is not None
         assert self._process.stdin is not None
-        left = memoryview(msgspec.json.encode(order) + b"\n")
+        unsent = memoryview(msgspec.json.encode(order) + b"\n")
         with suppress(BrokenPipeError):  # if the process has died, `read` will report it
-            while left:
-                left = left[self._process.stdin.write(left) :]
+            while unsent:
+                unsent = unsent[self._process.stdin.write(unsent) :]
 
     def read(self) -> list[bytes] | None:
         """Return the complete lines that have arrived, or None if the process has ended."""
-        piece = os.read(self.fileno(), 1 << 20)
+        piece = os.read(self.fileno(), READ_SIZE)
         if not piece:
             return None
         *lines, rest = piece.split(b"\n")
@@ -212,7 +238,7 @@ class Child:
         assert self._errors is not None
         status = self._process.wait()
         self._errors.seek(0)
-        printed = self._errors.read().decode(errors="replace")[-4000:]
+        printed = self._errors.read().decode(errors="replace")[-LONGEST_LAST_WORDS:]
         if status == -signal.SIGVTALRM:
             return f"{BLOCKED}\n{own_lines(printed)}"
         return f"the simulation's process ended (exit status {status})\n{printed}"
@@ -248,7 +274,7 @@ class Child:
         )
 
 
-class _Seeds(Child):
+class _WorkerProcess(Child):
     """One worker process, and the seeds that it is working on."""
 
     def __init__(self) -> None:
@@ -262,10 +288,12 @@ class _Seeds(Child):
     def begin(self, job: SimJob) -> None:
         """Send the process the job that it should run now."""
         self.tell(job)  # first, because starting a process resets `todo`
-        self.job, self.todo, self.since = job, list(job.seeds), time.monotonic()
+        self.job = job
+        self.todo = list(job.seeds)
+        self.since = time.monotonic()
 
-    def told(self, line: bytes) -> Outcome:
-        """Return the next outcome."""
+    def take_outcome(self, line: bytes) -> Outcome:
+        """Decode a line that the process has written. It is the outcome of the first seed in `todo`."""
         outcome = msgspec.json.decode(line, type=Outcome)
         self.todo.pop(0)
         if self.job.until_failure and outcome.is_wrong:
@@ -274,7 +302,10 @@ class _Seeds(Child):
         return outcome
 
     def give_up(self, limit: float | None) -> Outcome:
-        """Return the outcome of the seed that ended the process, or that took longer than `limit`."""
+        """Stop the process, and return an error as the outcome of its current seed.
+
+        `limit` is the time limit that the seed has exceeded, or None if the process has ended by itself.
+        """
         if limit is not None:
             message = f"this seed took more than {limit:g} s of real time, and the simulation was stopped"
         else:

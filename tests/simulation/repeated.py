@@ -17,18 +17,18 @@ def digests() -> dict[str, str]:
     """Return the digest of the run for each scenario and seed."""
     from tests.simulating import run
 
-    found = {}
+    by_run = {}
     for scenario in (talk, break_everything):
         for seed in SEEDS:
             outcome = run(scenario, "echo_lab", seed)
             assert outcome.status == "passed", outcome.message
-            found[f"{scenario.__name__} {seed}"] = outcome.digest
+            by_run[f"{scenario.__name__} {seed}"] = outcome.digest
     for seed in SEEDS:
         choices = run(break_everything, "echo_lab", seed, note_choices=True).choices
         outcome = run(break_everything, "echo_lab", seed, schedule=choices[::2])
         assert outcome.status == "passed", outcome.message
-        found[f"half of break_everything {seed}"] = outcome.digest
-    return found
+        by_run[f"half of break_everything {seed}"] = outcome.digest
+    return by_run
 
 
 if __name__ == "__main__":

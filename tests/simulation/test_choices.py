@@ -118,41 +118,41 @@ def test_one_fault_of_many_can_be_kept() -> None:
     assert [number for number, answer in enumerate(heard) if answer == "failed"] == [losses[1].number]
 
 
-def storm_of(cluster: Cluster, told: list[Any]) -> Storm:
-    """Return a storm for five servers that kills two of them. It appends each of its actions to the list `told`."""
-    told.clear()
+def storm_of(cluster: Cluster, actions: list[Any]) -> Storm:
+    """Return a storm for five servers that kills two of them. It appends each of its actions to the list `actions`."""
+    actions.clear()
     storm = Storm(cluster, ["a", "b", "c", "d", "e"], deaths=2)
     strike: Callable[..., Any] = storm._strike
 
-    async def tell(what: str, *whom: Any) -> None:
-        told.append([round(cluster.now(), 6), what, *whom])
-        await strike(what, *whom)
+    async def note_and_strike(kind: str, *details: Any) -> None:
+        actions.append([round(cluster.now(), 6), kind, *details])
+        await strike(kind, *details)
 
-    storm._strike = tell  # type: ignore[method-assign]
+    storm._strike = note_and_strike  # type: ignore[method-assign]
     return storm
 
 
 def test_a_schedule_can_contain_a_single_action_of_a_storm() -> None:
-    told: list[Any] = []
+    actions: list[Any] = []
 
     async def scenario(cluster: SimCluster) -> None:
         for name in "abcde":
             await cluster.start("echo", name)
-        storm = storm_of(cluster, told)
+        storm = storm_of(cluster, actions)
         await storm.rage(4.0)
         dead = [name for name in storm.servers if not cluster.running(name)]
-        assert len(dead) == sum(blow[1] == "kill" for blow in told)
+        assert len(dead) == sum(blow[1] == "kill" for blow in actions)
         assert all(cluster.link(src, dst).up for src in "abcde" for dst in "abcde")
 
     noted = passes(scenario, seed=3, note_choices=True)
     blows = [choice for choice in noted.choices if choice.of == "storm"]
-    assert [blow.value for blow in blows] == [each[1:] for each in told]
-    assert sum(blow[1] == "kill" for blow in told) == 2
+    assert [blow.value for blow in blows] == [each[1:] for each in actions]
+    assert sum(blow[1] == "kill" for blow in actions) == 2
     passes(scenario, seed=3, schedule=[])
-    assert told == []
+    assert actions == []
     for blow in blows:
         passes(scenario, seed=3, schedule=[blow])
-        assert [each[1:] for each in told] == [blow.value]
+        assert [each[1:] for each in actions] == [blow.value]
 
 
 def test_choices_of_the_test_itself_can_be_replayed() -> None:

@@ -24,8 +24,8 @@ def test_a_cycle_of_waiting_servers_is_reported() -> None:
     outcome = play(deadlock)
     assert outcome.status == "failed"
     assert "waited 3 s" in outcome.message
-    said = summary(outcome.stuck)
-    assert "a waits for b (Lend, 3.0 s), b waits for a (Lend, 3.0 s): a cycle" in said
+    report = summary(outcome.stuck)
+    assert "a waits for b (Lend, 3.0 s), b waits for a (Lend, 3.0 s): a cycle" in report
     assert "in on_lend: async with lock:" in outcome.stuck
 
 
@@ -38,10 +38,10 @@ def test_a_paused_server_is_not_part_of_a_cycle() -> None:
         cluster.pause("b")
         await cluster.call("a", Relay("b", "x", timeout=100.0), timeout=2.0)
 
-    said = summary(play(scenario).stuck)
-    assert "a waits for b (Echo, 2.0 s), which is paused" in said
-    assert "cycle" not in said
-    assert "b waits for a" not in said
+    report = summary(play(scenario).stuck)
+    assert "a waits for b (Echo, 2.0 s), which is paused" in report
+    assert "cycle" not in report
+    assert "b waits for a" not in report
 
 
 def test_a_timeout_says_what_each_server_did_last() -> None:
@@ -92,10 +92,10 @@ def test_a_run_without_further_events_has_a_report() -> None:
 
     outcome = play(scenario)
     assert outcome.message.startswith("Deadlock")
-    said = summary(outcome.stuck)
-    assert "requests from a to b are held back" in said
-    assert "a waits for b (Echo, 0.0 s)" in said  # 0.0 s, because the deadlock is noticed at once
-    assert "nobody can call a: its links are cut" in said
+    report = summary(outcome.stuck)
+    assert "requests from a to b are held back" in report
+    assert "a waits for b (Echo, 0.0 s)" in report  # 0.0 s, because the deadlock is noticed at once
+    assert "nobody can call a: its links are cut" in report
 
 
 def test_a_call_of_the_test_without_reply_leads_to_a_report() -> None:
@@ -160,9 +160,9 @@ def test_a_task_that_waits_outside_of_the_labs_code_is_reported() -> None:
         await cluster.start("ticker", "a")
         await cluster.until(lambda: False, 1.0, "nothing")
 
-    said = play(scenario).stuck
-    assert "  task every\n" in said
-    assert "in every: await host.sleep(wait)\n" in said
+    report = play(scenario).stuck
+    assert "  task every\n" in report
+    assert "in every: await host.sleep(wait)\n" in report
 
 
 def test_a_server_that_is_paused_is_not_asked() -> None:
@@ -172,9 +172,9 @@ def test_a_server_that_is_paused_is_not_asked() -> None:
         cluster.pause("b")
         await asyncio.Event().wait()
 
-    said = play(scenario).stuck
-    assert "paused: b" in summary(said)
-    assert said.count("Max() returned Number(seq=-1)") == 1
+    report = play(scenario).stuck
+    assert "paused: b" in summary(report)
+    assert report.count("Max() returned Number(seq=-1)") == 1
 
 
 @pytest.mark.simulated("echo_lab")
