@@ -11,7 +11,7 @@
 * `logs`, `cluster_logs`: Read the servers' logs, and cut those that grow too long.
 * `snapshots`, `measuring`: Find out what a server is doing, and how much memory and processor time it uses.
 * `busyness`: Decides whether the machine was so busy that a failed test does not count.
-* `crowding`: Lets a test wait for its start while the processors are crowded.
+* `crowding`: Delays the start of a test while too many tasks wait for a processor.
 * `quota`: The processors and the memory that the harness may use. In a container, the machine has more.
 * `tcp_table`: Reads the kernel's table of TCP sockets.
 * `interruption`: Lets a test clean up after Ctrl-C or SIGTERM.

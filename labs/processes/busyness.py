@@ -9,8 +9,8 @@ make the loop wait on an idle machine, for example by keeping its own folder loc
 In these labs, a server that is silent for half a second is considered dead. The limit for the delay,
 `MOST_LAG`, is well below that. Correct solutions tolerate shorter delays, so on a machine that is only a little busy,
 failures still count. But if every delay is long, each message is slow, and a correct solution can miss a time limit
-that it keeps easily on a calm machine. So the average has a limit, too. `crowding` sees to it that tests which run side
-by side seldom reach this limit.
+that it keeps easily on a calm machine. So the average has a limit, too. `crowding` delays the start of tests, so
+that tests which run side by side seldom reach this limit.
 
 Linux also reports "steal": processor time that the hypervisor gave to other virtual machines. If too much time is
 stolen, the machine counts as busy, too. The same holds if tasks wait for the disk most of the time: then servers can be
@@ -47,11 +47,11 @@ MOST_LAG: Final = 0.15
 MOST_MEAN_LAG: Final = 0.01
 """The highest acceptable average of the delays before a failure, in seconds.
 
-A slow solution from the table of freedoms begins to fail at about twice as much. This limit holds only on Linux,
-because macOS may wake a thread that late to save energy.
+One of our slow but correct solutions begins to fail at about twice as much. This limit holds only on Linux, because
+macOS may wake a thread that late to save energy.
 """
-LAST_TICKS: Final = 200
-"""The average is that of this many measurements, about ten seconds. The time before a test counts as calm."""
+MEAN_TICKS: Final = 200
+"""The delays are averaged over this many measurements, about ten seconds. The time before a test counts as calm."""
 MOST_STEAL: Final = 0.2
 """The highest acceptable share of processor time that other virtual machines take, measured over one second."""
 MOST_STALL: Final = 0.5
@@ -85,7 +85,7 @@ MOST_OCCUPIED: Final = 0.75
 """A test does not start while more than this share of the ports is occupied. Other tests need the rest, too."""
 CONNECT_WITHIN: Final = 1.0
 """The time limit for a connection that only checks a port, in seconds."""
-RESET: Final = struct.pack("ii", 1, 0)
+NO_LINGER: Final = struct.pack("ii", 1, 0)
 """With this value of SO_LINGER, a closed connection leaves its port free at once."""
 FREE_WITHIN: Final = 300.0
 """Seconds to wait for free ports, or for memory for TCP.
@@ -93,14 +93,25 @@ FREE_WITHIN: Final = 300.0
 A closed connection keeps its port for a minute. If it has unsent data, it keeps the port and the data for some minutes.
 """
 
+# The positions of values in the lines of files in /proc, from 0. See man 5 proc.
+STEAL_FIELD: Final = 8
+"""In the first line of /proc/stat: the stolen time, in clock ticks."""
+IO_TICKS_FIELD: Final = 12
+"""In /proc/diskstats: the milliseconds in which a disk had requests to work on."""
+PRESS_FIELD: Final = 3
+"""In /proc/net/protocols, after the name of a protocol: "yes" if it has too little memory."""
+
 
 class Counters(NamedTuple):
     """The system's counters in seconds, or 0 if the system does not have them."""
 
     clock: float
     stolen: float
+    """The processor time that the hypervisor gave to other virtual machines."""
     pressed: float
+    """The time for which some task waited for a core."""
     stalled: float
+    """The time for which some task waited for the disk."""
     disks: float
     """The time for which disks had requests to work on."""
 
@@ -142,11 +153,11 @@ class BusynessMeter:
         """The highest values so far.
 
         `lag` and `own_lag` are delays of the harness, in seconds. Other programs caused `lag`, and the test's own
-        servers caused `own_lag`. The others are parts of the time, from 0 (never) to 1 (always): `stall` is that in
-        which some task waited for the disk.
+        servers caused `own_lag`. The others are shares of the time, from 0 (never) to 1 (always). They come from the
+        fields `stolen`, `pressed` and `stalled` of `Counters`.
         """
-        self._lags = deque[float](maxlen=LAST_TICKS)
-        """The latest delays. Those that other programs did not cause are 0."""
+        self._lags = deque[float](maxlen=MEAN_TICKS)
+        """The latest delays. A delay counts as 0 if the test's servers or the harness itself caused it."""
         self.used = used
         self.traffic = traffic
         self._ignores_disk = ignores_disk
@@ -170,18 +181,28 @@ class BusynessMeter:
 
     def _watch(self) -> None:
         counters = deque([read_counters()], maxlen=STEPS)
-        used = self.used()
+        server_time = self.used()
         while not self._stopped.is_set():
-            clock, ours, before = time.monotonic(), time.process_time(), used
-            self._stopped.wait(TICK)
-            self._ticked(time.monotonic() - clock, time.process_time() - ours, (used := self.used()) - before)
+            server_time = self._tick(server_time)
             if time.monotonic() - counters[-1].clock >= WINDOW / STEPS or self._stopped.is_set():
                 now = read_counters()
-                if now.clock - counters[0].clock >= (WINDOW / 2 if self._stopped.is_set() else WINDOW):
-                    self._counted(counters[0], now)
+                shortest_window = WINDOW / 2 if self._stopped.is_set() else WINDOW
+                if now.clock - counters[0].clock >= shortest_window:
+                    self._add_counters(counters[0], now)
                 counters.append(now)
                 self._check_tcp_memory()
         self._kills = memory_kills()
+
+    def _tick(self, server_time_before: float) -> float:
+        """Sleep for `TICK`, and measure the delay. Return the processor time of the test's servers so far."""
+        began = time.monotonic()
+        harness_time_before = time.process_time()
+        self._stopped.wait(TICK)
+        took = time.monotonic() - began
+        harness_time = time.process_time() - harness_time_before
+        server_time = self.used()
+        self._add_tick(took, harness_time, server_time - server_time_before)
+        return server_time
 
     def _check_tcp_memory(self) -> None:
         if not has_tcp_memory():
@@ -189,20 +210,22 @@ class BusynessMeter:
             if self._has_own_network and self._buffered <= MOST_BUFFERED:
                 self._buffered = sum(each.waiting for each in tcp_table.read())
 
-    def _ticked(self, took: float, ours: float, own: float) -> None:
-        """Add one measurement.
+    def _add_tick(self, took: float, harness_time: float, server_time: float) -> None:
+        """Add the measurement of a sleep that lasted `took` seconds.
 
-        `ours` is the processor time that the harness used meanwhile, and `own` is that of the test's own servers.
+        The other arguments are the processor time that the harness and the test's own servers used meanwhile.
         """
         lag = took - TICK
-        if own > MOST_OWN * (cores() * took - ours):
-            self.own_lag, lag = max(self.own_lag, lag), 0.0
-        elif ours > MOST_WORK:
+        if server_time > MOST_OWN * (cores() * took - harness_time):
+            self.own_lag = max(self.own_lag, lag)
+            lag = 0.0
+        elif harness_time > MOST_WORK:
             lag = 0.0
         self.lag = max(self.lag, lag)
         self._lags.append(lag)
 
-    def _counted(self, before: Counters, now: Counters) -> None:
+    def _add_counters(self, before: Counters, now: Counters) -> None:
+        """Add the measurement of one window, from the counters at its start and at its end."""
         seconds = now.clock - before.clock
         self.steal = max(self.steal, (now.stolen - before.stolen) / seconds / (os.cpu_count() or 1))
         self.pressure = max(self.pressure, min(1.0, (now.pressed - before.pressed) / seconds))
@@ -219,24 +242,29 @@ class BusynessMeter:
             return "it ran out of memory, and Linux killed a process"
         if not self._had_tcp_memory and self._buffered <= MOST_BUFFERED:
             return "Linux had too little memory for TCP connections"
-        return "" if sum(self.traffic()) > MOST_TRAFFIC else self._delays()
+        if sum(self.traffic()) > MOST_TRAFFIC:
+            return ""
+        return self._describe_delays()
 
-    def _delays(self) -> str:
-        said = []
+    def _describe_delays(self) -> str:
+        reasons = []
+        mean = sum(self._lags) / MEAN_TICKS
         if self.lag > MOST_LAG:
-            said.append(f"the harness had to wait {self.lag:.2f} s until it could run (normal is up to {MOST_LAG:g} s)")
-        elif platforms.LINUX and (mean := sum(self._lags) / LAST_TICKS) > MOST_MEAN_LAG:
-            said.append(
+            reasons.append(
+                f"the harness had to wait {self.lag:.2f} s until it could run (normal is up to {MOST_LAG:g} s)"
+            )
+        elif platforms.LINUX and mean > MOST_MEAN_LAG:
+            reasons.append(
                 f"on average, the harness had to wait {mean * 1000:.1f} ms until it could run "
                 f"(normal is up to {MOST_MEAN_LAG * 1000:g} ms)"
             )
         if self.steal > MOST_STEAL:
-            said.append(f"for a second, {self.steal:.0%} of the processors' time went to other virtual machines")
+            reasons.append(f"for a second, {self.steal:.0%} of the processors' time went to other virtual machines")
         if self.stall > MOST_STALL and self.traffic().read <= MOST_READ and not self._ignores_disk:
-            said.append(f"for a second, programs waited for the disk {self.stall:.0%} of the time")
-        if said and self.pressure:
-            said.append(f"tasks waited for a core {self.pressure:.0%} of the time")
-        return "; ".join(said)
+            reasons.append(f"for a second, programs waited for the disk {self.stall:.0%} of the time")
+        if reasons and self.pressure:
+            reasons.append(f"tasks waited for a core {self.pressure:.0%} of the time")
+        return "; ".join(reasons)
 
     def blame(self) -> str:
         """Return a message if the test's own servers kept the machine busy. Otherwise return an empty string."""
@@ -248,7 +276,9 @@ class BusynessMeter:
         if self._buffered > MOST_BUFFERED:
             return f"These servers themselves kept {self._buffered / 2**20:.0f} MiB in their connections."
         traffic = sum(self.traffic())
-        if (traffic > MOST_TRAFFIC and self._delays()) or (self.traffic().read > MOST_READ and self.stall > MOST_STALL):
+        caused_delays = traffic > MOST_TRAFFIC and self._describe_delays() != ""
+        caused_stall = self.traffic().read > MOST_READ and self.stall > MOST_STALL
+        if caused_delays or caused_stall:
             return (
                 f"The machine was busy, but these servers themselves read and wrote "
                 f"{traffic / 2**20:.1f} MiB on its disk."
@@ -268,25 +298,28 @@ def has_free_ports() -> bool:
             listener = sockets.enter_context(socket.create_server(("127.0.0.1", 0)))
             for _ in range(PORTS):
                 connection = sockets.enter_context(socket.create_connection(listener.getsockname(), CONNECT_WITHIN))
-                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)
-                listener.accept()[0].close()
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER)
+                accepted, _ = listener.accept()
+                accepted.close()
     except OSError as error:
         return error.errno not in (errno.EADDRINUSE, errno.EADDRNOTAVAIL)
     return True
 
 
 def _occupied_ports() -> float:
-    """Return the share of the ports for new sockets that other sockets occupy, or 0 if the system does not tell."""
+    """Return the share of the ports for new sockets that other sockets occupy, or 0 if it is unknown."""
     with contextlib.suppress(OSError):
         first, last = map(int, _read("/proc/sys/net/ipv4/ip_local_port_range").split())
-        return len({each.port for each in tcp_table.read() if first <= each.port <= last}) / (last + 1 - first)
+        occupied = {entry.port for entry in tcp_table.read() if first <= entry.port <= last}
+        return len(occupied) / (last + 1 - first)
     return 0.0
 
 
 def has_tcp_memory() -> bool:
-    """Whether Linux has enough memory for TCP. If not, all connections are slow. Other systems do not tell."""
+    """Whether Linux has enough memory for TCP. If not, all connections are slow. On other systems, return True."""
     with contextlib.suppress(OSError, IndexError):
-        return _read("/proc/net/protocols").partition(b"\nTCP ")[2].split(maxsplit=4)[3] != b"yes"
+        _, _, tcp_fields = _read("/proc/net/protocols").partition(b"\nTCP ")
+        return _field(tcp_fields, PRESS_FIELD) != b"yes"
     return True
 
 
@@ -313,30 +346,39 @@ def read_counters() -> Counters:
     """Read the system's counters. Only Linux has them, and pressure must be enabled in its kernel."""
     stolen = 0.0
     with contextlib.suppress(OSError, IndexError, ValueError):
-        stolen = int(_read("/proc/stat").split(maxsplit=9)[8]) / os.sysconf("SC_CLK_TCK")
+        stolen = int(_field(_read("/proc/stat"), STEAL_FIELD)) / os.sysconf("SC_CLK_TCK")
     return Counters(time.monotonic(), stolen, _pressure("cpu"), _pressure("io"), _disks())
 
 
 def memory_kills() -> int:
     """Return how many processes Linux has killed because the machine or a container had no memory left."""
     with contextlib.suppress(OSError, IndexError, ValueError):
-        return int(_read("/proc/vmstat").partition(b"\noom_kill ")[2].split(maxsplit=1)[0])
+        _, _, rest = _read("/proc/vmstat").partition(b"\noom_kill ")
+        return int(_field(rest, 0))
     return 0
 
 
 def _disks() -> float:
     """Return for how many seconds the disks had requests to work on, all together."""
     with contextlib.suppress(OSError, IndexError, ValueError):
-        return sum(int(line.split()[12]) for line in _read("/proc/diskstats").splitlines()) / 1000
+        disks = _read("/proc/diskstats").splitlines()
+        milliseconds = sum(int(_field(disk, IO_TICKS_FIELD)) for disk in disks)
+        return milliseconds / 1000
     return 0.0
 
 
-def _pressure(on: str) -> float:
+def _pressure(resource: str) -> float:
     """Return for how many seconds some task had to wait for this resource."""
     with contextlib.suppress(OSError, ValueError):
-        some = _read(f"/proc/pressure/{on}").partition(b"\n")[0]
-        return int(some.rpartition(b"total=")[2]) / 1_000_000
+        first_line, _, _ = _read(f"/proc/pressure/{resource}").partition(b"\n")
+        _, _, microseconds = first_line.rpartition(b"total=")
+        return int(microseconds) / 1_000_000
     return 0.0
+
+
+def _field(text: bytes, index: int) -> bytes:
+    """Return the word with this index. Raises `IndexError`."""
+    return text.split(maxsplit=index + 1)[index]
 
 
 def _read(path: str) -> bytes:

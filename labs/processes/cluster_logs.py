@@ -41,7 +41,8 @@ class ClusterLogs:
 
     def add(self, name: str) -> None:
         """Begin the log of a new server."""
-        self.files[name], self.left_out[name] = self._folder / f"{name}.log", 0
+        self.files[name] = self._folder / f"{name}.log"
+        self.left_out[name] = 0
         self._followers[name] = logs.Follower(self.files[name], name)
 
     def follow(self, name: str) -> None:
@@ -49,8 +50,10 @@ class ClusterLogs:
         recorder, now = self._cluster.recorder, self._cluster.now()
         if recorder is not None:
             for line in self._followers[name].lines():
-                t = (line.time - self._began).total_seconds()
-                recorder.add(Event(t if 0 <= t < now else now, "log", name, text=cut_text(line.text, MOST)))
+                written_at = (line.time - self._began).total_seconds()
+                if not 0 <= written_at < now:  # a server can write any time into its log
+                    written_at = now
+                recorder.add(Event(written_at, "log", name, text=cut_text(line.text, MOST)))
 
     async def look(self) -> None:
         """Record the new lines of all logs, and shorten those that have become too long."""
@@ -68,7 +71,7 @@ class ClusterLogs:
         return self.change(name, partial(logs.append, text=f"--- {self._cluster.now():.3f} s: {event}\n"))
 
     def change(self, name: str, change: Callable[[Path], R]) -> "asyncio.Future[R]":
-        """Change a server's log in the thread that does this, after all earlier changes."""
+        """Call `change` with a server's log. The writer thread does this, after all earlier changes."""
         return asyncio.get_running_loop().run_in_executor(self._writer, change, self.files[name])
 
     def tail(self, name: str) -> str:
@@ -78,6 +81,8 @@ class ClusterLogs:
 
     def last_error(self, name: str, role: str) -> str:
         """Return the error that a server has printed since its last start, or else the end of its log."""
-        life = logs.ending(self.files[name], MAX_TAIL).rpartition(f": start as {role}\n")[2]
-        error = ERROR.search(life)
-        return own_lines(life[error.start() :]).strip() if error else self.tail(name)
+        _, _, since_start = logs.ending(self.files[name], MAX_TAIL).rpartition(f": start as {role}\n")
+        error = ERROR.search(since_start)
+        if error is None:
+            return self.tail(name)
+        return own_lines(since_start[error.start() :]).strip()

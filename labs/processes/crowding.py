@@ -1,7 +1,8 @@
 """Keep tests that run side by side from slowing each other down so much that a correct solution fails.
 
-How many tests fit on a machine depends on the tests, the solution and the processors. So each run of a test looks
-before it starts. Waiting costs little time: while all processors are at work, one more test would only delay the rest.
+How many tests fit on a machine depends on the tests, the solution and the processors. So each run of a test checks
+the load before it starts. Waiting costs little time: while all processors are at work, one more test would only delay
+the rest.
 
 Linux counts the waiting tasks only for the whole machine. So if the harness may use just a few of many processors, no
 test waits, and only `busyness` protects the solution.
@@ -17,6 +18,8 @@ from typing import Final
 import psutil
 
 LOAD: Final = Path("/proc/loadavg")
+TASKS_FIELD: Final = 3
+"""The index of a field such as "2/345" in this file: the number of runnable tasks, and of all tasks."""
 MOST_RUNNABLE: Final = 2
 """The machine is crowded if more tasks than this are ready to run, for each processor."""
 ALL_BUSY: Final = 90
@@ -25,16 +28,20 @@ ALL_BUSY: Final = 90
 A container may see only its own processors, but the tasks of the whole machine.
 """
 LOOKS: Final = 5
+"""The runnable tasks are counted this many times, and the average decides."""
 BETWEEN_LOOKS: Final = 0.02
+"""Seconds between two of these counts."""
+LONGEST_PAUSE: Final = 0.5
+"""A waiting run checks again after a random pause of up to this many seconds."""
 LONGEST_WAIT: Final = 10.0
 """After this many seconds, a run starts anyway."""
 
 
 class WaitingRoom:
-    """Where the runs of one worker wait for their start.
+    """Delays the runs of one worker while the machine is crowded.
 
-    Other programs may never give way, and a submission has a time limit. So after each wait in vain, the next one is
-    half as long. On a machine that stays crowded, all waits together take about twice `LONGEST_WAIT`.
+    Other programs may keep the machine crowded for ever, and a submission has a time limit. So if a wait did not help,
+    the next one is half as long. On a machine that stays crowded, all waits together take about twice `LONGEST_WAIT`.
     """
 
     def __init__(self) -> None:
@@ -47,25 +54,27 @@ class WaitingRoom:
             if time.monotonic() >= deadline:
                 self._seconds /= 2
                 return
-            time.sleep(random.uniform(0, 0.5))  # or else all waiting tests would start at the same moment
+            time.sleep(random.uniform(0, LONGEST_PAUSE))  # with equal pauses, all waiting tests would start at once
         self._seconds = LONGEST_WAIT
 
 
 def is_crowded() -> bool:
-    """Whether many tasks wait for a processor. Only Linux tells."""
+    """Whether many tasks wait for a processor. On other systems than Linux, return False."""
     processors = os.cpu_count() or 1
     try:
         if _other_runnable_tasks() < processors:
             return False
         psutil.cpu_percent()  # begins a measurement
-        seen = []
+        runnable = []
         for _ in range(LOOKS):
             time.sleep(BETWEEN_LOOKS)
-            seen.append(_other_runnable_tasks())
-        return fmean(seen) > MOST_RUNNABLE * processors and psutil.cpu_percent() >= ALL_BUSY
+            runnable.append(_other_runnable_tasks())
+        return fmean(runnable) > MOST_RUNNABLE * processors and psutil.cpu_percent() >= ALL_BUSY
     except (OSError, IndexError, ValueError):
         return False
 
 
 def _other_runnable_tasks() -> int:
-    return int(LOAD.read_text().split()[3].partition("/")[0]) - 1
+    tasks = LOAD.read_text().split()[TASKS_FIELD]
+    runnable, _, _ = tasks.partition("/")
+    return int(runnable) - 1  # without this task

@@ -34,7 +34,7 @@ FOLDER: Final = ".disks"
 
 
 class DiskConnection(PacedChannel, Served):
-    """A connection from a server to its disk. The limit for unanswered requests applies to all of them together."""
+    """A connection from a server to its disk. All connections to one disk share a limit of unanswered requests."""
 
     def frame_received(self, frame: RequestFrame | ResponseFrame) -> None:
         if len(self._host.tasks) > 2 * MAX_RUNNING:  # a single connection is slowed down long before this
@@ -104,6 +104,7 @@ def _valid(name: str) -> str:
 
 
 async def _checked(access: Coroutine[Any, Any, Any]) -> Any:
+    """Await an access to the disk. If the disk rejects its arguments, raise `BadRequest`."""
     try:
         return await access
     except ValueError as error:
@@ -111,6 +112,7 @@ async def _checked(access: Coroutine[Any, Any, Any]) -> Any:
 
 
 async def _done(change: Coroutine[Any, Any, None]) -> Done | DiskError:
+    """Await a change of the disk, and return the reply for the server."""
     try:
         await _checked(change)
     except DiskFailed as error:

@@ -11,7 +11,8 @@ import stat
 from pathlib import Path
 from typing import Final
 
-_OPEN: Final = os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
+_SAFE_FLAGS: Final = os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
+"""With these flags, `open` does not follow a link, and does not wait at a pipe."""
 
 
 class TamperedFile(AssertionError):
@@ -21,7 +22,7 @@ class TamperedFile(AssertionError):
 def read(path: Path, most: int) -> bytes:
     """Return up to `most` bytes of a regular file. Raises `FileNotFoundError`, or `ValueError` for anything else."""
     try:
-        descriptor = os.open(path, os.O_RDONLY | _OPEN)
+        descriptor = os.open(path, os.O_RDONLY | _SAFE_FLAGS)
     except FileNotFoundError:
         raise
     except OSError as error:
@@ -45,7 +46,7 @@ def write(path: Path, text: str) -> None:
     draft = f".{secrets.token_hex(8)}"
     folder = os.open(path.parent, os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:
-        descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL | _OPEN, 0o644, dir_fd=folder)
+        descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL | _SAFE_FLAGS, 0o644, dir_fd=folder)
         with os.fdopen(descriptor, "wb") as file:
             file.write(text.encode())
         os.rename(draft, path.name, src_dir_fd=folder, dst_dir_fd=folder)
@@ -67,5 +68,8 @@ def remove(path: Path) -> None:
 
 def find(folder: Path, pattern: str) -> list[Path]:
     """Like `Path.rglob`, but skip folders that are deleted meanwhile, and do not fail at strange links."""
-    paths = (Path(parent, name) for parent, folders, names in os.walk(folder) for name in (*folders, *names))
-    return [path for path in paths if path.match(pattern)]
+    matches = []
+    for parent, folders, names in os.walk(folder):
+        paths = [Path(parent, name) for name in folders + names]
+        matches += [path for path in paths if path.match(pattern)]
+    return matches

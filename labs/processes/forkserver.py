@@ -53,6 +53,14 @@ from labs.traces.shapes import Shape, shapes_of_solution
 
 BLOCK: Final = 512
 """The unit in which the system counts what a process reads from the disk and writes to it, in bytes."""
+READ_SIZE: Final = 65_536
+"""At most this many bytes of commands are read at once."""
+MOST_SIGNALS: Final = 4096
+"""At most this many signals are read at once. Python writes one byte for each to a pipe."""
+EXIT_STATUS_MASK: Final = 0xFF
+"""The system keeps only these bits of an exit status."""
+RETRY_AFTER: Final = 0.001
+"""Seconds before the next attempt to run a program whose file is busy."""
 
 
 class ForkServer:
@@ -89,8 +97,8 @@ class ForkServer:
         try:
             gc.collect()
             gc.freeze()  # otherwise, garbage collection in a server would copy these shared pages
-            self.say(ready=True, shapes=msgspec.to_builtins(shapes))
-            while self._turn():
+            self.send(ready=True, shapes=msgspec.to_builtins(shapes))
+            while self._handle_events():
                 pass
         except (BrokenPipeError, ConnectionResetError):
             pass  # the harness is gone
@@ -105,66 +113,77 @@ class ForkServer:
         for net in self._nets:
             remove_tree(Path(net))
 
-    def _turn(self) -> bool:
+    def _handle_events(self) -> bool:
+        """Wait for signals and commands, and handle them. Return False if the keeper has to end."""
         ready = self._wait()
         if self._signals in ready:
-            if signal.SIGTERM in os.read(self._signals, 4096):
+            if signal.SIGTERM in os.read(self._signals, MOST_SIGNALS):
                 return False
             self._reap()
         if self._control.fileno() in ready:
-            data = self._control.recv(65536)
+            data = self._control.recv(READ_SIZE)
             if not data:
                 return False
             *lines, self._received = (self._received + data).split(b"\n")
             for line in lines:
-                self._obey(json.loads(line))
-        for number, pids in list(self._awaited.items()):
-            if self._servers.keys().isdisjoint(pids):
-                del self._awaited[number]
-                self.say(id=number)
+                self._handle_command(json.loads(line))
+        for command_id, pids in list(self._awaited.items()):
+            if self._servers.keys().isdisjoint(pids):  # all these servers have ended
+                del self._awaited[command_id]
+                self.send(id=command_id)
         return True
 
     def _wait(self, timeout: float | None = None) -> list[int]:
         """Wait for a command or a signal. Return the descriptors that can be read."""
-        return select.select([self._control.fileno(), self._signals], [], [], timeout)[0]
+        ready, _, _ = select.select([self._control.fileno(), self._signals], [], [], timeout)
+        return ready
 
-    def say(self, descriptor: int | None = None, **message: Any) -> None:
+    def send(self, descriptor: int | None = None, **message: Any) -> None:
         """Send a message to the harness.
 
         `descriptor` is an open file to send with it. This process then closes the file.
         """
-        line = json.dumps(message | ({} if descriptor is None else {"listener": True})).encode() + b"\n"
         if descriptor is not None:
+            message["listener"] = True
+        line = json.dumps(message).encode() + b"\n"
+        if descriptor is not None:  # the file travels with the first byte
             socket.send_fds(self._control, [line[:1]], [descriptor])
             os.close(descriptor)
             line = line[1:]
         self._control.sendall(line)
 
-    def _obey(self, command: dict[str, Any]) -> None:
+    def _handle_command(self, command: dict[str, Any]) -> None:
         if command["do"] == "start":
-            self._nets.add(command["net"])
-            try:
-                pid, listener = self._start(command)
-            except OSError as error:
-                self.say(id=command["id"], failed=str(error))
-            else:
-                self._servers[pid] = command["net"]
-                self.say(listener, id=command["id"], pid=pid, net=command["net"])
-            return
-        doomed = [pid for pid, net in self._servers.items() if pid == command.get("pid") or net == command.get("net")]
-        for pid in doomed:
+            self._handle_start(command)
+        else:
+            self._handle_kill(command)
+
+    def _handle_start(self, command: dict[str, Any]) -> None:
+        self._nets.add(command["net"])
+        try:
+            pid, listener = self._start(command)
+        except OSError as error:
+            self.send(id=command["id"], failed=str(error))
+        else:
+            self._servers[pid] = command["net"]
+            self.send(listener, id=command["id"], pid=pid, net=command["net"])
+
+    def _handle_kill(self, command: dict[str, Any]) -> None:
+        """Kill one server for the command "kill", or all servers of a network for "end". The answer is sent later."""
+        victims = [pid for pid, net in self._servers.items() if pid == command.get("pid") or net == command.get("net")]
+        for pid in victims:
             platforms.signal_group(pid, signal.SIGKILL)
             system.kill(pid)  # the server may not have its own process group yet
-        self._awaited[command["id"]] = doomed
+        self._awaited[command["id"]] = victims
 
     def _start(self, command: dict[str, Any]) -> tuple[int, int | None]:
         """Start a server. Return its process id and its `ServerProcess.listener`."""
         pid = os.fork()
         if pid == 0:
-            self._become(command)
+            self._become_server(command)
         return pid, None
 
-    def _become(self, command: dict[str, Any]) -> NoReturn:
+    def _become_server(self, command: dict[str, Any]) -> NoReturn:
         """Turn this new child process into the server.
 
         This function does not return, so the child never runs the keeper's code.
@@ -196,15 +215,18 @@ class ForkServer:
             self._load(command)
             common_main.run(self._package, command["role"], command["name"], Path(command["net"]), command["arguments"])
         except SystemExit as end:
-            status = end.code if isinstance(end.code, int) else int(end.code is not None)
-            if not isinstance(end.code, int | None):
+            if end.code is None:
+                status = 0
+            elif isinstance(end.code, int):
+                status = end.code
+            else:
                 print(end.code, file=sys.stderr)
         except BaseException:
             traceback.print_exc()
         finally:
             sys.stdout.flush()
             sys.stderr.flush()
-            os._exit(status & 0xFF)
+            os._exit(status & EXIT_STATUS_MASK)
 
     def _load(self, command: dict[str, Any]) -> None:
         """Load the server's code. A program replaces this process, and a package is imported already."""
@@ -215,14 +237,18 @@ class ForkServer:
         """Kill the processes that servers have left behind when they ended. Then report these servers."""
         ended = []
         with contextlib.suppress(ChildProcessError):
-            while (child := os.wait4(-1, os.WNOHANG))[0]:
-                if self._servers.pop(child[0], None) is not None:
-                    ended.append(child)
+            while True:
+                pid, status, usage = os.wait4(-1, os.WNOHANG)
+                if pid == 0:  # all other children still run
+                    break
+                if pid in self._servers:
+                    del self._servers[pid]
+                    ended.append((pid, status, usage))
         if ended:
             system.kill_children(lambda pid: pid not in self._servers)
         for pid, status, usage in ended:
             code = os.waitstatus_to_exitcode(status)
-            self.say(ended=pid, code=code, read=BLOCK * usage.ru_inblock, written=BLOCK * usage.ru_oublock)
+            self.send(ended=pid, code=code, read=BLOCK * usage.ru_inblock, written=BLOCK * usage.ru_oublock)
 
 
 def execute(argv: list[str], folder: str) -> NoReturn:
@@ -237,7 +263,7 @@ def execute(argv: list[str], folder: str) -> NoReturn:
             # A program is busy while anybody opens it for writing, even if the sandbox then refuses that.
             if error.errno != errno.ETXTBSY:
                 sys.exit(f"cannot run {argv[0]!r} in {folder}: {error.strerror}")
-        time.sleep(0.001)
+        time.sleep(RETRY_AFTER)
 
 
 class OwnPackages:
@@ -286,30 +312,36 @@ def load(package: str, builds_on: Collection[str], seconds: float) -> str | None
     return failure
 
 
+def _import_package(package: str, folders: list[str], seconds: float) -> str | None:
+    """Set up the module path, and import the package from `folders`. Return the error as text, or None."""
+    labs = inherited_course().used_labs(package)
+    earlier_labs = labs[1:]
+    for lab in reversed(labs):
+        lab.load(lab.messages)
+    # The messages and the keeper's own modules are already imported, so a submission cannot replace them.
+    sys.path[:0] = folders
+    sys.path += [str(lab.solution) for lab in earlier_labs if lab.solution != packages_folder().resolve()]
+    if withheld := os.environ.get(WITHHELD):
+        sys.meta_path.insert(0, OwnPackages(withheld.split(), folders))
+    system.die_with_parent(os.getppid())  # during the import, the keeper would not notice that the socket closes
+    failure = load(package, [lab.package for lab in earlier_labs], seconds)
+    system.outlive_parent()  # from now on, the keeper notices when the socket closes, and then cleans up
+    return failure
+
+
 def main() -> None:
     """Run the command."""
     package, descriptor, seconds, *folders = sys.argv[1:]
     system.become_subreaper()
-    failure = None
-    if package:
-        labs = inherited_course().used_labs(package)
-        for lab in reversed(labs):
-            lab.load(lab.messages)
-        # The messages and the keeper's own modules are already imported, so a submission cannot replace them.
-        sys.path[:0] = folders
-        sys.path += [str(lab.solution) for lab in labs[1:] if lab.solution != packages_folder().resolve()]
-        if withheld := os.environ.get(WITHHELD):
-            sys.meta_path.insert(0, OwnPackages(withheld.split(), folders))
-        system.die_with_parent(os.getppid())  # during the import, the keeper would not notice that the socket closes
-        failure = load(package, [lab.package for lab in labs[1:]], float(seconds))
-        system.outlive_parent()  # from now on, the keeper notices when the socket closes, and then cleans up
+    failure = _import_package(package, folders, float(seconds)) if package else None
     with socket.socket(fileno=int(descriptor)) as control:
         keeper = ForkServer(package, control)
         if failure is None:
-            keeper.run(shapes_of_solution(sys.modules[f"{package}.roles"]) if package else ())
+            shapes = shapes_of_solution(sys.modules[f"{package}.roles"]) if package else ()
+            keeper.run(shapes)
         else:
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the harness may have ended
-                keeper.say(failed=failure)
+                keeper.send(failed=failure)
             keeper.clear_up()  # even an import can start processes
 
 

@@ -15,7 +15,7 @@ MAX_REPLY: Final = 16 * 1024 * 1024
 """The maximum length of a reply to the harness, in bytes. The longest reply in a graded test has 12 MB."""
 MAX_REPLIES: Final = 256 * 1024 * 1024
 """The maximum length of all replies to the harness during a test. No graded test needs more than 190 MB."""
-ELEMENT: Final = 64
+BYTES_PER_ELEMENT: Final = 64
 """Each element of a list or a map in a reply counts as this many more bytes, because it needs them when decoded."""
 
 
@@ -56,4 +56,6 @@ def count_elements(value: object) -> int:
     items = list(value.values()) if isinstance(value, dict) else value
     if not isinstance(items, list) or not items:
         return 0
-    return len(items) + (0 if isinstance(items[0], str | int | float) else sum(map(count_elements, items)))
+    if isinstance(items[0], str | int | float):
+        return len(items)
+    return len(items) + sum(map(count_elements, items))

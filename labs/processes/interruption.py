@@ -35,9 +35,10 @@ def hide_errors_of_abandoned_generators() -> None:
     """
     show = sys.unraisablehook
 
-    def show_others(thrown: "sys.UnraisableHookArgs") -> None:
-        if not (isinstance(thrown.object, GeneratorType) and isinstance(thrown.exc_value, Exception)):
-            show(thrown)
+    def show_others(unraisable: "sys.UnraisableHookArgs") -> None:
+        is_hidden = isinstance(unraisable.object, GeneratorType) and isinstance(unraisable.exc_value, Exception)
+        if not is_hidden:
+            show(unraisable)
 
     sys.unraisablehook = show_others
 

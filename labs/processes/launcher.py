@@ -32,17 +32,16 @@ class Launcher:
         def starter(
             package: str, run: str, folders: Sequence[Path], command: SubmissionCommand | None
         ) -> ServerStarter:
-            lent = (
-                course.packages
-                if lends is None
-                else [lab.package for lab in lent_labs(course, package, folders, lends)]
-            )
-            return ServerStarter(package, run, folders, command=command, withheld=set(course.packages) - set(lent))
+            withheld: set[str] = set()
+            if lends is not None:
+                lent = {lab.package for lab in lent_labs(course, package, folders, lends)}
+                withheld = set(course.packages) - lent
+            return ServerStarter(package, run, folders, command=command, withheld=withheld)
 
         self.keepers = Keepers(run, starter)
 
     def watch(self, cluster: ProcessCluster) -> BusynessMeter:
-        """Return a watch that measures how busy the machine is during the test of this cluster."""
+        """Return a meter that measures how busy the machine is during the test of this cluster."""
         ignores_disk = not self.is_trusted and self.shares_disk
         has_own_network = not self.is_trusted and not self.shares_ports
         return BusynessMeter(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk, has_own_network)

@@ -17,10 +17,15 @@ from labs.support.text import counted
 
 KEEPERS: Final = frozenset({"labs.processes.forkserver", "labs.sandbox.confined_forkserver"})
 """The modules that a keeper can run."""
-HIGH: Final = 0x60000000
+FIRST_HIGH_ID: Final = 0x60000000
 """The ids of users and groups from here on are not used on any machine."""
-LOW: Final = 20_000
+FIRST_LOW_ID: Final = 20_000
 """The first id to use in containers that have only 65,536 ids."""
+HIGH_IDS: Final = 0x60000000
+LOW_IDS: Final = 40_000
+"""How many ids are used, from `FIRST_HIGH_ID` or from `FIRST_LOW_ID` on."""
+END_WITHIN: Final = 5
+"""Seconds to wait for the end of killed processes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,12 +42,12 @@ class Leftovers:
 
 def make_net(run: str, parent: Path | None) -> Path:
     """Create a folder for socket files. Every user can open files in it, but only the harness can list them."""
-    folder = Path(tempfile.mkdtemp(prefix=_prefix(run), dir=parent))
+    folder = Path(tempfile.mkdtemp(prefix=_net_prefix(run), dir=parent))
     folder.chmod(0o711)
     return folder
 
 
-def _prefix(run: str) -> str:
+def _net_prefix(run: str) -> str:
     return f"lab-{run}-net-"
 
 
@@ -67,12 +72,14 @@ def sweep(run: str, *folders: Path) -> Leftovers:
     """
     processes = list(belonging(run))
     nets = [net for folder in folders for net in find(folder, "net")]
-    nets += Path(tempfile.gettempdir()).glob(f"{_prefix(run)}*")
-    sockets = [file for net in nets for file in net.rglob("*") if not file.is_dir()]
+    nets += Path(tempfile.gettempdir()).glob(f"{_net_prefix(run)}*")
+    sockets = []
+    for net in nets:
+        sockets += [file for file in net.rglob("*") if not file.is_dir()]
     for process in processes:
         with contextlib.suppress(psutil.NoSuchProcess):
             process.kill()
-    psutil.wait_procs(processes, timeout=5)
+    psutil.wait_procs(processes, timeout=END_WITHIN)
     for file in sockets:
         file.unlink(missing_ok=True)
     remove_cells(run)
@@ -105,11 +112,12 @@ def kill_servers(harness: int) -> None:
     """Kill the servers of another process of the harness. Its keepers stay, because they have to delete files."""
     for child in system.children(harness):
         with contextlib.suppress(psutil.Error):  # it has just ended
-            if KEEPERS.isdisjoint(psutil.Process(child).cmdline()):
+            is_keeper = any(word in KEEPERS for word in psutil.Process(child).cmdline())
+            if is_keeper:
+                for server in system.children(child):
+                    system.kill(server)
+            else:
                 kill_servers(child)
-                continue
-            for server in system.children(child):
-                system.kill(server)
 
 
 def _belongs(pid: int, run: str) -> bool:
@@ -125,15 +133,16 @@ def _belongs(pid: int, run: str) -> bool:
 
 def group_of(run: str) -> int:
     """Return the group of a run's servers, if the sandbox runs them as other users."""
-    first, room = free_ids()
-    return first + zlib.crc32(run.encode()) % room
+    first, count = free_ids()
+    return first + zlib.crc32(run.encode()) % count
 
 
 def free_ids() -> tuple[int, int]:
     """Return the first free id, and the number of free ids."""
-    map_ = Path("/proc/self/uid_map")
-    for line in map_.read_text().splitlines() if map_.exists() else ():
-        first, _, number = map(int, line.split())
-        if first <= HIGH < first + number:
-            return HIGH, HIGH
-    return LOW, 40_000
+    uid_map = Path("/proc/self/uid_map")
+    ranges = uid_map.read_text().splitlines() if uid_map.exists() else []
+    for line in ranges:
+        first, _, count = map(int, line.split())
+        if first <= FIRST_HIGH_ID < first + count:
+            return FIRST_HIGH_ID, HIGH_IDS
+    return FIRST_LOW_ID, LOW_IDS

@@ -20,7 +20,7 @@ HALF_A_DAY: Final = timedelta(hours=12)
 
 _MARK: Final = re.compile(r"--- \d+\.\d{3} s: (start as|killed|paused|resumed)")
 """A line that the harness wrote to the log."""
-_STAMPED: Final = re.compile(r"(\d\d:\d\d:\d\d\.\d{6}) (\S+) (.*)")
+_STAMPED: Final = re.compile(r"(?P<time>\d\d:\d\d:\d\d\.\d{6}) (?P<name>\S+) (?P<text>.*)")
 """A line that was written by `Host.log`."""
 
 
@@ -37,41 +37,45 @@ class Follower:
     def __init__(self, log: Path, name: str) -> None:
         self._log = log
         self._name = name
-        self._place = 0
-        self._rest = ""
+        self._position = 0
+        self._unfinished_line = ""
 
     def lines(self) -> list[LogLine]:
         """Return the complete lines that the server has written since the last call."""
         size = size_of(self._log)
-        if size < self._place:  # the server has shortened its log
-            self._place = 0
-        if size == self._place:
+        if size < self._position:  # the server has shortened its log
+            self._position = 0
+        if size == self._position:
             return []
-        start = max(self._place, size - MOST_AT_ONCE)
+        start = max(self._position, size - MOST_AT_ONCE)
         with self._log.open("rb") as file:
             file.seek(start)
             new = file.read(size - start).decode(errors="replace")
-        seen = datetime.now()
-        if start > self._place:
-            self._rest, new = f"… ({start - self._place} bytes)\n", new.partition("\n")[2]
-        self._place = size
-        *lines, rest = (self._rest + new).split("\n")
-        self._rest = rest[:MOST_AT_ONCE]  # the server may never end this line
-        return [self._line(line, seen) for line in lines if line.strip() and not _MARK.match(line)]
+        read_at = datetime.now()
+        if start > self._position:
+            self._unfinished_line = f"… ({start - self._position} bytes)\n"
+            _, _, new = new.partition("\n")  # the start of this line was skipped
+        self._position = size
+        *lines, rest = (self._unfinished_line + new).split("\n")
+        self._unfinished_line = rest[:MOST_AT_ONCE]  # the server may never end this line
+        return [self._line(line, read_at) for line in lines if line.strip() and not _MARK.match(line)]
 
-    def _line(self, line: str, seen: datetime) -> LogLine:
+    def _line(self, line: str, read_at: datetime) -> LogLine:
         stamped = _STAMPED.fullmatch(line.rstrip())
-        if stamped is None or stamped[2] != self._name:
-            return LogLine(seen, line.rstrip())
+        if stamped is None or stamped["name"] != self._name:
+            return LogLine(read_at, line.rstrip())
         try:
-            written = datetime.combine(seen.date(), time.fromisoformat(stamped[1]))
+            written_at = datetime.combine(read_at.date(), time.fromisoformat(stamped["time"]))
         except ValueError:
-            return LogLine(seen, line.rstrip())
-        return LogLine(written - timedelta(days=1) if written - seen > HALF_A_DAY else written, stamped[3])
+            return LogLine(read_at, line.rstrip())
+        if written_at - read_at > HALF_A_DAY:  # the line was written before midnight, and read after it
+            written_at -= timedelta(days=1)
+        return LogLine(written_at, stamped["text"])
 
     def skip(self) -> None:
         """Ignore everything that is in the log now."""
-        self._place, self._rest = size_of(self._log), ""
+        self._position = size_of(self._log)
+        self._unfinished_line = ""
 
 
 def size_of(log: Path) -> int:
@@ -91,7 +95,8 @@ def append(log: Path, text: str) -> None:
 def ending(log: Path, most: int) -> str:
     """Return at most the last `most` bytes. A server can make its log as long as it likes, even without writing."""
     with log.open("rb") as file:
-        file.seek(max(0, file.seek(0, os.SEEK_END) - most))
+        size = file.seek(0, os.SEEK_END)
+        file.seek(max(0, size - most))
         return file.read(most).decode(errors="replace")
 
 
@@ -106,7 +111,7 @@ def shorten(log: Path, most: int) -> int:
         return 0
     with log.open("rb+") as file:
         file.seek(size - KEPT_END)
-        end = file.read(KEPT_END).partition(b"\n")[2]
+        _, _, end = file.read(KEPT_END).partition(b"\n")  # keep only whole lines
         file.truncate(KEPT_START)
         left_out = size - KEPT_START - len(end)
     note = f"\n--- {left_out} bytes were left out here: a log has at most {most // 1024} KiB\n"

@@ -12,6 +12,10 @@ MEMORY: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
 """The kinds of memory that are counted. All other memory of a process is a cache of files."""
 FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY)}|Threads|Uid):\s*(\d+)".encode(), re.MULTILINE)
 """The fields of a process's status that are needed here."""
+CPUCLOCK_SCHED: Final = 2
+"""The kind of clock that counts the exact processor time."""
+CLOCK_KIND_BITS: Final = 3
+"""The id of a process's clock has its kind in this many low bits, and the inverted process id in the others."""
 
 
 def memory_of(process: int) -> int | None:
@@ -62,4 +66,4 @@ class Processors:
 
 def clock_of(process: int) -> int:
     """Return the clock that counts the processor time of all threads of a process, as clock_getcpuclockid(3) does."""
-    return ~process << 3 | 2
+    return (~process << CLOCK_KIND_BITS) | CPUCLOCK_SCHED

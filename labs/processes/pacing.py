@@ -19,6 +19,8 @@ LARGE_PIECE: Final = 16 * PIECE
 """Inside a long message, a turn grows to this many bytes, because they need only be copied."""
 BUDGET: Final = 0.01
 """Seconds of processor time for all connections together, in one iteration of the event loop."""
+LARGE_BLOCK: Final = 31 * 2**20
+"""The size of the block for `_reuse_large_buffers`. glibc adapts only to blocks of up to 32 MiB."""
 
 
 class PacedChannel(Channel):
@@ -52,7 +54,7 @@ class _Pacer:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._waiting: deque[PacedChannel] = deque()
-        self._left: float | None = None
+        self._budget_left: float | None = None
         """The rest of the budget, or None if no connection has had a turn in this iteration."""
         _reuse_large_buffers()
 
@@ -62,17 +64,18 @@ class _Pacer:
         self._work()
 
     def _work(self) -> None:
-        if self._left is None:
-            self._left = BUDGET
+        if self._budget_left is None:
+            self._budget_left = BUDGET
             self._loop.call_soon(self._next_iteration)
-        while self._waiting and self._left > 0:
-            channel, began = self._waiting.popleft(), time.thread_time()
+        while self._waiting and self._budget_left > 0:
+            channel = self._waiting.popleft()
+            began = time.thread_time()
             if channel.take_turn():
                 self._waiting.append(channel)
-            self._left -= time.thread_time() - began
+            self._budget_left -= time.thread_time() - began
 
     def _next_iteration(self) -> None:
-        self._left = None
+        self._budget_left = None
         if self._waiting:
             self._work()
 
@@ -83,7 +86,7 @@ def _reuse_large_buffers() -> None:
     At first, glibc returns each large buffer to the system, and then pays a page fault for every 4 KiB of the next one.
     Once it has freed a block of some size, it keeps up to twice as much. See M_MMAP_THRESHOLD in mallopt(3).
     """
-    bytes(31 * 2**20)  # never touched, so it uses no memory
+    bytes(LARGE_BLOCK)  # never touched, so it uses no memory
 
 
 _pacer = lru_cache(maxsize=1)(_Pacer)

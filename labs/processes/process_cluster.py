@@ -30,7 +30,7 @@ from labs.processes import files, logs, snapshots, system
 from labs.processes.busyness import NO_TRAFFIC
 from labs.processes.cluster_logs import ClusterLogs
 from labs.processes.disk_server import DiskServer
-from labs.processes.harness_client import ELEMENT, MAX_REPLIES, HarnessClient, count_elements
+from labs.processes.harness_client import BYTES_PER_ELEMENT, MAX_REPLIES, HarnessClient, count_elements
 from labs.processes.measuring import Processors, memory_of
 from labs.processes.servers import PackageNotImported, ServerProcess, ServerStarter
 from labs.processes.taps import Tap
@@ -48,6 +48,10 @@ LOOK_EVERY: Final = 0.2
 """Seconds between two checks of the logs' sizes, and of the resources used in the sandbox."""
 END_WITHIN: Final = 1.0
 """When a connection has closed, the harness waits this many seconds to see whether the server has died."""
+FIRST_PAUSE: Final = 0.005
+PAUSE_GROWTH: Final = 1.2
+LONGEST_PAUSE: Final = 0.02
+"""While a server starts, the harness looks for its socket file again and again. The pauses grow up to this length."""
 
 
 class ServerSuspected(ServerStopped):
@@ -104,13 +108,13 @@ class ProcessCluster(Cluster):
         """If `tap_all` is true, every link between servers has a tap, so that all messages are recorded."""
         super().__init__(package, seed, folder, patience, recorder)
         self.remark = ""
-        """Names a measurement that was left out, because this system cannot make it."""
+        """A message about a measurement that was left out, because this system cannot make it."""
         self.has_real_disks = False
         """Whether the servers' folders lead to disks of real files. Then a restart must not empty these folders."""
         self._tap_all = tap_all
         self._is_temporary = folder is None
-        self._root = root = Path(tempfile.mkdtemp(prefix="lab-")) if folder is None else folder.absolute()
-        self.logs = root / "logs"
+        self._root = Path(tempfile.mkdtemp(prefix="lab-")) if folder is None else folder.absolute()
+        self.logs = self._root / "logs"
         self._logs = ClusterLogs(self.logs, self)
         self._keeper = keeper
         self.net = self._make_net()
@@ -128,7 +132,7 @@ class ProcessCluster(Cluster):
         """The length of all replies so far."""
         self._stopped: Callable[[], Exception] | None = None
         """Makes the error for the test, if the servers were stopped, for example because one broke a rule."""
-        self._caring: list[asyncio.Task[None]] = []
+        self._check_tasks: list[asyncio.Task[None]] = []
         self._spawned: WeakSet[asyncio.Task[Any]] = WeakSet()
         """The background tasks of the test."""
         self._is_over = False
@@ -146,13 +150,13 @@ class ProcessCluster(Cluster):
 
     async def __aenter__(self) -> Self:
         # Each check has its own task, because a server can delay some of them, for example by locking its log.
-        self._caring = [asyncio.create_task(_regularly(check)) for check in self._checks()]
-        for task in self._caring:
+        self._check_tasks = [asyncio.create_task(_regularly(check)) for check in self._checks()]
+        for task in self._check_tasks:
             task.add_done_callback(self._check_ended)
         return self
 
     def _check_ended(self, check: "asyncio.Task[None]") -> None:
-        """If a check has raised an error, no server may run on without it."""
+        """Kill all servers if a check has raised an error, because they must not run unchecked."""
         if not check.cancelled() and check.exception():
             self._is_over = True
             self._kill_at_once()
@@ -180,8 +184,8 @@ class ProcessCluster(Cluster):
         if self._closed:
             return
         self._is_over = True
-        caring, self._caring = self._caring, []
-        for task in (*caring, *self._spawned):
+        check_tasks, self._check_tasks = self._check_tasks, []
+        for task in (*check_tasks, *self._spawned):
             task.cancel()
         try:
             await self._keeper.end(self.net)
@@ -199,7 +203,7 @@ class ProcessCluster(Cluster):
             remove_tree(self.net)
             if self._is_temporary:
                 shutil.rmtree(self._root, ignore_errors=True)
-        for task in caring:
+        for task in check_tasks:
             if task.done() and not task.cancelled():
                 task.result()  # raises an error if the harness has a bug
         for name in self.names:
@@ -259,10 +263,10 @@ class ProcessCluster(Cluster):
         await self._launch(name)
 
     def _empty_folder(self, name: str, deaths: int) -> None:
-        """Delete all files of a dead server, except the number of its lives. Its data survives only on a disk."""
+        """Delete all files of a dead server, and write how often it has run. Its data survives only on a disk."""
         folder = self.net / name
         remove_tree(folder)
-        folder.mkdir(0o700)  # until the keeper gives it to the server, servers of others must not get in
+        folder.mkdir(0o700)  # keep other servers out until the keeper gives the folder to this one
         (folder / links.LIVES).write_text(f"{deaths}\n")
         (folder / links.LIVES).chmod(0o666)  # the server may run as another user
 
@@ -271,7 +275,7 @@ class ProcessCluster(Cluster):
         if name in self.disks:
             await self._serve_disk(name, server)
         await self._logs.mark(name, f"start as {server.role}")
-        await self.prepare()  # after this, nothing waits between the next check and the start
+        await self.prepare()  # wait for the keeper now, so that the test cannot end between the check and the start
         self.record("start", name, text=server.role)
         self._check_not_over(name)
         self._link_from(name)
@@ -307,34 +311,35 @@ class ProcessCluster(Cluster):
             if self._disk_after_death(name):
                 self._bury(name, process)  # a server has to stop when its disk has failed
         except Exception as error:  # the other servers may still have links to its port, so they must not go on
-            self._stopped = self._stopped or partial(copy.copy, error)
+            if not self._stopped:
+                self._stopped = partial(copy.copy, error)
             self._kill_at_once()
 
     async def _listening(self, name: str, process: ServerProcess) -> links.Endpoint:
         """Wait for the server's socket file. Raises `ServerStopped` or `NotInTime`."""
         limit = LISTEN_LIMIT * self.patience
         deadline = time.monotonic() + limit
-        pause = 0.005
+        pause = FIRST_PAUSE
         trouble = "there is none"
         while time.monotonic() < deadline:
             self.check()
             if process.how is not None:
                 raise ServerStopped(f"{name} was killed while it started")
             try:
-                endpoint = self._read_own(name)
+                endpoint = self._read_socket_file(name)
             except ValueError as error:
                 trouble = str(error)
             else:
                 if endpoint is not None:
                     return endpoint
             await asyncio.sleep(pause)
-            pause = min(pause * 1.2, 0.02)
+            pause = min(pause * PAUSE_GROWTH, LONGEST_PAUSE)
         raise NotInTime(
             f"waited {limit:g} s for {name} to listen and to write its socket file net/{name}/{name}: {trouble}\n"
             f"{self._logs.tail(name)}"
         )
 
-    def _read_own(self, name: str) -> links.Endpoint | None:
+    def _read_socket_file(self, name: str) -> links.Endpoint | None:
         """Return the address in a server's socket file, or None if there is no file.
 
         Raises `ValueError` if the address is wrong.
@@ -358,23 +363,25 @@ class ProcessCluster(Cluster):
     async def dismiss(self, name: str) -> None:
         await self.kill(name)
         self.names.remove(name)
-        for link in [link for link in self._tapped if link[0] == name]:
-            await self._tapped.pop(link).close()
+        destinations = [dst for src, dst in self._tapped if src == name]
+        for dst in destinations:
+            await self._tapped.pop((name, dst)).close()
 
     def bury(self) -> dict[str, str]:
         """From now on, treat servers that ended by themselves as if the test had killed them.
 
         Return a message about each of these servers.
         """
-        found = {}
+        messages = {}
         for name, server in self._servers.items():
             process = server.process
-            if process is not None and process.how is not None and not process.killed:
-                found[name] = self._obituary(name, server)
+            if process is not None and process.has_ended_by_itself():
+                messages[name] = self._describe_death(name, server)
                 self._bury(name, process)
-        return found
+        return messages
 
     def _bury(self, name: str, process: ServerProcess) -> None:
+        """Treat a server that has ended by itself as if the test had killed it."""
         process.killed = True
         self._servers[name].endpoint = None
         self._unlink(name)
@@ -423,11 +430,11 @@ class ProcessCluster(Cluster):
             raise self._stopped()
         for name, server in self._servers.items():
             process = server.process
-            if process is not None and process.how is not None and not process.killed:
+            if process is not None and process.has_ended_by_itself():
                 error = ServerSuspected if process.code == -signal.SIGKILL else ServerStopped
-                raise attach(error(self._obituary(name, server)), Subject(servers=(name,)))
+                raise attach(error(self._describe_death(name, server)), Subject(servers=(name,)))
 
-    def _obituary(self, name: str, server: Server) -> str:
+    def _describe_death(self, name: str, server: Server) -> str:
         how = "" if server.process is None else server.process.how
         text = f"{name} ({server.role}) ended by itself: {how}. A server runs until it is killed."
         if server.process is not None and server.process.code == -signal.SIGVTALRM:
@@ -438,13 +445,13 @@ class ProcessCluster(Cluster):
         process = self._servers[name].process
         if process is None or process.how is not None or not psutil.pid_exists(process.pid):
             return 0
-        sizes = [memory_of(each) for each in self._family(name)]
+        sizes = [memory_of(each) for each in self._processes_of(name)]
         if None in sizes:
             self.remark = platforms.MEMORY_UNKNOWN
             return 0
-        return sum(filter(None, sizes))
+        return sum(size for size in sizes if size is not None)
 
-    def _family(self, name: str) -> list[int]:
+    def _processes_of(self, name: str) -> list[int]:
         """Return the processes whose memory counts for a server."""
         return system.tree(self.pid(name))
 
@@ -462,9 +469,10 @@ class ProcessCluster(Cluster):
         return await snapshots.take(send, self.net / name, self._logs.files[name], self.patience, self._is_trusted)
 
     async def _examine(self, name: str) -> Snapshot:
-        found, command = await self.snapshot(name), self._keeper.command
-        if command is None or found.state != "running":
-            return found
+        snapshot = await self.snapshot(name)
+        command = self._keeper.command
+        if command is None or snapshot.state != "running":
+            return snapshot
         source = command.folder if self._is_trusted else None
         return await snapshots.take_if_offered(self._running(name).signal, self.net / name, self.patience, source)
 
@@ -505,16 +513,19 @@ class ProcessCluster(Cluster):
             if self._stopped:
                 raise self._stopped() from None
             raise
-        if self._count(address, ELEMENT * count_elements(reply)):
+        if self._count(address, BYTES_PER_ELEMENT * count_elements(reply)):
             self.check()
         return reply
 
     def _is_right(self, name: str) -> bool:
-        """Whether the server itself listens at its address. Only the sandbox can tell."""
+        """Whether the server itself listens at its address. Only the sandbox can check this."""
         return True
 
     def _count(self, name: str, received: int) -> bool:
-        """Count the bytes that a server has sent to the harness. If there are too many, end the test."""
+        """Count the bytes that a server has sent to the harness. If there are too many, end the test.
+
+        Return whether the test has been stopped.
+        """
         self._received += received
         if self._received > self.max_replies and not self._stopped:
             self._stopped = partial(
@@ -527,10 +538,14 @@ class ProcessCluster(Cluster):
     # --- network -----------------------------------------------------------------------------------------------------
 
     def calls(self, dst: str, src: str = "") -> int:
-        return sum(tap.seen for link, tap in self._tapped.items() if link[1] == dst and src in ("", link[0]))
+        return sum(tap.seen for tap in self._taps_to(dst, src))
 
     def bytes_to(self, dst: str, src: str = "") -> int:
-        return sum(tap.seen_bytes for link, tap in self._tapped.items() if link[1] == dst and src in ("", link[0]))
+        return sum(tap.seen_bytes for tap in self._taps_to(dst, src))
+
+    def _taps_to(self, dst: str, src: str) -> list[Tap]:
+        """Return the taps on the links from `src` to `dst`. If `src` is "", return those on all links to `dst`."""
+        return [tap for (caller, callee), tap in self._tapped.items() if callee == dst and src in ("", caller)]
 
     def _slow_down(self, src: str, dst: str, slowdown: Slowdown | None) -> None:
         self._tapped[src, dst].slowdown = slowdown
@@ -543,7 +558,9 @@ class ProcessCluster(Cluster):
         if tap is None and self._by_tap(src, dst):
             tap = self._tapped[src, dst] = self._make_tap(src, dst)
         if tap is not None:
-            tap.faults, tap.counts, tap.is_cut = link.tap or NONE, link.tap is not None, not link.up
+            tap.faults = link.tap or NONE
+            tap.counts = link.tap is not None
+            tap.is_cut = not link.up
             tap.records = self._is_watched(src, dst)
         self._write_link(src, dst)
 
@@ -583,7 +600,9 @@ class ProcessCluster(Cluster):
         random = Random(f"tap {self.seed} {src} {dst}")
         tap = Tap(self.net, src, dst, lambda: self._servers[dst].endpoint, random, partial(self._is_right, dst))
         tap.on_reply = partial(self._check_reply, src, dst)
-        tap.recorder, tap.now, tap.catchers = self.recorder, self.now, self._catchers
+        tap.recorder = self.recorder
+        tap.now = self.now
+        tap.catchers = self._catchers
         return tap
 
 

@@ -57,17 +57,24 @@ def read_quota(membership: str, control_groups: Path) -> Quota:
     The limits of all groups around a group also apply to it. Inside a container, often only the container's own control
     group is visible. Its files are then directly in `control_groups`.
     """
-    found = [Quota()]
+    quotas = [Quota()]
     for line in membership.splitlines():
         _, controllers, group = line.split(":", 2)
         folder = control_groups / controllers
-        for part in ("", *Path(group).parts[1:]):
+        quotas.append(_quota_of(folder))
+        for part in Path(group).parts[1:]:
             folder /= part
-            quota, _, period = _read(folder / "cpu.max").partition(" ")
-            quota, period = quota or _read(folder / "cpu.cfs_quota_us"), period or _read(folder / "cpu.cfs_period_us")
-            memory = _read(folder / "memory.max") or _read(folder / "memory.limit_in_bytes")
-            found.append(Quota(_number(quota) / _number(period or "1"), _number(memory)))
-    return Quota(min(each.cores for each in found), min(each.memory for each in found))
+            quotas.append(_quota_of(folder))
+    return Quota(min(each.cores for each in quotas), min(each.memory for each in quotas))
+
+
+def _quota_of(group: Path) -> Quota:
+    """Read the limits of one control group. For each value, try the file of version 2, and then that of version 1."""
+    runtime, _, period = _read(group / "cpu.max").partition(" ")
+    runtime = runtime or _read(group / "cpu.cfs_quota_us")
+    period = period or _read(group / "cpu.cfs_period_us")
+    memory = _read(group / "memory.max") or _read(group / "memory.limit_in_bytes")
+    return Quota(cores=_number(runtime) / _number(period or "1"), memory=_number(memory))
 
 
 def _read(file: Path) -> str:

@@ -28,6 +28,8 @@ ANSWER_LIMIT: Final = 30.0
 """The time limit for the keeper's answer, in seconds. Normally it takes milliseconds."""
 MOST_DESCRIPTORS: Final = 16
 """The number of open files that can be received at once. The keeper sends at most one with each message."""
+READ_SIZE: Final = 65_536
+"""At most this many bytes of the keeper's messages are read at once."""
 
 
 class PackageNotImported(AssertionError):
@@ -73,6 +75,10 @@ class ServerProcess:
         self.ended.set()
         self._when_ended()
 
+    def has_ended_by_itself(self) -> bool:
+        """Whether the process has ended although the harness did not kill it."""
+        return self.how is not None and not self.killed
+
     def has_its_pid(self) -> bool:
         """Return False if the process is known to have ended, or if another process has its id now.
 
@@ -110,7 +116,7 @@ class ServerStarter:
 
     _pids: ClassVar[set[int]] = set()
     """The pids of all living keepers that this process has started."""
-    _late: ClassVar[type[Exception]] = KeeperFailed
+    _timeout_error: ClassVar[type[Exception]] = KeeperFailed
     """The error if the keeper is not ready in time."""
 
     def __init__(
@@ -129,7 +135,9 @@ class ServerStarter:
         """The command that starts a server, or None if the lab is a Python package."""
         self.run = run
         """The run's id. Every process that the keeper starts has it in its environment as LAB_RUN."""
-        self._folders = [folder.absolute() for folder in ([command.folder] if command else folders)]
+        if command:
+            folders = [command.folder]
+        self._folders = [folder.absolute() for folder in folders]
         self._import_limit = import_limit
         self._process: subprocess.Popen[bytes] | None = None
         self._output = ""
@@ -163,12 +171,13 @@ class ServerStarter:
             self._failure = None
             self._spawn()
         self._attach()
-        if not (ready := self._ready).done():  # otherwise, no other task may run meanwhile
+        ready = self._ready
+        if not ready.done():  # if the keeper is ready, do not await: callers expect that no other task runs meanwhile
             await asyncio.wait([ready], timeout=self._import_limit + ANSWER_LIMIT)
         if not ready.done():
             self.close()
             ready.exception()  # otherwise, asyncio would report that nobody has looked at this error
-            raise self._late(f"the keeper of {self.package} was not ready in time: {self._output}")
+            raise self._timeout_error(f"the keeper of {self.package} was not ready in time: {self._output}")
         ready.result()
 
     async def start(self, role: str, name: str, arguments: dict[str, Any], net: Path, log: Path) -> ServerProcess:
@@ -177,10 +186,10 @@ class ServerStarter:
         Both paths are absolute. Raises `PackageNotImported`, `NotConfined` and `KeeperFailed`.
         """
         await self.open()
-        what: dict[str, Any] = {"role": role, "arguments": arguments}
+        details: dict[str, Any] = {"role": role, "arguments": arguments}
         if self.command is not None:
-            what = {"argv": self.command.line(role, name, net, arguments), "folder": str(self.command.folder)}
-        answer = await self._ask(do="start", name=name, net=str(net), log=str(log), **what)
+            details = {"argv": self.command.line(role, name, net, arguments), "folder": str(self.command.folder)}
+        answer = await self._ask(do="start", name=name, net=str(net), log=str(log), **details)
         if "unconfined" in answer:
             raise NotConfined(answer["unconfined"])
         if "failed" in answer:
@@ -199,14 +208,15 @@ class ServerStarter:
         """Kill all servers of a network. Servers whose start was cancelled are killed, too."""
         if self._process is not None:
             for process in self._processes.values():
-                process.killed = process.killed or process.net == str(net)
+                if process.net == str(net):
+                    process.killed = True
             self._attach()
             await self._ask(do="end", net=str(net))
 
     def close(self) -> None:
         """End the keeper and all its servers. It can be opened again."""
         if self._process is not None:
-            self._lost("its keeper was closed")
+            self._shut_down("its keeper was closed")
 
     # --- the connection ----------------------------------------------------------------------------------------------
 
@@ -274,7 +284,8 @@ class ServerStarter:
 
     def _flush(self) -> None:
         try:
-            del self._unsent[: self._socket.send(self._unsent)]
+            sent = self._socket.send(self._unsent)
+            del self._unsent[:sent]
         except BlockingIOError:
             pass
         except OSError:  # the keeper has ended, which `_receive` reports
@@ -290,45 +301,52 @@ class ServerStarter:
         try:
             self._receive()
         except Exception:  # we may have missed that a server has started or ended
-            self._lost("the harness could not handle a message of its keeper")
+            self._shut_down("the harness could not handle a message of its keeper")
             raise
 
     def _receive(self) -> None:
         try:
-            data, descriptors, _, _ = socket.recv_fds(self._socket, 65536, MOST_DESCRIPTORS)
+            data, descriptors, _, _ = socket.recv_fds(self._socket, READ_SIZE, MOST_DESCRIPTORS)
         except BlockingIOError:
             return
         except ConnectionResetError:
             data = b""
         self._descriptors += descriptors
         if not data:
-            self._lost("its keeper ended unexpectedly")
+            self._shut_down("its keeper ended unexpectedly")
             return
         *lines, self._received = (self._received + data).split(b"\n")
         for line in lines:
-            self._hear(json.loads(line))
+            self._handle_message(json.loads(line))
 
-    def _hear(self, message: dict[str, Any]) -> None:
+    def _handle_message(self, message: dict[str, Any]) -> None:
         if "id" in message:
-            if "pid" in message:  # create the process now, because the next message may already report its end
-                listener = self._descriptors.pop(0) if "listener" in message else None
-                assert self._process is not None
-                process = ServerProcess(message["pid"], self._process.pid, message["net"], listener)
-                self._processes[process.pid] = message["process"] = process
-            answer = self._answers.pop(message["id"], None)
-            if answer is not None and not answer.done():
-                answer.set_result(message)
-            else:
-                _abandon(message)
+            self._handle_answer(message)
         elif "ended" in message:
-            code, traffic = message["code"], Traffic(message["read"], message["written"])
-            self._processes.pop(message["ended"]).end(system.describe_end(code), code, traffic)
+            code = message["code"]
+            traffic = Traffic(message["read"], message["written"])
+            process = self._processes.pop(message["ended"])
+            process.end(system.describe_end(code), code, traffic)
         elif "ready" in message:
             self.shapes = checked(message.get("shapes"))
             self._is_ready = True
             self._ready.set_result(None)
         else:
             self._failure = PackageNotImported(message["failed"])
+
+    def _handle_answer(self, message: dict[str, Any]) -> None:
+        """Give the answer to the task that waits for it."""
+        if "pid" in message:  # create the process now, because the next message may already report its end
+            listener = self._descriptors.pop(0) if "listener" in message else None
+            assert self._process is not None
+            process = ServerProcess(message["pid"], self._process.pid, message["net"], listener)
+            self._processes[process.pid] = process
+            message["process"] = process
+        answer = self._answers.pop(message["id"], None)
+        if answer is not None and not answer.done():
+            answer.set_result(message)
+        else:
+            _abandon(message)
 
     async def _ask(self, **command: Any) -> dict[str, Any]:
         if self._process is None:
@@ -345,11 +363,11 @@ class ServerStarter:
                 _abandon(future.result())
             raise
         except TimeoutError as error:
-            self._lost(f"its keeper does not answer: {error!r}")
+            self._shut_down(f"its keeper does not answer: {error!r}")
             raise KeeperFailed(f"the keeper of {self.package} did not answer in {ANSWER_LIMIT:g} s") from None
         return future.result()
 
-    def _lost(self, reason: str) -> None:
+    def _shut_down(self, reason: str) -> None:
         """End the keeper and all its servers, if they have not ended already."""
         process, self._process = self._process, None
         if process is None:
@@ -365,20 +383,21 @@ class ServerStarter:
             process.wait()
         self._pids.discard(process.pid)
         leftovers.kill_orphans(self.run, self._processes, self._pids)
-        if process.returncode != 0:  # otherwise, a submission that ends each keeper could fill the disk with its copies
+        # A keeper that fails leaves its copy of the submission behind. Many such copies could fill the disk.
+        if process.returncode != 0:
             leftovers.remove_cells(self.run, process.pid)
         self._log.seek(0)
         self._output = self._log.read().decode(errors="replace")
         self._log.close()
-        self._tell(f"{reason} ({system.describe_end(process.returncode)})", process.returncode)
+        self._report_end(f"{reason} ({system.describe_end(process.returncode)})", process.returncode)
 
-    def _tell(self, reason: str, code: int) -> None:
+    def _report_end(self, reason: str, code: int) -> None:
         """Tell all tasks that wait for the keeper or for its servers that the keeper has ended."""
         for server in self._processes.values():
             server.end(reason, code)
         self._processes.clear()
-        answers, self._answers = self._answers, {}
-        waiting: list[asyncio.Future[Any]] = list(answers.values())
+        waiting = list(self._answers.values())
+        self._answers = {}
         if not self._is_ready:
             self._failure = self._failure or self._never_ready(reason)
             if not self._ready.done():
@@ -415,9 +434,10 @@ class Keepers:
 
         The keeper looks for packages in `folders` first. If there is a `command`, the keeper starts servers with it.
         """
-        key = (package, tuple(folder.absolute() for folder in folders), command)
+        absolute_folders = tuple(folder.absolute() for folder in folders)
+        key = (package, absolute_folders, command)
         if key not in self._keepers:
-            self._keepers[key] = self._starter(package, self.run, key[1], command=command)
+            self._keepers[key] = self._starter(package, self.run, absolute_folders, command=command)
         return self._keepers[key]
 
     def close(self) -> None:

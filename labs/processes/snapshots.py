@@ -38,17 +38,17 @@ async def take(
     send: Callable[[signal.Signals], None], folder: Path, log: Path, patience: float, is_trusted: bool
 ) -> Snapshot:
     """Return a server's snapshot, or its traceback if its event loop is blocked. `send` sends it a signal."""
-    if written := await _written(send, folder, patience):
-        return written
-    before = logs.size_of(log)
+    if raw := await _request_snapshot(send, folder, patience):
+        return raw
+    size_before = logs.size_of(log)
 
     def trace() -> str:
-        with log.open("rb") as file_of_log:
-            file_of_log.seek(before)
-            return file_of_log.read(MAX_TAIL).decode(errors="replace")
+        with log.open("rb") as file:
+            file.seek(size_before)
+            return file.read(MAX_TAIL).decode(errors="replace")
 
     send(signal.SIGUSR2)
-    await _soon(lambda: snapshot.is_whole(trace()), TRACE_WITHIN * patience)
+    await _wait_until(lambda: snapshot.is_whole(trace()), TRACE_WITHIN * patience)
     places = snapshot.read_trace(trace())
     if is_trusted:  # a server could write the name of any file into its log
         places = [place.read() for place in places]
@@ -64,27 +64,29 @@ async def take_if_offered(
     """
     if files.is_missing(folder / OFFER):
         return Snapshot("running")
-    written = await _written(send, folder, patience)
-    if written is None:
+    raw = await _request_snapshot(send, folder, patience)
+    if raw is None:
         return Snapshot("busy")
-    written.tasks += stacks.goroutines(written.stacks)
+    raw.tasks += stacks.goroutines(raw.stacks)
     if source is not None:
-        written.tasks = stacks.with_lines(written.tasks, source)
-    return written
+        raw.tasks = stacks.with_lines(raw.tasks, source)
+    return raw
 
 
-async def _written(send: Callable[[signal.Signals], None], folder: Path, patience: float) -> _RawSnapshot | None:
+async def _request_snapshot(
+    send: Callable[[signal.Signals], None], folder: Path, patience: float
+) -> _RawSnapshot | None:
     """Ask a server to write its snapshot. Return None if it does not."""
     file = folder / snapshot.FILE
     files.remove(file)
     send(signal.SIGUSR1)
-    if await _soon(file.exists, SNAPSHOT_WITHIN * patience):
+    if await _wait_until(file.exists, SNAPSHOT_WITHIN * patience):
         with contextlib.suppress(ValueError, RecursionError):  # a submission can write anything into this file
             return msgspec.json.decode(files.read(file, MAX_SNAPSHOT), type=_RawSnapshot)
     return None
 
 
-async def _soon(condition: Callable[[], bool], within: float) -> bool:
+async def _wait_until(condition: Callable[[], bool], within: float) -> bool:
     deadline = time.monotonic() + within
     while not condition() and time.monotonic() < deadline:
         await asyncio.sleep(POLL)

@@ -45,11 +45,16 @@ MOST_WAITING: Final = 256 * 1024 * 1024
 
 Further requests are lost, so that they cannot fill our memory.
 """
-SMALLEST: Final = 400
+REQUEST_OVERHEAD: Final = 400
 """The memory that a waiting request needs besides its method and its params, in bytes."""
 MOST_CALLERS: Final = 100
 """How many connections a tap accepts. An honest server needs one."""
+BACKLOG: Final = 1024
+"""How many new connections can wait until the tap accepts them."""
+MSGID_MASK: Final = 0xFFFFFFFF
+"""Message ids have 32 bits. After the highest, they begin at 0 again."""
 UNHARMED: Final = NONE.simplest
+"""The fate of a request on a link without faults."""
 
 
 class Tap:
@@ -95,8 +100,8 @@ class Tap:
         self.slowdown: Slowdown | None = None
         self._upstream: Upstream | None = None
         self.catchers: list[Catcher] = []
-        """They can catch the counted requests, and the replies to these."""
-        listener = socket.create_server(("127.0.0.1", 0), backlog=1024)
+        """The test's catchers. They can catch the counted requests, and the replies to these."""
+        listener = socket.create_server(("127.0.0.1", 0), backlog=BACKLOG)
         self.endpoint = links.Endpoint(*listener.getsockname())
         links.publish(net / FOLDER, src, dst, self.endpoint)
         self._loop = asyncio.get_running_loop()
@@ -110,7 +115,7 @@ class Tap:
             self.seen += 1
             self.seen_bytes += len(frame.params)
         call = TappedCall(self, caller, frame)
-        call.tell("request", frame.params)
+        call.record("request", frame.params)
         if self.is_cut:
             call.fail()
         elif self.waiting > MOST_WAITING:
@@ -119,6 +124,7 @@ class Tap:
             self._carry_out(call)
 
     def _carry_out(self, call: "TappedCall") -> None:
+        """Draw the faults for a request. Then lose it, or send each of its copies after its delay."""
         call.fate = UNHARMED if self.faults == NONE else self.faults.draw(self.random)
         call.silent = self.faults.silent
         if not call.fate.copies:
@@ -143,10 +149,10 @@ class Tap:
             return
         if self._upstream is None or self._upstream.closed:
             self._upstream = Upstream(self, endpoint)
-        call.tell("arrive")
+        call.record("arrive")
         self._upstream.relay(call)
 
-    def tell(self, call: "TappedCall", kind: Kind, encoded: msgspec.Raw | None, text: str) -> None:
+    def record(self, call: "TappedCall", kind: Kind, encoded: msgspec.Raw | None, text: str) -> None:
         """Record one event of a call."""
         if self.recorder is not None:
             call.id = call.id or self.recorder.number()
@@ -168,16 +174,21 @@ class Tap:
 
     def buffered(self) -> int:
         """Return how many bytes of messages are in our memory."""
-        channels = [*self.callers, *filter(None, [self._upstream])]
-        return self.waiting + sum(channel.buffered() for channel in channels)
+        return self.waiting + sum(channel.buffered() for channel in self._channels())
+
+    def _channels(self) -> list[PacedChannel]:
+        """Return the connections on both sides of the tap."""
+        channels: list[PacedChannel] = list(self.callers)
+        if self._upstream is not None:
+            channels.append(self._upstream)
+        return channels
 
     async def close(self) -> None:
         """Close the tap and its connections."""
         (await self._listening).close()
         await asyncio.sleep(0)  # a connection that was just accepted joins `callers` in the next iteration
-        for channel in [*self.callers, self._upstream]:
-            if channel is not None:
-                channel.abort()
+        for channel in self._channels():
+            channel.abort()
 
 
 class TappedCall:
@@ -194,13 +205,14 @@ class TappedCall:
         """The number of this call in the trace, or 0 if nothing is recorded."""
         self._tap = tap
         self._caller = caller
-        self._told = tap.records
-        self._counted = tap.counts
+        self._is_recorded = tap.records
+        self._is_counted = tap.counts
         self._has_reply = False
-        self._over = frame.msgid is None
+        self._is_over = frame.msgid is None
+        """Whether the caller needs no further answer. A notification never gets one."""
         # `params` is a view of the received frame. So the whole frame stays in memory, with a second copy of the
         # method's name.
-        self._size = SMALLEST + 2 * sys.getsizeof(frame.method) + len(memoryview(frame.params))
+        self._size = REQUEST_OVERHEAD + 2 * sys.getsizeof(frame.method) + len(memoryview(frame.params))
         tap.waiting += self._size
 
     def __del__(self) -> None:
@@ -210,41 +222,45 @@ class TappedCall:
     def is_caught(self, reply: ResponseFrame | None = None) -> bool:
         """Offer the request, or its reply, to the catchers. Return whether one of them has taken it."""
         tap = self._tap
-        return bool(tap.catchers) and self._counted and is_caught(TappedMessage(tap, self, reply), tap.catchers)
+        if not tap.catchers or not self._is_counted:
+            return False
+        return is_caught(TappedMessage(tap, self, reply), tap.catchers)
 
     def copy(self) -> "TappedCall":
         """Return the same request, for which no caller waits."""
         copy = TappedCall(self._tap, self._caller, self.frame)
-        copy.id, copy._told, copy._over = self.id, self._told, True
+        copy.id = self.id
+        copy._is_recorded = self._is_recorded
+        copy._is_over = True
         return copy
 
-    def tell(self, kind: Kind, encoded: msgspec.Raw | None = None, text: str = "") -> None:
+    def record(self, kind: Kind, encoded: msgspec.Raw | None = None, text: str = "") -> None:
         """Record one event of this call."""
-        if self._told:
-            self._tap.tell(self, kind, encoded, text)
+        if self._is_recorded:
+            self._tap.record(self, kind, encoded, text)
 
     def lost(self, kind: Literal["lose request", "lose reply"]) -> None:
         """Lose the request or its reply. Unless the faults are silent, tell the caller that no reply will come."""
-        self.tell(kind)
+        self.record(kind)
         if self.silent:
-            self._over = True
+            self._is_over = True
         else:
             self.fail()
 
     def fail(self) -> None:
         """Tell the caller that no reply will come, as if the connection had closed."""
-        if not self._over:
+        if not self._is_over:
             assert self.frame.msgid is not None
-            self._over = True
-            self.tell("fail", text=LOST)
+            self._is_over = True
+            self.record("fail", text=LOST)
             self._caller.send(encode_error(self.frame.msgid, LOST))
 
     def replied(self, frame: ResponseFrame) -> None:
         """Handle a reply from dst. Only the first reply to a request is forwarded."""
-        if self._over or self._has_reply:
+        if self._is_over or self._has_reply:
             return
         self._has_reply = True
-        self.tell("reply", frame.result, cut_text(frame.error or "", MOST))
+        self.record("reply", frame.result, cut_text(frame.error or "", MOST))
         self._tap.on_reply(frame.error, frame.result)
         size = len(memoryview(frame.result)) + sys.getsizeof(frame.error)
         self._size += size  # a trap may keep the reply
@@ -256,21 +272,21 @@ class TappedCall:
 
     def forward(self, frame: ResponseFrame) -> None:
         """Send a reply on to the caller, unless it has been told that none will come."""
-        if self._over:
+        if self._is_over:
             return
         answer = encode((RESPONSE, self.frame.msgid, frame.error, frame.result))
         if len(answer) > MAX_FRAME:  # the caller's message id can be longer than ours
             self.lost("lose reply")
             return
-        self._over = True
+        self._is_over = True
         self._tap.pass_on(self.fate.reply_delay, partial(self._answer, answer), self._lose_answer)
 
     def _answer(self, frame: bytes) -> None:
-        self.tell("return")
+        self.record("return")
         self._caller.send(frame)
 
     def _lose_answer(self) -> None:
-        self._over = False
+        self._is_over = False
         self.lost("lose reply")
 
 
@@ -296,7 +312,7 @@ class TappedMessage(Message):
             self._call.forward(self._reply)
 
     def _lose(self) -> None:
-        self._call.tell("lose reply" if self.is_reply else "lose request")
+        self._call.record("lose reply" if self.is_reply else "lose request")
         self._call.fail()
 
     def _copy(self) -> None:
@@ -345,7 +361,7 @@ class Upstream(TapConnections):
         super().__init__(tap)
         self.closed = False
         self._calls: dict[int, TappedCall] = {}
-        self._early: list[TappedCall] = []
+        self._early_notifications: list[TappedCall] = []
         """Notifications that wait for the connection. As long as they are kept here, they count in `Tap.waiting`."""
         self._msgids = itertools.count()
         self._connecting = self.loop.create_task(self._connect(endpoint))
@@ -359,7 +375,7 @@ class Upstream(TapConnections):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         if self.tap.is_right():
             super().connection_made(transport)
-            self._early.clear()
+            self._early_notifications.clear()
         else:
             cast(asyncio.Transport, transport).abort()
 
@@ -368,10 +384,10 @@ class Upstream(TapConnections):
         frame = call.frame
         if frame.msgid is None:
             if self.transport is None:
-                self._early.append(call)
+                self._early_notifications.append(call)
             self.send(encode((NOTIFICATION, frame.method, frame.params)))
             return
-        msgid = next(self._msgids) & 0xFFFFFFFF
+        msgid = next(self._msgids) & MSGID_MASK
         request = encode((REQUEST, msgid, frame.method, frame.params))
         if len(request) > MAX_FRAME:  # our message id can be longer than the caller's
             call.lost("lose request")
@@ -394,7 +410,7 @@ class Upstream(TapConnections):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.closed = True
-        self._early.clear()
+        self._early_notifications.clear()
         self._unsent.clear()
         self.tap.pause_reading(False)
         calls, self._calls = self._calls, {}

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 FILE: Final = "/proc/net/tcp"
 LISTENING: Final = "0A"
-"""The state of a listening socket."""
+"""The state of a listening socket: the kernel's TCP_LISTEN, in hexadecimal as in the table."""
 
 
 class Socket(NamedTuple):
@@ -19,7 +19,6 @@ class Socket(NamedTuple):
     user: int
     inode: int
     """0 if no process has this socket: it is closed already, or not accepted yet."""
-    peer_port: int = 0
     waiting: int = 0
     """The bytes that wait to be sent or read."""
 
@@ -27,7 +26,14 @@ class Socket(NamedTuple):
 def read() -> Iterator[Socket]:
     """Yield the sockets in the network of this process."""
     for line in Path(FILE).read_text().splitlines()[1:]:
-        _, local, peer, state, queues, _, _, user, _, inode, *_ = line.split()
-        address, port, _, peer_port, unsent, unread = (int(each, 16) for each in f"{local}:{peer}:{queues}".split(":"))
+        _, local, _, state, queues, _, _, user, _, inode, *_ = line.split()
+        address, port = _hex_pair(local)
+        unsent, unread = _hex_pair(queues)
         host = struct.pack("=I", address)  # the kernel prints the four bytes as a number
-        yield Socket(host, port, state, int(user), int(inode), peer_port, unsent + unread)
+        yield Socket(host, port, state, int(user), int(inode), unsent + unread)
+
+
+def _hex_pair(text: str) -> tuple[int, int]:
+    """Parse two hexadecimal numbers, such as 0100007F:1F90."""
+    first, second = text.split(":")
+    return int(first, 16), int(second, 16)

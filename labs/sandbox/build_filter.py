@@ -9,12 +9,15 @@ import socket
 from collections.abc import Collection
 from typing import Final
 
-from labs.sandbox import landlock, seccomp, system_calls
+from labs.sandbox import kernel, landlock, seccomp, system_calls
 from labs.sandbox.layers import Name
-from labs.sandbox.seccomp import ALLOWED, NOTHING, if_equal, on, only, refuse, step, without
+from labs.sandbox.seccomp import ALLOWED, DO_NOTHING, for_call, if_equal, refuse, refuse_flags, refuse_unless, step
 
-NEWEST: Final = 452
-"""The number of `fchmodat2`, from Linux 6.6. Before you raise it, check what the newer calls can reach."""
+SYS_fchmodat2: Final = 452
+NEWEST_CALL: Final = SYS_fchmodat2
+"""The newest allowed call, from Linux 6.6. Before you raise this number, check what the newer calls can reach."""
+
+# The following tables have the format of `system_calls.ALLOWED`: a name, and its numbers on x86_64 and on aarch64.
 MISSING: Final = """
 other processes:
     ptrace 101 117, process_vm_readv 310 270, process_vm_writev 311 271, kcmp 312 272, pidfd_getfd 438 438,
@@ -32,11 +35,12 @@ the kernel itself, and calls whose arguments a filter cannot see:
     bpf 321 280, perf_event_open 298 241, userfaultfd 323 282, syslog 103 116, modify_ldt 154 -, io_setup 206 0,
     io_uring_setup 425 425, clone3 435 435, openat2 437 437
 """
+"""These calls fail as if the kernel did not have them."""
 UNSUPPORTED: Final = """
     setxattr 188 5, lsetxattr 189 6, fsetxattr 190 7, removexattr 197 14, lremovexattr 198 15, fremovexattr 199 16,
     getxattr 191 8, lgetxattr 192 9
 """
-"""Landlock does not protect the attributes of files. Programs know file systems that have none."""
+"""Landlock does not protect the attributes of files. Programs are prepared for file systems that have none."""
 IGNORED: Final = """
     flock 73 32, sync 162 81, syncfs 306 267, sync_file_range 277 84, chown 92 -, fchown 93 55, lchown 94 -,
     fchownat 260 54, setpriority 141 140, ioprio_set 251 30, sched_setaffinity 203 122, sched_setparam 142 118,
@@ -47,43 +51,71 @@ SIGNALS: Final = """
     kill 62 129, tkill 200 130, tgkill 234 131, rt_sigqueueinfo 129 138, rt_tgsigqueueinfo 297 240,
     pidfd_send_signal 424 424
 """
-AS_FOR_SERVERS: Final = ("open", "openat", "fsync", "fdatasync", "msync", "fallocate", "ioctl", "prctl", "setrlimit")
-"""Servers have conditions for these calls, and programs are prepared for their errors."""
-NEW_NAMESPACES: Final = 0x7E020000
-"""The flags of `clone` that create a namespace."""
-LOCKS: Final = (6, 7, 37, 38)
+"""These calls do nothing, unless another layer keeps signals inside the build."""
+TRUNCATE: Final = "truncate 76 45"
+"""This call fails, unless another layer protects the files of others from it."""
+
+AS_FOR_SERVERS: Final = (
+    "open",
+    "openat",
+    "fsync",
+    "fdatasync",
+    "msync",
+    "fallocate",
+    "ioctl",
+    "prctl",
+    "setrlimit",
+    "prlimit64",
+)
+"""A build has the same conditions for these calls as a server. Programs are prepared for their errors."""
+LOCK_COMMANDS: Final = (kernel.F_SETLK, kernel.F_SETLKW, kernel.F_OFD_SETLK, kernel.F_OFD_SETLKW)
 """The commands of `fcntl` that lock a file."""
-NOTICES: Final = (8, 15, 1024, 1026)
+NOTIFY_COMMANDS: Final = (kernel.F_SETOWN, kernel.F_SETOWN_EX, kernel.F_SETLEASE, kernel.F_NOTIFY)
 """The commands of `fcntl` that signal a process, or watch a file."""
 
 
 def program(layers: Collection[Name]) -> bytes:
     """Return the filter for a build that has these layers."""
-    version = landlock.version() if "landlock" in layers else 0
-    hides_others = "processes" in layers or "user" in layers
-    tables = {MISSING: refuse(errno.ENOSYS), UNSUPPORTED: refuse(errno.EOPNOTSUPP), IGNORED: NOTHING}
-    if not hides_others and version < landlock.SCOPED_SINCE:
-        tables[SIGNALS] = NOTHING
-    if not hides_others and version < landlock.TRUNCATE_SINCE:
-        tables["truncate 76 45"] = refuse(errno.EACCES)
-    steps = [*seccomp.begin(), step(seccomp.JUMP_IF_GREATER, NEWEST, 0, 1), refuse(errno.ENOSYS)]
-    steps += [on(number, result) for table, result in tables.items() for number in system_calls.parse(table).values()]
+    results = _fixed_results(layers)
+    steps = seccomp.first_steps()
+    steps += [step(seccomp.JUMP_IF_GREATER, NEWEST_CALL, if_false=1), refuse(errno.ENOSYS)]
+    for table, result in results.items():
+        steps += [for_call(number, result) for number in system_calls.parse(table).values()]
     numbers = system_calls.allowed()
-    steps += [on(numbers[name], *checks, ALLOWED) for name, checks in _conditions(layers).items() if name in numbers]
+    for name, checks in _conditions(layers).items():
+        if name in numbers:  # aarch64 lacks some calls
+            steps.append(for_call(numbers[name], *checks, ALLOWED))
     return b"".join([*steps, ALLOWED])
 
 
+def _fixed_results(layers: Collection[Name]) -> dict[str, bytes]:
+    """Return the tables of calls whose arguments do not matter, each with the result of its calls."""
+    version = landlock.version() if "landlock" in layers else 0
+    hides_others = "processes" in layers or "user" in layers
+    results = {MISSING: refuse(errno.ENOSYS), UNSUPPORTED: refuse(errno.EOPNOTSUPP), IGNORED: DO_NOTHING}
+    if not hides_others and version < landlock.SCOPED_SINCE:
+        results[SIGNALS] = DO_NOTHING
+    if not hides_others and version < landlock.TRUNCATE_SINCE:
+        results[TRUNCATE] = refuse(errno.EACCES)
+    return results
+
+
 def _conditions(layers: Collection[Name]) -> dict[str, list[bytes]]:
-    of_servers = seccomp.conditions(0)
-    found = {name: of_servers[name] for name in (*AS_FOR_SERVERS, "prlimit64")}
-    found["clone"] = without(0, NEW_NAMESPACES)
-    results = dict.fromkeys(LOCKS, NOTHING) | dict.fromkeys(NOTICES, refuse(errno.EINVAL))
-    found["fcntl"] = [each for command, result in results.items() for each in if_equal(1, command, [result])]
-    found["socketpair"] = only(0, (socket.AF_UNIX,), errno.EAFNOSUPPORT)
+    """Return the steps that check the arguments of some system calls."""
+    server_checks = seccomp.conditions(process=0)
+    checks = {name: server_checks[name] for name in AS_FOR_SERVERS}
+    checks["clone"] = refuse_flags(0, seccomp.NEW_NAMESPACES)
+    checks["fcntl"] = []
+    for command in LOCK_COMMANDS:
+        checks["fcntl"] += if_equal(1, command, [DO_NOTHING])
+    for command in NOTIFY_COMMANDS:
+        checks["fcntl"] += if_equal(1, command, [refuse(errno.EINVAL)])
+    checks["socketpair"] = refuse_unless(0, (socket.AF_UNIX,), errno.EAFNOSUPPORT)
     if "network" in layers and "processes" in layers:  # each address and each socket file is the build's own
-        found["socket"] = only(0, (socket.AF_UNIX, socket.AF_INET, socket.AF_INET6), errno.EAFNOSUPPORT)
-    else:  # one of a pair of datagram sockets could send to any socket file
-        found["socket"] = [refuse(errno.EACCES)]
-        connected = socket.SOCK_STREAM, socket.SOCK_SEQPACKET
-        found["socketpair"] += only(1, connected, errno.EACCES, seccomp.TYPE_OF_SOCKET)
-    return found
+        checks["socket"] = refuse_unless(0, (socket.AF_UNIX, socket.AF_INET, socket.AF_INET6), errno.EAFNOSUPPORT)
+    else:
+        checks["socket"] = [refuse(errno.EACCES)]
+        # A datagram socket could send to any socket file, even if it is one of a pair.
+        connected_types = (socket.SOCK_STREAM, socket.SOCK_SEQPACKET)
+        checks["socketpair"] += refuse_unless(1, connected_types, errno.EACCES, mask=kernel.SOCK_TYPE_MASK)
+    return checks

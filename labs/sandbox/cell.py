@@ -22,9 +22,25 @@ from labs.sandbox.users import User
 from labs.support.files import remove_tree
 
 PRELOADED: Final = (
-    *("asyncio", "bisect", "collections", "contextlib", "copy", "dataclasses", "enum", "functools", "hashlib", "heapq"),
-    *("itertools", "json", "logging", "operator", "random", "typing"),
-    *("common.clerk", "common.protocol", "common.workload"),
+    "asyncio",
+    "bisect",
+    "collections",
+    "contextlib",
+    "copy",
+    "dataclasses",
+    "enum",
+    "functools",
+    "hashlib",
+    "heapq",
+    "itertools",
+    "json",
+    "logging",
+    "operator",
+    "random",
+    "typing",
+    "common.clerk",
+    "common.protocol",
+    "common.workload",
 )
 """Modules that most servers import. They are loaded before the fork. None of them comes from a submission."""
 LEFT_OUT: Final = shutil.ignore_patterns(".git", ".venv", "__pycache__", "runs")
@@ -34,10 +50,10 @@ LEFT_OUT: Final = shutil.ignore_patterns(".git", ".venv", "__pycache__", "runs")
 class SandboxCell:
     """The common environment of one submission's servers. It copies their code before any of it can be imported."""
 
-    def __init__(self, plan: SandboxSettings, folders: list[str], packages: Iterable[str] = ()) -> None:
+    def __init__(self, settings: SandboxSettings, folders: list[str], packages: Iterable[str] = ()) -> None:
         """Copy the code in `folders`, so that only the servers of this submission can read it. Compile `packages`."""
         self._run = os.environ["LAB_RUN"]
-        self._has_users = "user" in plan.layers
+        self._has_users = "user" in settings.layers
         self.home = Path(tempfile.mkdtemp(prefix=cell_prefix(self._run, os.getpid())))
         if self._has_users:
             os.chown(self.home, -1, group_of(self._run))
@@ -47,12 +63,12 @@ class SandboxCell:
             shutil.copytree(folder, copy, symlinks=True, ignore=LEFT_OUT)  # only servers may follow the links
         borrowed = self.home / "borrowed"
         borrowed.mkdir()
-        for solution in map(Path, plan.solutions):
+        for solution in map(Path, settings.solutions):
             shutil.copytree(solution, borrowed / solution.name, ignore=LEFT_OUT)
-        for messages in plan.messages:  # import them now, so that a submission's own copy does not count
+        for messages in settings.messages:  # import them now, so that a submission's own copy does not count
             load_module(Path(shutil.copy(messages, borrowed)), importable=True)
         self._module_path = [*self._copies.values(), str(borrowed)]
-        copies = [*map(Path, self._module_path)]
+        copies = [Path(folder) for folder in self._module_path]
         self._compiled = CompiledModules([folder / package for package in packages for folder in copies])
         for code in copies:
             subprocess.run(["chmod", "-R", "a+rX", code], check=True)
@@ -60,8 +76,8 @@ class SandboxCell:
         self._root.mkdir()
         # Do not let the servers read all of `home`. It contains `root`. For Landlock, every file that a server can see
         # lies below `root`, so the servers could then read every file.
-        self.plan = msgspec.structs.replace(plan, readable=[*plan.readable, *self._module_path])
-        common_main.event_loop_maker()
+        self.settings = msgspec.structs.replace(settings, readable=[*settings.readable, *self._module_path])
+        common_main.event_loop_maker()  # imports the event loop's module before the fork
         for name in PRELOADED:
             importlib.import_module(name)
 
@@ -90,7 +106,7 @@ class SandboxCell:
 
         owner = folder.stat()
         user = User(owner.st_uid, owner.st_gid) if self._has_users else None
-        return confine.start(self.plan, FilesAndUser(folder, log, self._root, user), with_their_modules)
+        return confine.start(self.settings, FilesAndUser(folder, log, self._root, user), with_their_modules)
 
     def remove(self) -> None:
         """Delete all files of the cell."""

@@ -36,18 +36,22 @@ class CompiledModules:
     def __init__(self, packages: Sequence[Path]) -> None:
         """Compile the modules in these folders, and read the results."""
         self._specs: dict[str, ModuleSpec | None] = {}
-        files = {file: package for package in packages if not package.is_symlink() for file in package.rglob("*")}
+        package_of: dict[Path, Path] = {}
+        for package in packages:
+            if not package.is_symlink():
+                package_of |= dict.fromkeys(package.rglob("*"), package)
         # A link could lead to a file that is secret.
-        modules = [file for file in files if file.suffix == ".py" and not file.is_symlink()]
+        modules = [file for file in package_of if file.suffix == ".py" and not file.is_symlink()]
         if modules:
             _compile(modules)
-        namesakes = Counter(map(_without_ending, files))
+        namesakes = Counter(_without_suffixes(file) for file in package_of)
         for file in modules:
-            parts = file.relative_to(files[file].parent).parts
+            if namesakes[_without_suffixes(file)] > 1:  # Python prefers the folder `x` and the library `x.so` to `x.py`
+                continue
+            parts = file.relative_to(package_of[file].parent).parts
             name = ".".join(parts).removesuffix(".py").removesuffix(".__init__")
-            if namesakes[_without_ending(file)] == 1:  # Python prefers the folder `x` and the library `x.so` to `x.py`
-                with contextlib.suppress(OSError, ValueError, EOFError, ImportError):  # it could not be compiled
-                    self._specs[name] = spec_from_file_location(name, file, loader=_Loader(name, str(file)))
+            with contextlib.suppress(OSError, ValueError, EOFError, ImportError):  # it could not be compiled
+                self._specs[name] = spec_from_file_location(name, file, loader=_Loader(name, str(file)))
 
     def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:
         """Return what Python needs to import this module, or None if it was not compiled."""
@@ -65,7 +69,7 @@ class _Loader(SourceFileLoader):
         return self._code
 
 
-def _without_ending(file: Path) -> Path:
+def _without_suffixes(file: Path) -> Path:
     return file.parent / file.name.partition(".")[0]
 
 
@@ -83,11 +87,19 @@ def _compile(modules: list[Path]) -> None:
             system.lower_limits(COMPILER_LIMITS)
             room = MOST_COMPILED
             for module in modules:
-                compiled = py_compile.compile(str(module), quiet=2) if room > 0 and module.is_file() else None
-                size = os.path.getsize(compiled) if compiled else 0
-                if compiled and size >= MOST_COMPILED:  # the file is incomplete, and some Pythons do not notice that
-                    os.unlink(compiled)
-                room -= size
+                if room > 0 and module.is_file():
+                    room -= _compile_module(module)
         finally:
             os._exit(0)
     os.waitpid(compiler, 0)
+
+
+def _compile_module(module: Path) -> int:
+    """Compile one module, and return the number of bytes that were written."""
+    compiled = py_compile.compile(str(module), quiet=2)
+    if not compiled:
+        return 0
+    size = os.path.getsize(compiled)
+    if size >= MOST_COMPILED:  # the file is incomplete, and some Pythons do not notice that
+        os.unlink(compiled)
+    return size

@@ -23,11 +23,17 @@ from labs.sandbox.layers import Name
 from labs.sandbox.limits import NO_CORE, Limits
 from labs.sandbox.users import User
 
-# Without /dev/zero, because by mapping it, a server can use memory that the harness does not find.
+# /dev/zero is left out: by mapping it, a server could use memory that the harness cannot measure.
 DEVICES: Final = ("/dev/null", "/dev/random", "/dev/urandom")
 PROC: Final = (
-    *(f"/proc/{name}" for name in ("cpuinfo", "meminfo", "stat")),
-    *(f"/proc/self/{name}" for name in ("cgroup", "maps", "stat", "statm", "status")),
+    "/proc/cpuinfo",
+    "/proc/meminfo",
+    "/proc/stat",
+    "/proc/self/cgroup",
+    "/proc/self/maps",
+    "/proc/self/stat",
+    "/proc/self/statm",
+    "/proc/self/status",
 )
 """Files that programs read to learn about the machine and about themselves. The rest of /proc stays closed.
 By reading the list of mounts, a server could delay the start of all others."""
@@ -37,14 +43,18 @@ own files are there, too. Servers can see their names, but cannot read them."""
 ANSWER_LIMIT: Final = 10.0
 """The time limit for confining a process, in seconds. Normally it takes milliseconds."""
 MOST_DESCRIPTORS: Final = 2**20
-"""More open files than a keeper ever has."""
+"""A number above all descriptors that a keeper ever has."""
 OVERSHOOT: Final = 1.5
 """The kernel's limits for the number of processes and for the disk are our own limits times this factor. So a server
 can exceed our limit, and the harness can report it."""
 CONFINED: Final = "confined"
 """The new process sends this word when it is confined, and after it the descriptor of its listener, if there is one."""
-MOST_WORDS: Final = 60_000
+MAX_MESSAGE: Final = 60_000
 """The maximum length of an error message, in bytes."""
+GO: Final = b"go"
+"""The keeper's answer to `CONFINED`. After it, the new process may run the submission."""
+OOM_SCORE_ADJ_MAX: Final = 1000
+"""If memory runs out, Linux kills processes with this score first."""
 
 
 class SandboxSettings(msgspec.Struct, frozen=True):
@@ -61,7 +71,7 @@ class SandboxSettings(msgspec.Struct, frozen=True):
     builds_on: tuple[str, ...] = ()
     """The packages of other labs that the lab imports."""
     builds: bool = False
-    """Whether the process is a build, and no server."""
+    """Whether the process is a build instead of a server."""
 
 
 class Unconfined(Exception):
@@ -89,47 +99,52 @@ class FilesAndUser(NamedTuple):
     """The process runs as this user. None without the layer "user"."""
 
 
-def start(plan: SandboxSettings, place: FilesAndUser, body: Callable[[], NoReturn]) -> Started:
+def start(settings: SandboxSettings, files_and_user: FilesAndUser, body: Callable[[], NoReturn]) -> Started:
     """Fork a child, confine it, and let it run `body`.
 
     The child has its own session, and dies with this process. Raises `Unconfined`.
     """
-    if "calls" in plan.layers and not plan.builds:
-        # All children inherit the parsed table of calls, and those with the id 1 the filter.
-        seccomp.program("links" in plan.layers, 1)
+    if "calls" in settings.layers and not settings.builds:
+        # Fill two caches for all children: the table of system calls, and the filter for a process with the id 1.
+        # Each server has this id if it has its own PID namespace.
+        seccomp.program("links" in settings.layers, 1)
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     keeper = os.getpid()
     try:
-        pid = namespaces.fork_server() if "processes" in plan.layers else os.fork()
+        pid = namespaces.fork_server() if "processes" in settings.layers else os.fork()
     except OSError as error:
         raise Unconfined(f"no new process: {error}") from None
     if pid == 0:
         ours.close()
-        _live(plan, place, body, theirs, keeper)
+        _run_child(settings, files_and_user, body, theirs, keeper)
     theirs.close()
     with ours:
         ours.settimeout(ANSWER_LIMIT)
         try:
-            return _accompany(pid, ours)
+            return _wait_until_confined(pid, ours)
         except OSError as error:
             system.kill(pid)
             raise Unconfined(f"the new process does not answer: {error}") from None
 
 
-def _accompany(pid: int, ours: socket.socket) -> Started:
+def _wait_until_confined(pid: int, ours: socket.socket) -> Started:
     """Wait in the keeper until the child is confined."""
-    said = ours.recv(MOST_WORDS).decode()
-    if not said.startswith(CONFINED):
+    message = ours.recv(MAX_MESSAGE).decode()
+    if not message.startswith(CONFINED):
         os.waitpid(pid, 0)
-        raise Unconfined(said or "the new process ended")
-    listener = said.removeprefix(CONFINED)
-    taken = foreign.take(pid, int(listener)) if listener else None
-    ours.send(b"go")
-    return Started(pid, taken)
+        raise Unconfined(message or "the new process ended")
+    descriptor = message.removeprefix(CONFINED)
+    listener = foreign.take(pid, int(descriptor)) if descriptor else None
+    ours.send(GO)
+    return Started(pid, listener)
 
 
-def _live(
-    plan: SandboxSettings, place: FilesAndUser, body: Callable[[], NoReturn], keeper: socket.socket, parent: int
+def _run_child(
+    settings: SandboxSettings,
+    files_and_user: FilesAndUser,
+    body: Callable[[], NoReturn],
+    keeper: socket.socket,
+    parent: int,
 ) -> NoReturn:
     """Confine this new child process, and run `body`.
 
@@ -138,39 +153,31 @@ def _live(
     try:
         signal.set_wakeup_fd(-1)
         os.setsid()
-        system.redirect(place.log)
+        system.redirect(files_and_user.log)
         _die_first()
-        devices = (*DEVICES, "/dev/zero") if plan.builds else DEVICES
-        tmp = f"{place.folder}/tmp" if plan.builds and "processes" in plan.layers else ""
-        if "processes" in plan.layers:
-            namespaces.keep_user()
-            namespaces.enter_root(str(place.root), plan.readable, [str(place.folder), *devices], tmp)
-        os.chdir(place.folder)
-        kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)
-        with contextlib.suppress(OSError):
-            kernel.prctl(kernel.PR_SET_THP_DISABLE, 1)  # a part of a large page would keep all of it in memory
-        if "landlock" in plan.layers:
-            proc, own = (("/proc",), ["/tmp"]) if tmp else (PROC, [])  # these show nothing but the build itself
-            landlock.restrict([*plan.readable, *proc], [str(place.folder), *own], devices, PACKAGES, plan.builds)
-        _limit(plan.limits, place.user)
-        _become_nobody(plan, place.user)
-        os.environ.update(HOME=str(place.folder), TMPDIR=str(place.folder))
-        if "processes" not in plan.layers:
+        _restrict_files(settings, files_and_user)
+        _limit(settings.limits, files_and_user.user)
+        _drop_privileges(settings, files_and_user.user)
+        os.environ.update(HOME=str(files_and_user.folder), TMPDIR=str(files_and_user.folder))
+        if "processes" in settings.layers:
+            system.die_with_parent(0)  # a parent outside the namespace has pid 0
+        else:
             system.become_subreaper()  # adopt orphans, so that the keeper inherits them when we die
-        system.die_with_parent(0 if "processes" in plan.layers else parent)  # a parent outside the namespace has pid 0
-        listener = _filter_calls(plan)
+            system.die_with_parent(parent)
+        listener = _filter_calls(settings)
+        message = CONFINED if listener is None else f"{CONFINED}{listener}"
         # If the keeper has died, these calls fail, and the new process ends.
-        keeper.send(f"{CONFINED}{'' if listener is None else listener}".encode())
-        if not keeper.recv(2):
+        keeper.send(message.encode())
+        if not keeper.recv(len(GO)):
             os._exit(1)
     except BaseException as error:
         why = str(error) if isinstance(error, OSError) else traceback.format_exc()
         with contextlib.suppress(OSError):
-            keeper.send(why[-MOST_WORDS:].encode())
+            keeper.send(why[-MAX_MESSAGE:].encode())
         os._exit(1)
     try:
         keeper.detach()
-        os.closerange(3, MOST_DESCRIPTORS)
+        os.closerange(3, MOST_DESCRIPTORS)  # keep only stdin, stdout and stderr
         body()
     except BaseException:
         traceback.print_exc()
@@ -179,28 +186,51 @@ def _live(
         os._exit(1)
 
 
-def _filter_calls(plan: SandboxSettings) -> int | None:
+def _restrict_files(settings: SandboxSettings, files_and_user: FilesAndUser) -> None:
+    """Apply the layers "processes" and "landlock", and enter the folder of the process."""
+    folder = str(files_and_user.folder)
+    devices = (*DEVICES, "/dev/zero") if settings.builds else DEVICES
+    has_own_tmp = settings.builds and "processes" in settings.layers
+    if "processes" in settings.layers:
+        tmp = f"{folder}/tmp" if has_own_tmp else ""
+        namespaces.keep_user()
+        namespaces.enter_root(str(files_and_user.root), settings.readable, [folder, *devices], tmp)
+    os.chdir(files_and_user.folder)
+    kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)  # Landlock and seccomp need this
+    with contextlib.suppress(OSError):
+        kernel.prctl(kernel.PR_SET_THP_DISABLE, 1)  # a part of a large page would keep all of it in memory
+    if "landlock" in settings.layers:
+        if has_own_tmp:  # then /proc and /tmp show nothing but the build itself
+            readable = [*settings.readable, "/proc"]
+            writable = [folder, "/tmp"]
+        else:
+            readable = [*settings.readable, *PROC]
+            writable = [folder]
+        landlock.restrict(readable, writable, devices, PACKAGES, settings.builds)
+
+
+def _filter_calls(settings: SandboxSettings) -> int | None:
     """Apply the layers "calls" and "links". Return the listener, if there is one."""
-    if "calls" in plan.layers and plan.builds:
-        seccomp.load(build_filter.program(plan.layers))
-    elif "calls" in plan.layers:
-        return seccomp.install(ask="links" in plan.layers)
+    if "calls" in settings.layers and settings.builds:
+        seccomp.load(build_filter.program(settings.layers))
+    elif "calls" in settings.layers:
+        return seccomp.install(ask="links" in settings.layers)
     return None
 
 
 def _die_first() -> None:
     """If the machine runs out of memory, let Linux kill this process before any process of the harness."""
     with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "wb", buffering=0) as file:
-        file.write(b"1000")
+        file.write(str(OOM_SCORE_ADJ_MAX).encode())
 
 
-def _become_nobody(plan: SandboxSettings, user: User | None) -> None:
+def _drop_privileges(settings: SandboxSettings, user: User | None) -> None:
     """Change the user, and give up root's privileges."""
-    if "privileges" in plan.layers:
+    if "privileges" in settings.layers:
         kernel.bar_capabilities()
     if user is not None:
         users.become(user)
-    if "privileges" in plan.layers:
+    if "privileges" in settings.layers:
         kernel.drop_capabilities()
 
 

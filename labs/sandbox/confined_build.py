@@ -32,15 +32,24 @@ from labs.sandbox.limits import Limits, show_size
 from labs.sandbox.toolchains import VARIABLE, Toolchains, is_of_system
 from labs.support.files import remove_tree
 
-SECONDS: Final = 300.0
-"""The processor time of all its processes. Waiting does not count, because the machine may be busy."""
-WAIT: Final = 900.0
+PROCESSOR_LIMIT: Final = 300.0
+"""Seconds of processor time for all processes of a build. Waiting does not count, because the machine may be busy."""
+WAIT_LIMIT: Final = 900.0
 """After this many seconds, we give up without a verdict."""
 CORES: Final = 2
-"""Build tools start a compiler for each core that they see. On a large machine, these would exceed our limits."""
+"""A build sees this many cores. Its tools start a compiler for each, and many compilers would exceed our limits."""
+NICENESS: Final = 10
+"""A build has a lower priority, so that the tests of other submissions come first."""
 DISK_FACTOR: Final = 4
 """A build may write this many times as much as the servers, because compilers keep large caches."""
+LEAST_FILE: Final = 4096
+"""Every file counts as at least this many bytes, even if it is empty."""
 LOOK_EVERY: Final = 0.2
+"""Seconds between two checks of the limits."""
+POLL: Final = 0.02
+"""Seconds between two checks whether the build has ended."""
+READ_SIZE: Final = 2**16
+"""At most this many bytes of output are read at once."""
 MOST_OUTPUT: Final = 2 * 2**20
 """This many bytes are kept of the beginning of the output, and as many of its end."""
 _OWN_PATH: Final = os.pathsep.join(os.get_exec_path())
@@ -76,8 +85,8 @@ def main() -> None:
     os.environ["LAB_RUN"] = order.run
     system.become_subreaper()
     os.umask(0o022)
-    os.nice(10)  # the tests of other submissions come first
-    with suppress(OSError, ValueError):  # there are fewer
+    os.nice(NICENESS)
+    with suppress(OSError, ValueError):  # the machine may have fewer cores
         os.sched_setaffinity(0, random.sample(sorted(os.sched_getaffinity(0)), CORES))
     cell = SandboxCell(order.settings, [])
     try:
@@ -92,11 +101,12 @@ def main() -> None:
 
 
 def _build(cell: SandboxCell, order: BuildOrder) -> BuildResult:
-    if "network" in cell.plan.layers:
+    if "network" in cell.settings.layers:
         namespaces.enter()  # tests may be running in the harness's network
-    tools = _offer(cell, order.toolchains)
+    tools = _set_up_path(cell, order.toolchains)
     home = cell.make_folder(cell.home / "build")
-    code, owner = shutil.copytree(order.source, home / "code"), home.stat()
+    code = shutil.copytree(order.source, home / "code")
+    owner = home.stat()
     if order.toolchains.cache:
         with suppress(OSError):  # the compiler makes again what is missing
             shutil.copytree(order.toolchains.cache, home / ".cache")
@@ -113,13 +123,13 @@ def _build(cell: SandboxCell, order: BuildOrder) -> BuildResult:
 # --- toolchains ------------------------------------------------------------------------------------------------------
 
 
-def _offer(cell: SandboxCell, toolchains: Toolchains) -> Path:
+def _set_up_path(cell: SandboxCell, toolchains: Toolchains) -> Path:
     """Give the build a PATH that has only programs which it may run. Return a new folder with links to them."""
     tools = cell.home / "tools"
     (tools / "bin").mkdir(parents=True)
     copies = tools / "copies"
-    if "user" in cell.plan.layers and "processes" not in cell.plan.layers:
-        for path in map(Path, toolchains.readable):  # for example, the build's user cannot enter /root
+    if "user" in cell.settings.layers and "processes" not in cell.settings.layers:
+        for path in map(Path, toolchains.readable):  # copy what the build's user cannot reach, for example in /root
             if not all(folder.stat().st_mode & stat.S_IXOTH for folder in path.parents):
                 _copy(path, copies / path.relative_to("/"))
     for name, file in toolchains.programs.items():
@@ -127,7 +137,7 @@ def _offer(cell: SandboxCell, toolchains: Toolchains) -> Path:
         (tools / "bin" / name).symlink_to(copy if copy.exists() else file)
     usable = [each for each in os.get_exec_path() if is_of_system(Path(each)) or each in toolchains.readable]
     os.environ["PATH"] = os.pathsep.join([str(tools / "bin"), *usable])
-    cell.plan.readable.append(str(tools))
+    cell.settings.readable.append(str(tools))
     return tools
 
 
@@ -141,7 +151,8 @@ def _copy(source: Path, target: Path) -> None:
 def _try_compiler(cell: SandboxCell, code: Path, order: BuildOrder) -> None:
     """Raise `OSError` if the build's program is installed in such a way that it cannot even print its version here."""
     name = order.words[0]
-    if (file := order.toolchains.programs.get(name)) and not is_of_system(Path(file)):
+    file = order.toolchains.programs.get(name)
+    if file and not is_of_system(Path(file)):
         script = 'cd; "$0" --version || "$0" version || "$0" -version'
         status, output = _run(cell, code, ["/bin/sh", "-c", script, name])
         if status:
@@ -152,7 +163,7 @@ def _try_compiler(cell: SandboxCell, code: Path, order: BuildOrder) -> None:
 
 
 def _run(cell: SandboxCell, code: Path, words: list[str]) -> tuple[int, str]:
-    """Run a confined command, and return its exit status and its output. None of its processes stays."""
+    """Run a confined command, and return its exit status and its output. Kill all that it has started."""
     os.environ["PWD"] = str(code)
     tmp = code.parent / "tmp"
     tmp.mkdir()
@@ -161,56 +172,78 @@ def _run(cell: SandboxCell, code: Path, words: list[str]) -> tuple[int, str]:
     os.fchmod(writing, 0o666)  # scripts open /dev/stderr
     output = bytearray()
     try:
-        pid = cell.start(code.parent, Path(f"/proc/self/fd/{writing}"), lambda: execute(words, str(code))).pid
-        status, why = _watch(pid, code.parent, cell.plan.limits, reading, output)
+        log = Path(f"/proc/self/fd/{writing}")
+        started = cell.start(code.parent, log, lambda: execute(words, str(code)))
+        status, why = _watch(started.pid, code.parent, cell.settings.limits, reading, output)
     finally:
         system.kill_children(lambda _: True)
         os.close(writing)
         remove_tree(tmp)
     with os.fdopen(reading, "rb") as rest:
         text = (output + rest.read()).decode(errors="replace")
-    return status, text + (why and f"\nThe build was stopped: {why}.")
+    if why:
+        text += f"\nThe build was stopped: {why}."
+    return status, text
 
 
 def _watch(pid: int, home: Path, limits: Limits, pipe: int, output: bytearray) -> tuple[int, str]:
     """Collect the output until the build ends. Return its exit status, and the limit that it has exceeded, if any."""
-    began = looked = time.monotonic()
-    while not (ended := os.waitpid(pid, os.WNOHANG))[0]:
-        ready = select.select([pipe, sys.stdin.fileno()], [], [], 0.02)[0]
-        if sys.stdin.fileno() in ready:
-            sys.exit()
-        if pipe in ready:
-            output += os.read(pipe, 2**16)
-            del output[MOST_OUTPUT:-MOST_OUTPUT]
-        if time.monotonic() > looked + LOOK_EVERY:
-            pids = system.tree(os.getpid(), limits.processes + 1)[1:]
-            if why := _excess(pids, limits) or _disk_excess(home, limits):
+    began = checked_at = time.monotonic()
+    while True:
+        ended, status = os.waitpid(pid, os.WNOHANG)
+        if ended:
+            break
+        _collect_output(pipe, output)
+        if time.monotonic() > checked_at + LOOK_EVERY:
+            descendants = system.tree(os.getpid(), limits.processes + 1)[1:]
+            why = _excess(descendants, limits) or _disk_excess(home, limits)
+            if why:
                 return 1, why
-            if (looked := time.monotonic()) > began + WAIT:
-                raise TimeoutError(f"it was not finished after {WAIT:g} s")
-    why = _disk_excess(home, limits)
-    return 1 if why else os.waitstatus_to_exitcode(ended[1]), why
+            checked_at = time.monotonic()
+            if checked_at > began + WAIT_LIMIT:
+                raise TimeoutError(f"it was not finished after {WAIT_LIMIT:g} s")
+    if why := _disk_excess(home, limits):
+        return 1, why
+    return os.waitstatus_to_exitcode(status), ""
+
+
+def _collect_output(pipe: int, output: bytearray) -> None:
+    """Wait a moment for more output, and append it to `output`. Exit if the harness has closed our input."""
+    ready, _, _ = select.select([pipe, sys.stdin.fileno()], [], [], POLL)
+    if sys.stdin.fileno() in ready:
+        sys.exit()
+    if pipe in ready:
+        output += os.read(pipe, READ_SIZE)
+        del output[MOST_OUTPUT:-MOST_OUTPUT]
 
 
 def _excess(pids: list[int], limits: Limits) -> str:
-    seconds, memory = 0.0, 0
+    """Describe the limit that these processes exceed, or return "" if they keep all limits."""
+    seconds = 0.0
+    memory = 0
     for pid in pids:
         with suppress(psutil.Error):
             process = psutil.Process(pid)
-            seconds, memory = seconds + sum(process.cpu_times()[:4]), memory + process.memory_info().rss
+            times = process.cpu_times()
+            memory += process.memory_info().rss
+            seconds += times.user + times.system + times.children_user + times.children_system
     if len(pids) > limits.processes:
         return f"it had more than {limits.processes} processes"
     if memory > limits.memory:
         return f"it used more than {show_size(limits.memory)} of memory"
-    return f"it computed for more than {SECONDS:g} s" if seconds > SECONDS else ""
+    if seconds > PROCESSOR_LIMIT:
+        return f"it computed for more than {PROCESSOR_LIMIT:g} s"
+    return ""
 
 
 def _disk_excess(home: Path, limits: Limits) -> str:
-    size, most = 0, DISK_FACTOR * limits.disk
+    """Return a message if the files in `home` are too large, or else ""."""
+    most = DISK_FACTOR * limits.disk
+    size = 0
     for parent, _, names in os.walk(home):
         for name in (".", *names):
             with suppress(OSError):
-                size += max(4096, os.lstat(os.path.join(parent, name)).st_size)
+                size += max(LEAST_FILE, os.lstat(os.path.join(parent, name)).st_size)
         if size > most:
             return f"it wrote more than {show_size(most)}"
     return ""
@@ -218,8 +251,12 @@ def _disk_excess(home: Path, limits: Limits) -> str:
 
 def _seal(home: Path) -> None:
     """Let the servers read the build's files, but not talk through them. This runs with the build's own rights."""
+    # Take away the right of others to write. Then delete special files, such as pipes and sockets.
     script = 'chmod -R u+w,a+rX,go-w,ug-s "$0" && find "$0" ! -type f ! -type d ! -type l -delete'
-    user, group = (home.stat().st_uid, home.stat().st_gid) if os.geteuid() == 0 else (None, None)
+    user = group = None
+    if os.geteuid() == 0:
+        owner = home.stat()
+        user, group = owner.st_uid, owner.st_gid
     if subprocess.call(["/bin/sh", "-c", script, home], user=user, group=group, cwd="/", env={"PATH": _OWN_PATH}):
         raise OSError("its files cannot be given to the servers")
 

@@ -27,7 +27,7 @@ from labs.sandbox.limits import Limits, show_size
 MAX_SOCKET_FILE: Final = 300
 """The harness reads at most this many bytes of a socket file."""
 SEARCH_LIMIT: Final = 3.0
-"""A search for hidden files takes a few milliseconds, unless the server prevents it."""
+"""The time limit for a search for hidden files, in seconds. It takes milliseconds, unless the server delays it."""
 
 
 class ConfinedServer(Server):
@@ -79,32 +79,33 @@ class ConfinedCluster(ProcessCluster):
 
     async def _launch(self, name: str) -> None:
         self._servers[name].linked.clear()
-        # Servers can delay this, so the keeper must not do it: it has to be able to pause them.
+        # Servers can delay `mkdir`. So the keeper must not make the folder: it has to stay able to pause them.
         (self.net / name).mkdir(0o700, exist_ok=True)
         self._servers[name].has_folder = True
         await super()._launch(name)
 
     def _ended(self, name: str, process: ServerProcess) -> None:
         gate = self._servers[name].gate
-        self.traffic = self.traffic.plus(process.traffic).plus(Traffic(0 if gate is None else gate.read, 0))
+        self.traffic = self.traffic.plus(process.traffic)
+        if gate is not None:
+            self.traffic = self.traffic.plus(Traffic(read=gate.read, written=0))
         if not process.killed:
             self._note_import(name)
         super()._ended(name, process)
 
     def _note_import(self, name: str) -> None:
-        """Record whether a server that has failed was still importing its package. One that has listened was not."""
+        """Set `not_loaded` if a server has failed while it imported its package, which is before it listens."""
         if self._servers[name].endpoint is None and os.path.lexists(self.net / name / IMPORTING):
             self.not_loaded = True
 
-    def _obituary(self, name: str, server: Server) -> str:
-        first, _, rest = super()._obituary(name, server).partition("\n")
+    def _describe_death(self, name: str, server: Server) -> str:
+        first_line, _, rest = super()._describe_death(name, server).partition("\n")
         if "MemoryError" in rest:
-            first += (
-                f" The sandbox gives all servers together {show_size(self._keeper.sandbox.limits.memory)} of memory."
-            )
-        return f"{first}\n{rest}"
+            limit = show_size(self._keeper.sandbox.limits.memory)
+            first_line += f" The sandbox gives all servers together {limit} of memory."
+        return f"{first_line}\n{rest}"
 
-    def _confined(self) -> dict[str, ConfinedServer]:
+    def _running_servers(self) -> dict[str, ConfinedServer]:
         """Return all running servers in the sandbox."""
         return {name: server for name, server in self._servers.items() if self.running(name)}
 
@@ -129,7 +130,7 @@ class ConfinedCluster(ProcessCluster):
             self._note_import(name)
             raise
 
-    def _read_own(self, name: str) -> links.Endpoint | None:
+    def _read_socket_file(self, name: str) -> links.Endpoint | None:
         file = self.net / name / name
         try:
             endpoint = links.parse(files.read(file, MAX_SOCKET_FILE).decode(errors="replace"), file)
@@ -186,12 +187,12 @@ class ConfinedCluster(ProcessCluster):
         await self._guard(thoroughly=True)
         self.check()
 
-    def _family(self, name: str) -> list[int]:
-        family = self._keeper.sandbox.processes_of(self.pid(name))
-        if any(map(consumption.is_headless, family)):
+    def _processes_of(self, name: str) -> list[int]:
+        processes = self._keeper.sandbox.processes_of(self.pid(name))
+        if any(consumption.is_headless(process) for process in processes):
             self._stop(name, consumption.HEADLESS)
             self.check()
-        return family
+        return processes
 
     async def _guard_and_report(self) -> None:
         await self._guard()
@@ -204,24 +205,32 @@ class ConfinedCluster(ProcessCluster):
         decides whether its last measurement is still good enough.
         """
         sandbox = self._keeper.sandbox
-        confined = self._confined()
+        running = self._running_servers()
         trees: dict[str, list[int]] = {name: [] for name in self._servers}  # dead servers still have their files
-        trees |= {name: sandbox.processes_of(self.pid(name)) for name in confined}
-        everybody = [process for tree in trees.values() for process in tree]
-        always = thoroughly or not sandbox.has("calls")  # then processes could work and end between two checks
-        due = {name: tree for name, tree in trees.items() if self._servers[name].meter.is_due(tree) or always}
-        self._check_ports(due.keys() & confined)
+        trees |= {name: sandbox.processes_of(self.pid(name)) for name in running}
+        all_processes = [process for tree in trees.values() for process in tree]
+        # Without the layer "calls", a server can start processes that work and end between two checks.
+        measure_all = thoroughly or not sandbox.has("calls")
+        due = {name: tree for name, tree in trees.items() if self._servers[name].meter.is_due(tree) or measure_all}
+        self._check_ports(due.keys() & running)
         late = await self._measure(due, sandbox.limits) if due else []
-        used = {name: self._usage(name, name in confined) for name in trees}
-        self.processors.add(everybody)
-        if self._greed.is_lasting(self.processors.seconds()):  # some of `everybody` may have ended meanwhile
-            living = [each.process.pid for each in confined.values() if each.process and each.process.has_its_pid()]
-            consumption.make_way(process for pid in living for process in sandbox.processes_of(pid))
+        used = {name: self._usage(name, name in running) for name in trees}
+        self.processors.add(all_processes)
+        if self._greed.is_lasting(self.processors.seconds()):
+            self._lower_priority(running.values())
         offence = consumption.excess(used, sandbox.limits)
         if offence is not None:
             self._stop(*offence)
         elif late:
             self._stop(late[0], "it prevented a search for hidden files", ServerSuspected)
+
+    def _lower_priority(self, servers: Iterable[ConfinedServer]) -> None:
+        """Give these servers the lowest priority. Skip those that have ended, because their ids may be used again."""
+        processes = []
+        for server in servers:
+            if server.process and server.process.has_its_pid():
+                processes += self._keeper.sandbox.processes_of(server.process.pid)
+        consumption.make_way(processes)
 
     async def _measure(self, trees: dict[str, list[int]], limits: Limits) -> list[str]:
         """Measure these servers, given with their processes. Return those that have delayed this for too long."""
@@ -229,14 +238,16 @@ class ConfinedCluster(ProcessCluster):
         def measured() -> dict[str, consumption.Usage]:
             return {name: consumption.of_processes(tree, self.net / name, limits) for name, tree in trees.items()}
 
-        # If this delayed the event loop, the harness would believe that the machine is too busy for a verdict.
+        # Use a thread. If this delayed the event loop, the harness would take the machine for too busy.
         used = await asyncio.to_thread(measured)
         # The searches come last, because a server can delay them.
         searches = {name: self._search(self._servers[name], tree) for name, tree in trees.items()}
         await asyncio.wait(searches.values(), timeout=SEARCH_LIMIT)
         for name, search in searches.items():
-            hidden = used[name].hidden or (search.result() if search.done() else "")
-            self._servers[name].meter.usage = used[name]._replace(hidden=hidden)
+            usage = used[name]
+            if not usage.hidden and search.done():
+                usage = usage._replace(hidden=search.result())
+            self._servers[name].meter.usage = usage
         return [name for name, search in searches.items() if not search.done()]
 
     def _search(self, server: ConfinedServer, processes: list[int]) -> "asyncio.Future[str]":
@@ -249,7 +260,7 @@ class ConfinedCluster(ProcessCluster):
         usage = server.meter.usage
         log = self._logs.files[name]
         size = consumption.space_of(log)
-        written = self._logs.left_out[name] + size if is_running else 0
+        written = (self._logs.left_out[name] + size) if is_running else 0
         kept = min(size, logs.MOST_BYTES)
         return usage._replace(memory=usage.memory + self._buffered(name), disk=usage.disk + kept, output=written)
 

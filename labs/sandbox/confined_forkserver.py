@@ -59,7 +59,8 @@ class ConfinedForkServer(ForkServer):
         if not self._servers:
             return super()._wait(timeout)
         ready = super()._wait(max(0.0, self._pause_at - time.monotonic()))
-        if self._control.fileno() not in ready and time.monotonic() >= self._pause_at:  # else "checked" may be waiting
+        has_command = self._control.fileno() in ready  # the command may be "checked"
+        if not has_command and time.monotonic() >= self._pause_at:
             self._pause()
         return ready
 
@@ -73,18 +74,20 @@ class ConfinedForkServer(ForkServer):
                 system.kill(pid)
 
     def _await_check(self) -> None:
-        self._pause_at, self._pauses = time.monotonic() + UNCHECKED, 0
+        """Give the harness `UNCHECKED` seconds for its next check."""
+        self._pause_at = time.monotonic() + UNCHECKED
+        self._pauses = 0
 
-    def _obey(self, command: dict[str, Any]) -> None:
+    def _handle_command(self, command: dict[str, Any]) -> None:
         if command["do"] == "checked":
             if self._pauses:
-                self.say(paused=True)
+                self.send(paused=True)
             self._await_check()
             return
         try:
-            super()._obey(command)
+            super()._handle_command(command)
         except Unconfined as error:
-            self.say(id=command["id"], unconfined=str(error))
+            self.send(id=command["id"], unconfined=str(error))
 
     def _start(self, command: dict[str, Any]) -> tuple[int, int | None]:
         folder = self._cell.make_folder(Path(command["net"], command["name"]))
@@ -99,7 +102,7 @@ class ConfinedForkServer(ForkServer):
         mark = Path(command["net"], command["name"], IMPORTING)
         with suppress(OSError):  # other servers may have filled the disk
             mark.touch()
-        if failure := import_lab(self._package, self._cell.plan.builds_on):
+        if failure := import_lab(self._package, self._cell.settings.builds_on):
             sys.exit(failure)
         with suppress(OSError):
             mark.unlink()
@@ -107,10 +110,11 @@ class ConfinedForkServer(ForkServer):
 
 def main() -> None:
     """Run the command."""
-    settings, package, descriptor, _, *folders = sys.argv[1:]
+    settings_json, package, descriptor, _, *folders = sys.argv[1:]
     system.become_subreaper()
-    plan = msgspec.json.decode(settings, type=SandboxSettings)
-    cell = SandboxCell(plan, folders, [package, *plan.builds_on] if package else [])
+    settings = msgspec.json.decode(settings_json, type=SandboxSettings)
+    packages = [package, *settings.builds_on] if package else []
+    cell = SandboxCell(settings, folders, packages)
     with socket.socket(fileno=int(descriptor)) as control:
         ConfinedForkServer(package, control, cell).run()
 

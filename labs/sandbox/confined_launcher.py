@@ -1,4 +1,4 @@
-"""The runner's way into the sandbox."""
+"""The launcher through which the runner builds submissions and starts servers in the sandbox."""
 
 import subprocess
 import sys
@@ -20,12 +20,12 @@ from labs.sandbox import confined_build, toolchains
 from labs.sandbox.confined_build import BuildOrder, BuildResult
 from labs.sandbox.confined_cluster import ConfinedCluster
 from labs.sandbox.confined_starter import ConfinedStarter
-from labs.sandbox.plan import Sandbox, harmless, original_paths
+from labs.sandbox.plan import Sandbox, harmless, is_inside, original_paths
 from labs.support.paths import python_path
 from labs.support.text import printable, shortened
 
 OFFLINE = {"GOTOOLCHAIN": "local", "GOPROXY": "off", "CARGO_NET_OFFLINE": "true"}
-"""Without these, tools would wait for the network, and then blame it."""
+"""Without these variables, build tools would wait for the network, and then report a network error."""
 
 
 class ConfinedLauncher(Launcher):
@@ -66,9 +66,10 @@ class ConfinedLauncher(Launcher):
         return SubmissionCommand(command.words, Path(result.code), readable=result.readable, path=result.path)
 
     def _execute(self, build: Build) -> BuildResult:
-        found = toolchains.find(build)
-        settings = self.sandbox.plan_for_build(found.readable)
-        found.readable = [each for each in settings.readable if any(map(Path(each).is_relative_to, found.readable))]
+        tools = toolchains.find(build)
+        settings = self.sandbox.plan_for_build(tools.readable)
+        # Keep only those files of the toolchains that the settings allow.
+        tools.readable = [path for path in settings.readable if is_inside(Path(path), tools.readable)]
         ours = {"PYTHONPATH": python_path(), "TMPDIR": gettempdir(), "PYTHONUTF8": "1"}
         process = subprocess.Popen(
             [sys.executable, "-P", "-m", confined_build.__name__],
@@ -81,8 +82,9 @@ class ConfinedLauncher(Launcher):
         assert process.stdin
         assert process.stdout
         with TemporaryDirectory(prefix=cell_prefix(self.keepers.run, "source")) as scratch:
-            build.copy.write(source := Path(scratch, "code"))
-            order = BuildOrder(self.keepers.run, settings, found, str(source), toolchains.real_command(build))
+            source = Path(scratch, "code")
+            build.copy.write(source)
+            order = BuildOrder(self.keepers.run, settings, tools, str(source), toolchains.real_command(build))
             process.stdin.write(msgspec.json.encode(order) + b"\n")
             process.stdin.flush()
             line = process.stdout.readline()

@@ -17,13 +17,14 @@ from labs.sandbox.plan import Sandbox, harmless
 class ConfinedStarter(ServerStarter):
     """Starts confined servers. They run only as long as `checked` is called regularly."""
 
-    _late = NotConfined  # no code of this submission has run yet, but another one may keep a folder locked
+    # No code of this submission has run yet, but another submission may keep a folder locked.
+    _timeout_error = NotConfined
 
     def __init__(self, *arguments: Any, course: Course, sandbox: Sandbox, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._course = course
         self.sandbox = sandbox
-        if self.command and self.command.readable:  # a program may know the path at which it was built
+        if self.command and self.command.readable:  # do not copy a build: a program may know where it was built
             self._folders = []
         self._checks = 0
         """How often the servers' resources were checked."""
@@ -44,8 +45,10 @@ class ConfinedStarter(ServerStarter):
 
     def _program(self) -> tuple[list[str], dict[str, str]]:
         settings = self.sandbox.plan(self._course, self.package, self._folders, self.command)
-        path = {"PATH": self.command.path} if self.command and self.command.path else {}
-        return ["labs.sandbox.confined_forkserver", msgspec.json.encode(settings).decode()], harmless() | path
+        environment = harmless()
+        if self.command and self.command.path:
+            environment["PATH"] = self.command.path
+        return ["labs.sandbox.confined_forkserver", msgspec.json.encode(settings).decode()], environment
 
     def _never_ready(self, reason: str) -> NotConfined:
         return NotConfined(f"{reason}\n{self._output}")  # this keeper runs no code of the submission
@@ -54,21 +57,22 @@ class ConfinedStarter(ServerStarter):
         super()._spawn()
         threading.Thread(target=self._pause_unchecked, args=(self._process,), daemon=True).start()
 
-    def _hear(self, message: dict[str, Any]) -> None:
+    def _handle_message(self, message: dict[str, Any]) -> None:
         if "paused" in message:
             self._resume()
         else:
-            super()._hear(message)
+            super()._handle_message(message)
 
     def _pause_unchecked(self, keeper: "subprocess.Popen[bytes]") -> None:
-        """Pause servers whose resources were not checked for a while. This runs in a thread, as long as the keeper.
+        """Pause servers whose resources were not checked for a while. A thread runs this while the keeper lives.
 
         The keeper does this, too. But servers can hold a lock of the kernel that the keeper needs to start a server.
         """
         while self._process is keeper:
-            checks, processes = self._checks, list(self._processes.values())
+            checks_before = self._checks
+            processes = list(self._processes.values())
             time.sleep(UNCHECKED)
-            if processes and self._checks == checks and self._process is keeper:
+            if processes and self._checks == checks_before and self._process is keeper:
                 for process in processes:
                     process.pause()
                 self._has_paused = True

@@ -23,28 +23,35 @@ from labs.sandbox.limits import Limits, show_size
 
 BLOCK: Final = 512
 """The unit in which the system reports the size of files, in bytes."""
-ZERO: Final = "/dev/zero"
+SHARED_MEMORY: Final = "/dev/zero"
 """The kernel shows this name for shared memory."""
 SOCKET: Final = " socket:["
-"""The name of a socket begins like this."""
+"""In the kernel's list of mapped files, the name of a socket begins like this."""
+INODE_FIELD: Final = 4
+"""The index of the inode in a line of this list."""
 MOST_MAPS: Final = 4_000_000
 """At most this many bytes of the kernel's list of mapped files are read. A longer list would take seconds."""
 TOO_MANY: Final = "too many"
+"""Stands for a list of mapped files that is longer than `MOST_MAPS`."""
 HEADLESS: Final = "it ended its first thread, so the harness cannot measure its memory and files"
 UNREADABLE: Final = "it ran a program that nobody may read, so the harness cannot measure its files"
-DYING: Final = 1.0
+DYING_WITHIN: Final = 1.0
 """When a process dies, its other threads may end this many seconds later than its first one."""
 ATTEMPTS: Final = 10
 """How often the files are counted if they move meanwhile. The harness itself moves some when it changes links."""
-AT_ONCE: Final = 100
+BETWEEN_ATTEMPTS: Final = 0.002
+"""Seconds between two of these attempts."""
+POLL: Final = 0.01
+"""Seconds between two checks whether a dying process has ended."""
+NAMES_AT_ONCE: Final = 100
 """The kernel lists up to this many names of a folder in one step, so that none of them can move meanwhile."""
 DEEPEST: Final = 100
 """A path may have this many parts. It would take many seconds to count files that are nested more deeply."""
 MOST_WATCHERS: Final = 50
 """How many epolls and similar objects a server may have. All processes of a user share the kernel's limit for them."""
 MOST_WATCHES: Final = 10_000
-"""How many files these may watch together. A server can add the same file many times, under different descriptors."""
-MOST_OF_ONE: Final = 100
+"""How many files all its epolls may watch. A server can add the same file many times, under different descriptors."""
+MOST_WATCHES_PER_FILE: Final = 100
 """How often they may watch the same file. The kernel tells all watchers about each event, often in an interrupt."""
 LEAST_FILE: Final = 4096
 """Every file counts as at least this many bytes, even if it is empty."""
@@ -52,7 +59,7 @@ SOME_WORK: Final = 0.04
 """A server is measured again when it has used this many seconds of processor time."""
 OLDEST: Final = 4.0
 """After this many seconds, a server is measured again even if it only waits."""
-LAST: Final = 19
+LOWEST_PRIORITY: Final = 19
 """The lowest priority of a process."""
 GREED: Final = 0.8
 """Servers that use more than this share of all processors are greedy. No solution of the labs does that for long."""
@@ -82,7 +89,7 @@ class Meter:
         self._processes: list[int] = []
         self._worked = 0.0
         """The processor time that `_processes` had used when they were last measured."""
-        self._when = 0.0
+        self._measured_at = 0.0
 
     def is_due(self, processes: list[int]) -> bool:
         """Whether the server must be measured again. If so, the caller has to do that now, and to set `usage`."""
@@ -91,9 +98,12 @@ class Meter:
         except OSError:  # a process has just ended
             return True
         now = time.monotonic()
-        if processes == self._processes and worked - self._worked < SOME_WORK and now - self._when < OLDEST:
+        is_idle = processes == self._processes and worked - self._worked < SOME_WORK
+        if is_idle and now - self._measured_at < OLDEST:
             return False
-        self._processes, self._worked, self._when = processes, worked, now
+        self._processes = processes
+        self._worked = worked
+        self._measured_at = now
         return True
 
 
@@ -102,28 +112,26 @@ def excess(used: dict[str, Usage], limits: Limits) -> tuple[str, str] | None:
 
     The limits apply to all servers together, except the limit of output. The server that uses most is stopped.
     """
-    for what in ("memory", "processes", "disk"):
-        total, most = sum(getattr(each, what) for each in used.values()), getattr(limits, what)
-        if total > most:
-            name = max(used, key=lambda name: getattr(used[name], what))
-            return name, _words(what, getattr(used[name], what), total, most)
-    for name, each in used.items():
-        if each.hidden:
-            return name, each.hidden
-        if each.output > limits.output:
-            return name, f"it wrote {show_size(each.output)} of output, and {show_size(limits.output)} are allowed"
+    for resource in ("memory", "processes", "disk"):
+        amounts = {name: getattr(usage, resource) for name, usage in used.items()}
+        total = sum(amounts.values())
+        limit = getattr(limits, resource)
+        if total > limit:
+            name = max(amounts, key=lambda name: amounts[name])
+            return name, _describe_excess(resource, amounts[name], total, limit)
+    for name, usage in used.items():
+        if usage.hidden:
+            return name, usage.hidden
+        if usage.output > limits.output:
+            return name, f"it wrote {show_size(usage.output)} of output, and {show_size(limits.output)} are allowed"
     return None
 
 
-def _words(what: str, own: int, total: int, most: int) -> str:
-    if what == "processes":
-        return f"it had {own} processes and threads, all servers together {total}, and {most} are allowed"
-    held = {"memory": "held", "disk": "had files of"}[what]
-    of_memory = " of memory" if what == "memory" else ""
-    return (
-        f"it {held} {show_size(own)}{of_memory}, all servers together {show_size(total)}, and {show_size(most)} are "
-        f"allowed"
-    )
+def _describe_excess(resource: str, own: int, total: int, limit: int) -> str:
+    if resource == "processes":
+        return f"it had {own} processes and threads, all servers together {total}, and {limit} are allowed"
+    own_use = f"held {show_size(own)} of memory" if resource == "memory" else f"had files of {show_size(own)}"
+    return f"it {own_use}, all servers together {show_size(total)}, and {show_size(limit)} are allowed"
 
 
 def of_processes(processes: Iterable[int], folder: Path, limits: Limits) -> Usage:
@@ -152,14 +160,14 @@ def hidden_files(processes: Iterable[int], epolls: "Iterable[select.epoll] | Non
     """Describe how these processes keep files open without a descriptor. Return "" if they have no such files.
 
     `epolls` are all their epolls, if the harness has made these. Otherwise only those with a descriptor are found.
-    A process can delay this, by changing its own memory map.
+    A process can delay this search, by changing its own memory map.
     """
     for process in processes:
         if _is_headless_alive(process):
             return HEADLESS
         try:
-            if found := _hidden_files(f"/proc/{process}", epolls):
-                return found
+            if reason := _hidden_files(f"/proc/{process}", epolls):
+                return reason
         except OSError as error:  # usually, the process has ended, or runs as another user
             if isinstance(error, PermissionError) and _living_user(process) == os.geteuid():
                 return UNREADABLE
@@ -172,7 +180,12 @@ def _living_user(process: int) -> int | None:
         status = status_of(f"/proc/{process}")
     except OSError:
         return None
-    return status["Uid"] if "RssAnon" in status else None
+    return status["Uid"] if _has_first_thread(status) else None
+
+
+def _has_first_thread(status: dict[str, int]) -> bool:
+    """Whether the first thread of a process still runs. When it has ended, the status shows no memory."""
+    return "RssAnon" in status
 
 
 def size_of_files(processes: Iterable[int], folder: Path, enough: int = sys.maxsize) -> int:
@@ -197,7 +210,7 @@ def is_headless(process: int) -> bool:
         status = status_of(f"/proc/{process}")
     except OSError:
         return False
-    return "RssAnon" not in status and status.get("Threads", 0) > 1
+    return not _has_first_thread(status) and status.get("Threads", 0) > 1
 
 
 def _is_headless_alive(process: int) -> bool:
@@ -207,11 +220,11 @@ def _is_headless_alive(process: int) -> bool:
     """
     if not is_headless(process):
         return False
-    deadline = time.monotonic() + DYING
+    deadline = time.monotonic() + DYING_WITHIN
     while is_headless(process):
         if time.monotonic() > deadline:
             return True
-        time.sleep(0.01)
+        time.sleep(POLL)
     return _living_user(process) is not None
 
 
@@ -224,14 +237,17 @@ def _open_files(proc: str) -> Iterator[tuple[str, os.stat_result]]:
 
 def _nameless_files(proc: str) -> dict[tuple[int, int], int]:
     """Return the sizes of open files and folders that are deleted, by device and inode."""
-    return {(file.st_dev, file.st_ino): file.st_blocks * BLOCK for _, file in _open_files(proc) if file.st_nlink == 0}
+    deleted = (file for _, file in _open_files(proc) if file.st_nlink == 0)
+    return {(file.st_dev, file.st_ino): file.st_blocks * BLOCK for file in deleted}
 
 
 def _hidden_files(proc: str, epolls: "Iterable[select.epoll] | None") -> str:
+    """Describe how one process hides files, or return "". `proc` is its folder in /proc."""
     mapped = _deleted_maps(proc)
     files = list(_open_files(proc))
-    # A file on another device can have the same number, but it is not deleted.
+    # Take only deleted files, because a file on another device can have the same inode.
     opened = {str(file.st_ino) for _, file in files if file.st_nlink == 0}
+    # An epoll or a similar object has no file type.
     watchers = [f"{proc}/fdinfo/{descriptor}" for descriptor, file in files if stat.S_IFMT(file.st_mode) == 0]
     if len(watchers) > MOST_WATCHERS:
         return f"it watched files with more than {MOST_WATCHERS} epoll descriptors"
@@ -240,30 +256,36 @@ def _hidden_files(proc: str, epolls: "Iterable[select.epoll] | None") -> str:
     watched = Counter(file for watcher in watchers for file in _watched(watcher))
     if watched.total() > MOST_WATCHES:
         return f"it watched more than {MOST_WATCHES} files with epoll"
-    if max(watched.values(), default=0) > MOST_OF_ONE:
-        return f"it watched the same file more than {MOST_OF_ONE} times with epoll"
+    if max(watched.values(), default=0) > MOST_WATCHES_PER_FILE:
+        return f"it watched the same file more than {MOST_WATCHES_PER_FILE} times with epoll"
     if TOO_MANY in mapped:
         return "it mapped more files than the harness can check"
     if SOCKET in mapped:
         return "it mapped a socket, which then stays open without a descriptor"
     mapped -= opened
-    # Ignore the libraries that this process has mapped, too: an update of the machine may have deleted them.
-    if mapped and (mapped & _deleted_maps(proc)) - _deleted_maps("/proc/self"):
+    if mapped:
+        mapped &= _deleted_maps(proc)  # the process may have unmapped and closed a file since the first look
+        mapped -= _deleted_maps("/proc/self")  # an update of the machine may have deleted libraries that we use, too
+    if mapped:
         return "it hid a deleted file from the harness: it mapped the file and closed it"
     return ""
 
 
-def _watched(info: str) -> list[bytes]:
-    """Return the inode of each file that an epoll watches. `info` is its file in /proc. Stop at far too many."""
-    with contextlib.suppress(FileNotFoundError), open(info, "rb") as lines:
-        return [line.partition(b" ino:")[2] for line in islice(lines, 2 * MOST_WATCHES) if line.startswith(b"tfd:")]
+def _watched(fdinfo: str) -> list[bytes]:
+    """Return the inode of each file that an epoll watches. `fdinfo` is the epoll's file in /proc.
+
+    Stop reading when there are far more than `MOST_WATCHES`.
+    """
+    with contextlib.suppress(FileNotFoundError), open(fdinfo, "rb") as lines:
+        watches = (line for line in islice(lines, 2 * MOST_WATCHES) if line.startswith(b"tfd:"))
+        return [line.partition(b" ino:")[2] for line in watches]
     return []
 
 
 def _deleted_maps(proc: str) -> set[str]:
     """Return the inodes of the deleted files that a process has mapped.
 
-    The result also contains `ZERO` if it has mapped shared memory, `SOCKET` if it has mapped a socket, and
+    The result also contains `SHARED_MEMORY` if it has mapped shared memory, `SOCKET` if it has mapped a socket, and
     `TOO_MANY` if the list of its files is too long.
     """
     with open(f"{proc}/maps", "rb") as file:
@@ -275,7 +297,7 @@ def _deleted_maps(proc: str) -> set[str]:
     if b"(deleted)" not in text:
         return set()
     lines = [line.decode("latin-1") for line in text.split(b"\n") if b"(deleted)" in line]
-    return {ZERO if ZERO in line else line.split()[4] for line in lines}
+    return {SHARED_MEMORY if SHARED_MEMORY in line else line.split()[INODE_FIELD] for line in lines}
 
 
 def space_of(path: Path) -> int:
@@ -290,21 +312,22 @@ def space_of(path: Path) -> int:
 def size_of(folder: Path, enough: int) -> int:
     """Return the size of all files below a folder in bytes. Stop counting as soon as the size is above `enough`.
 
-    Raises `OSError` if a folder cannot be read, for example because it is nested too deeply. The same if files always
-    move while they are counted, because then no attempt sees all of them.
+    Raises `OSError` if a folder cannot be read, for example because it is nested too deeply. Also raises it if
+    files always move while they are counted, because then no attempt sees all of them.
     """
     for _ in range(ATTEMPTS):
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):  # a file has just moved
-            size, names, changed = _count(folder, enough)
-            if size > enough or (len(changed) == 1 and names <= AT_ONCE) or changed == _changes(changed):
+            size, names, changed_at = _count(folder, enough)
+            was_one_step = len(changed_at) == 1 and names <= NAMES_AT_ONCE
+            if size > enough or was_one_step or changed_at == _change_times(changed_at):
                 return size
         if not folder.exists():
             return 0
-        time.sleep(0.002)
+        time.sleep(BETWEEN_ATTEMPTS)
     raise OSError(errno.EBUSY, "it moves its files while they are counted")
 
 
-def _changes(folders: Iterable[str]) -> dict[str, int]:
+def _change_times(folders: Iterable[str]) -> dict[str, int]:
     """Return the time when each folder last changed, or 0 if it does not exist any more."""
     times = dict.fromkeys(folders, 0)
     for folder in times:
@@ -314,47 +337,50 @@ def _changes(folders: Iterable[str]) -> dict[str, int]:
 
 
 def _count(folder: Path, enough: int) -> tuple[int, int, dict[str, int]]:
-    """Return the size and the number of all files, and for each folder when it had last changed before it was read."""
-    size, names, left = 0, 0, [str(folder)]
-    changed: dict[str, int] = {}
-    while left and size <= enough:
-        if left[-1].count("/") > DEEPEST:
+    """Return the size of all files, their number, and the time of each folder's last change before it was read."""
+    size = names = 0
+    unread = [str(folder)]
+    changed_at: dict[str, int] = {}
+    while unread and size <= enough:
+        current = unread.pop()
+        if current.count("/") > DEEPEST:
             raise OSError(errno.ENAMETOOLONG, os.strerror(errno.ENAMETOOLONG))
-        changed |= _changes(left[-1:])
-        with os.scandir(left.pop()) as entries:
+        changed_at |= _change_times([current])
+        with os.scandir(current) as entries:
             for entry in entries:
                 names += 1
                 size += max(LEAST_FILE, entry.stat(follow_symlinks=False).st_blocks * BLOCK)
                 if entry.is_dir(follow_symlinks=False):
-                    left.append(entry.path)
+                    unread.append(entry.path)
                 if size > enough:
                     break
-    return size, names, changed
+    return size, names, changed_at
 
 
 class Greed:
     """Notices servers that keep all processors busy."""
 
     def __init__(self) -> None:
-        self._looked = self._modest = time.monotonic()
-        self._before = 0.0
+        self._checked_at = self._modest_at = time.monotonic()
+        self._used_before = 0.0
 
     def is_lasting(self, used: float) -> bool:
         """Whether the servers have been greedy for too long. Call this regularly, with their processor time so far."""
-        clock = time.monotonic()
-        if used - self._before < GREED * cores() * (clock - self._looked):
-            self._modest = clock
-        self._looked, self._before = clock, used
-        return clock - self._modest > GREEDY_FOR
+        now = time.monotonic()
+        if used - self._used_before < GREED * cores() * (now - self._checked_at):
+            self._modest_at = now
+        self._checked_at = now
+        self._used_before = used
+        return now - self._modest_at > GREEDY_FOR
 
 
 def make_way(processes: Iterable[int]) -> None:
     """Give these processes the lowest priority, so that all others on this machine run first."""
-    theirs = set(processes)
-    for process in theirs:
+    pids = set(processes)
+    for process in pids:
         with contextlib.suppress(OSError):
             for task in os.listdir(f"/proc/{process}/task"):
-                os.setpriority(os.PRIO_PROCESS, int(task), LAST)
+                os.setpriority(os.PRIO_PROCESS, int(task), LOWEST_PRIORITY)
             # Linux can divide processors among sessions. Then the server's session needs the lowest priority, too.
-            if os.getsid(process) in theirs:
-                Path(f"/proc/{process}/autogroup").write_text(str(LAST))
+            if os.getsid(process) in pids:
+                Path(f"/proc/{process}/autogroup").write_text(str(LOWEST_PRIORITY))

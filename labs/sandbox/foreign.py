@@ -11,8 +11,6 @@ from typing import Final, Self
 
 from labs.sandbox import kernel
 
-CLOSED: Final = 7
-"""The state of a TCP socket that is not used yet."""
 OPTIONS: Final = (
     (socket.IPPROTO_TCP, socket.TCP_NODELAY),
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE),
@@ -20,15 +18,15 @@ OPTIONS: Final = (
     (socket.SOL_SOCKET, socket.SO_SNDTIMEO),
 )
 """The options that programs set before they connect a socket."""
-PIDFD_OPEN: Final = 434
-PIDFD_GETFD: Final = 438
+MAX_OPTION: Final = 16
+"""At most this many bytes of an option are read. The timeouts in `OPTIONS` have this size."""
 
 
 def take(process: int, descriptor: int) -> int:
     """Return a duplicate of another process's file descriptor. Raises `OSError`."""
-    handle = kernel.syscall(PIDFD_OPEN, process, 0)  # conda's Pythons have no `os.pidfd_open`
+    handle = kernel.syscall(kernel.SYS_pidfd_open, process, 0)  # conda's Pythons have no `os.pidfd_open`
     try:
-        return kernel.syscall(PIDFD_GETFD, handle, descriptor, 0)
+        return kernel.syscall(kernel.SYS_pidfd_getfd, handle, descriptor, 0)
     finally:
         os.close(handle)
 
@@ -48,7 +46,9 @@ class ForeignSocket:
     @property
     def is_unused(self) -> bool:
         """Whether the socket has no connection and does not listen."""
-        return self._option(socket.IPPROTO_TCP, socket.TCP_INFO)[0] == CLOSED
+        tcp_info = self._option(socket.IPPROTO_TCP, socket.TCP_INFO)
+        state = tcp_info[0]
+        return state == kernel.TCP_CLOSE
 
     @property
     def is_blocking(self) -> bool:
@@ -60,6 +60,7 @@ class ForeignSocket:
         return [(level, option, self._option(level, option)) for level, option in OPTIONS]
 
     def _option(self, level: int, option: int) -> bytes:
-        value, length = ctypes.create_string_buffer(16), ctypes.c_uint32(16)
+        value = ctypes.create_string_buffer(MAX_OPTION)
+        length = ctypes.c_uint32(MAX_OPTION)
         kernel.call("getsockopt", self._descriptor, level, option, value, ctypes.byref(length))
         return value.raw[: length.value]

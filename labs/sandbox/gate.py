@@ -25,36 +25,45 @@ from typing import Final
 from common.links import Endpoint
 from labs.processes import system, tcp_table
 from labs.processes.tcp_table import LISTENING
-from labs.sandbox import seccomp
+from labs.sandbox import kernel, seccomp
 from labs.sandbox.consumption import BLOCK
 
 MOST_WAITING: Final = 64
 """How many connections of a server may be in progress at once."""
 CONNECT_WITHIN: Final = 0.5
 """Seconds within which a connection must be established."""
-UNFINISHED: Final = (3, 10, 12)
+POLL: Final = 0.001
+"""Seconds between two checks whether a connection has a socket at its other end."""
+UNFINISHED: Final = (kernel.TCP_SYN_RECV, kernel.TCP_LISTEN, kernel.TCP_NEW_SYN_RECV)
 """The kernel reports one of these states if a connection has no socket at the other end yet."""
-SOCK_DIAG: Final = 4
-"""The kernel's service for information about sockets."""
-ONE_SOCKET: Final = struct.Struct("=IHHII BBBxI 2s2s 4s12x 4s12x 4x8s")
-"""A request to this service about one socket: length, type, flags, number, port id, family, protocol, extensions,
-states, both ports, both hosts, and a cookie."""
-GET: Final = 20
-"""The type of a request for information about a socket."""
-ANSWER_ME: Final = 5
-"""With these flags, the kernel answers each request."""
-STATE_AT, USER_AT = 17, 80
-"""The positions of the socket's state and user in the answer. Its inode follows the user."""
-ANY_COOKIE: Final = b"\xff" * 8
-"""A cookie is a number that only one socket ever has. A request with this value instead fits any socket."""
-END_WITH_ERROR: Final = 2
+ANY_ADDRESS: Final = socket.inet_aton("0.0.0.0")
+LOOPBACK: Final = socket.inet_aton("127.0.0.1")
+NO_PEER: Final = Endpoint("0.0.0.0", 0)
+"""The other end of a listening socket."""
+
+# The kernel answers questions about sockets through a netlink socket (man 7 sock_diag).
+NETLINK_SOCK_DIAG: Final = 4
+SOCK_DIAG_BY_FAMILY: Final = 20
+"""The type of a request about a socket, and of an answer that describes one."""
+NLMSG_ERROR: Final = 2
 """The type of an answer that contains no socket."""
+NLM_F_REQUEST: Final = 1
+NLM_F_ACK: Final = 4
+"""With this flag, the kernel answers each request."""
+INET_DIAG_NOCOOKIE: Final = b"\xff" * 8
+"""A cookie is a number that only one socket ever has. A request with this value instead fits any socket."""
+NLMSGHDR: Final = struct.Struct("=IHHII")
+"""The header of each message: length, type, flags, sequence number, and port id."""
+INET_DIAG_REQ_V2: Final = struct.Struct("=BBBxI 2s2s 4s12x 4s12x 4x8s")
+"""A request about one socket: family, protocol, extensions, states, both ports, both hosts, and a cookie."""
+
+# The positions of fields in an answer, in bytes. After its header comes a `struct inet_diag_msg`.
+NLMSG_TYPE_OFFSET: Final = 4
+IDIAG_STATE_OFFSET: Final = NLMSGHDR.size + 1
+IDIAG_UID_OFFSET: Final = NLMSGHDR.size + 64
+"""The socket's user. Its inode follows."""
 MAX_ANSWER: Final = 65_536
 """The size of the buffer for one part of the kernel's answer, in bytes. No part is longer."""
-HERE: Final = (bytes(4), b"\x7f\0\0\x01")
-"""A socket at one of these addresses gets connections to 127.0.0.1: 0.0.0.0 and 127.0.0.1."""
-NOBODY: Final = Endpoint("0.0.0.0", 0)
-"""The other end of a listening socket."""
 
 
 class Gate:
@@ -76,7 +85,10 @@ class Gate:
         self.epolls: list[select.epoll] = []
         """All epolls that the server has made, even those that it has closed."""
         self.read = 0
-        """The bytes that we have read from the disk for the server. It can put an address into a mapped file."""
+        """The bytes that we have read from the disk for the server.
+
+        We read each address from the server's memory. If that memory is a mapped file, this can use the disk.
+        """
         self._loop = asyncio.get_running_loop()
         self._loop.add_reader(listener, self._readable)
 
@@ -93,20 +105,20 @@ class Gate:
         poll.register(self._listener, select.POLLIN)
         events = dict(poll.poll(0)).get(self._listener, 0)
         if events & select.POLLIN:
-            attempt = seccomp.receive(self._listener)
-            if attempt is None:
+            pending_call = seccomp.receive(self._listener)
+            if pending_call is None:
                 return
             if self._waiting.acquire(blocking=False):
                 # With `threading`, the event loop would wait until the thread runs.
-                _thread.start_new_thread(self._perform, (os.dup(self._listener), attempt))
+                _thread.start_new_thread(self._perform, (os.dup(self._listener), pending_call))
             else:
-                seccomp.answer(self._listener, attempt, errno.EAGAIN)
+                seccomp.answer(self._listener, pending_call, errno.EAGAIN)
         elif events:
             self.close()
 
-    def _perform(self, listener: int, attempt: seccomp.PendingSystemCall) -> None:
+    def _perform(self, listener: int, pending_call: seccomp.PendingSystemCall) -> None:
         try:
-            seccomp.perform(listener, self._process, attempt, self._connection, self.epolls)
+            seccomp.perform(listener, self._process, pending_call, self._connection, self.epolls)
         finally:
             self.read += resource.getrusage(resource.RUSAGE_THREAD).ru_inblock * BLOCK
             os.close(listener)
@@ -116,17 +128,17 @@ class Gate:
     def _connection(self, host: str, port: int) -> Iterator[socket.socket]:
         """Connect to this address. Raises `OSError` if the server may not do that."""
         refused = ConnectionRefusedError(errno.ECONNREFUSED, "there is no link to this address")
-        own = None
-        if not self._is_allowed(Endpoint(host, port)):
-            own = own_socket(self._process, port) if host == "127.0.0.1" else None
-            if own is None:
+        own_inode = None
+        if not self._is_allowed(Endpoint(host, port)):  # then the server may only connect to itself
+            own_inode = own_socket(self._process, port) if host == "127.0.0.1" else None
+            if own_inode is None:
                 raise refused
         with socket.socket() as connection:
             connection.settimeout(CONNECT_WITHIN)
             connection.connect((host, port))
             if is_pending(connection):
                 raise TimeoutError("nobody accepts the connection")
-            if not is_right(port, own):  # meanwhile, another server has taken the port
+            if not is_right(port, own_inode):  # meanwhile, another server has taken the port
                 raise refused
             yield connection
 
@@ -137,24 +149,26 @@ def is_pending(connection: socket.socket) -> bool:
     Until then, another server could take the port, and would get the connection.
     """
     deadline = time.monotonic() + CONNECT_WITHIN
-    while pending := _has_one_end(connection):
+    while _has_one_end(connection):
         if time.monotonic() > deadline:
-            break
-        time.sleep(0.001)
-    return pending
+            return True
+        time.sleep(POLL)
+    return False
 
 
 def _has_one_end(connection: socket.socket) -> bool:
     answer = _ask(Endpoint(*connection.getpeername()), Endpoint(*connection.getsockname()))
-    return len(answer) > STATE_AT and answer[4] != END_WITH_ERROR and answer[STATE_AT] in UNFINISHED
+    if len(answer) <= IDIAG_STATE_OFFSET or answer[NLMSG_TYPE_OFFSET] == NLMSG_ERROR:
+        return False
+    return answer[IDIAG_STATE_OFFSET] in UNFINISHED
 
 
 @cache
 def _kernel_answers() -> bool:
     """Whether the kernel finds a socket that we ask for. Without its module tcp_diag, it never finds any."""
     with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", 0)) as listener:
-        answer = _ask(Endpoint(*listener.getsockname()), NOBODY)
-        return bool(answer) and answer[4] == GET
+        answer = _ask(Endpoint(*listener.getsockname()), NO_PEER)
+        return bool(answer) and answer[NLMSG_TYPE_OFFSET] == SOCK_DIAG_BY_FAMILY
     return False
 
 
@@ -162,10 +176,14 @@ def _ask(own: Endpoint, peer: Endpoint) -> bytes:
     """Ask the kernel about the socket at `own` that is connected to `peer`. Return b"" if it does not answer."""
     ports = own.port.to_bytes(2, "big"), peer.port.to_bytes(2, "big")
     hosts = socket.inet_aton(own.host), socket.inet_aton(peer.host)
-    with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, SOCK_DIAG) as kernel:
-        message = (72, GET, ANSWER_ME, 0, 0, socket.AF_INET, socket.IPPROTO_TCP, 0, 0)
-        kernel.send(ONE_SOCKET.pack(*message, *ports, *hosts, ANY_COOKIE))
-        return kernel.recv(MAX_ANSWER)
+    with (
+        contextlib.suppress(OSError),
+        socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, NETLINK_SOCK_DIAG) as netlink,
+    ):
+        request = INET_DIAG_REQ_V2.pack(socket.AF_INET, socket.IPPROTO_TCP, 0, 0, *ports, *hosts, INET_DIAG_NOCOOKIE)
+        header = NLMSGHDR.pack(NLMSGHDR.size + len(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST | NLM_F_ACK, 0, 0)
+        netlink.send(header + request)
+        return netlink.recv(MAX_ANSWER)
     return b""
 
 
@@ -184,18 +202,18 @@ def own_socket(process: int, port: int) -> int | None:
 
     Return None if it does not belong to this process or one of its descendants.
     """
-    found = _listener(port)
-    try:
-        user = os.stat(f"/proc/{process}").st_uid  # psutil would believe a process that calls itself "Uid: 0 0 0"
+    listener = _listener(port)
+    try:  # psutil reads the user from a text file, and a process could fool it by calling itself "Uid: 0 0 0"
+        user = os.stat(f"/proc/{process}").st_uid
     except OSError:
         return None
-    if found is None:
+    if listener is None:
         return None
     if user != os.getuid():  # we may not inspect this process, but no other server runs as its user
-        is_own = found.user == user
+        is_own = listener.user == user
     else:
-        is_own = any(_has_socket(each, found.inode) for each in system.tree(process))
-    return found.inode if is_own else None
+        is_own = any(_has_socket(each, listener.inode) for each in system.tree(process))
+    return listener.inode if is_own else None
 
 
 def is_right(port: int, expected: int | None) -> bool:
@@ -205,8 +223,8 @@ def is_right(port: int, expected: int | None) -> bool:
 
 def socket_at(port: int) -> int | None:
     """Return the inode of the socket that gets the connections to 127.0.0.1 at this port, or None if there is none."""
-    found = _listener(port)
-    return None if found is None else found.inode
+    listener = _listener(port)
+    return None if listener is None else listener.inode
 
 
 def _listener(port: int) -> tcp_table.Socket | None:
@@ -215,10 +233,17 @@ def _listener(port: int) -> tcp_table.Socket | None:
     This asks the kernel about one socket (man 7 sock_diag). A list of all sockets takes much longer, especially if
     another submission has opened very many. So the table is only read if the kernel does not answer.
     """
-    answer = _ask(Endpoint("127.0.0.1", port), NOBODY) if _kernel_answers() else b""
+    answer = _ask(Endpoint("127.0.0.1", port), NO_PEER) if _kernel_answers() else b""
     if not answer:
-        listening = (each for each in tcp_table.read() if (each.state, each.port) == (LISTENING, port))
-        return next((each for each in listening if each.address in HERE), None)
-    if answer[4] != GET:
+        return _listener_in_table(port)
+    if answer[NLMSG_TYPE_OFFSET] != SOCK_DIAG_BY_FAMILY:
         return None
-    return tcp_table.Socket(HERE[1], port, LISTENING, *struct.unpack_from("=2I", answer, USER_AT))
+    user, inode = struct.unpack_from("=2I", answer, IDIAG_UID_OFFSET)
+    return tcp_table.Socket(LOOPBACK, port, LISTENING, user, inode)
+
+
+def _listener_in_table(port: int) -> tcp_table.Socket | None:
+    for entry in tcp_table.read():
+        if entry.state == LISTENING and entry.port == port and entry.address in (ANY_ADDRESS, LOOPBACK):
+            return entry
+    return None

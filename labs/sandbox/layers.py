@@ -22,8 +22,8 @@ Name = Literal["limits", "privileges", "landlock", "calls", "links", "processes"
 FOUND: Final = "LAB_LAYERS"
 """The environment variable with the layers that were found before any submission ran.
 
-Submissions that run now could make a layer fail in a new test, by using up something that it needs. If a layer fails
-that was found before, then no server is started without it, and the test is repeated later.
+A running submission could use up something that a layer needs, so that a later probe would miss this layer. So the
+layers are probed only once. If one of them fails later, no server is started without it, and the test is repeated.
 """
 PROBE_LIMIT: Final = 60.0
 """The time limit for testing all layers, in seconds. Normally it takes less than one."""
@@ -102,6 +102,6 @@ def probe(results: Path) -> Findings:
     except subprocess.TimeoutExpired:
         raise NoSandbox(f"its check took more than {PROBE_LIMIT:g} s") from None
     except subprocess.CalledProcessError as error:
-        last = error.stderr.decode(errors="replace").strip().rpartition("\n")[2]
-        raise NoSandbox(f"its check failed ({last or error.returncode})") from None
+        last_line = error.stderr.decode(errors="replace").strip().rpartition("\n")[2]
+        raise NoSandbox(f"its check failed ({last_line or error.returncode})") from None
     return msgspec.json.decode(done.stdout, type=Findings)

@@ -18,17 +18,20 @@ _SIZE: Final = re.compile(r"(\d+(?:\.\d+)?) ?([KMGT]iB)?")
 
 def parse_size(text: str) -> int:
     """Parse a number, or a size with a unit: 500, 64MiB, 1.5GiB. Raises `BadUsage`."""
-    parts = _SIZE.fullmatch(text.strip())
-    size = float(parts[1]) * UNITS[parts[2] or ""] if parts else 0.5
-    if size < 1 or size % 1:
-        raise BadUsage(f"{text!r} is not a size. Write a whole number, or a size such as 512MiB or 2GiB.")
-    return int(size)
+    if match := _SIZE.fullmatch(text.strip()):
+        number, unit = match.groups(default="")
+        size = float(number) * UNITS[unit]
+        if size >= 1 and size.is_integer():
+            return int(size)
+    raise BadUsage(f"{text!r} is not a size. Write a whole number, or a size such as 512MiB or 2GiB.")
 
 
 def show_size(size: int) -> str:
     """Format a number of bytes: 1.5 GiB, 700 MiB, 12 KiB."""
-    unit = next((unit for unit in reversed(UNITS) if unit and size >= UNITS[unit]), "")
-    return f"{size / UNITS[unit]:.3g} {unit}" if unit else f"{size} bytes"
+    for unit in reversed(UNITS):
+        if unit and size >= UNITS[unit]:
+            return f"{size / UNITS[unit]:.3g} {unit}"
+    return f"{size} bytes"
 
 
 class Limits(msgspec.Struct, frozen=True):
@@ -57,7 +60,10 @@ class Limits(msgspec.Struct, frozen=True):
         Raises `BadUsage`.
         """
         given: dict[str, int] = {}
-        for item in filter(None, (item.strip() for item in text.split(","))):
+        for item in text.split(","):
+            item = item.strip()
+            if not item:
+                continue
             name, equals, size = (part.strip() for part in item.partition("="))
             if not equals or name not in cls.__struct_fields__:
                 raise BadUsage(

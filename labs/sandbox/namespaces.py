@@ -35,16 +35,27 @@ from labs.sandbox.kernel import (
     unshare,
 )
 
-OF_A_SERVER: Final = CLONE_NEWPID | CLONE_NEWIPC | CLONE_NEWNS | CLONE_NEWUTS
+SERVER_NAMESPACES: Final = CLONE_NEWPID | CLONE_NEWIPC | CLONE_NEWNS | CLONE_NEWUTS
 """The namespaces of each server. When the first process in a PID namespace ends, the kernel kills all others in it."""
 USER, GROUP = os.geteuid(), os.getegid()
 """The user and the group of the harness. A process in a new user namespace cannot ask for them."""
 
 OCTAL: Final = re.compile(rb"\\([0-7]{3})")
+"""In /proc/self/mountinfo, the kernel writes some characters of a path as a backslash and an octal number."""
+MOUNT_POINT_FIELD: Final = 4
+"""The index of the mount point in a line of /proc/self/mountinfo."""
+BYTES_PER_INODE: Final = 4096
+"""Our own file system can hold one file for this many bytes of its size."""
 ST_RELATIME: Final = 4096
-SIOCGIFFLAGS, SIOCSIFFLAGS, IFF_UP = 0x8913, 0x8914, 1
 
-_entered: bool = False
+# The `ioctl` requests that get and set the flags of a network interface, and the flag that turns it on.
+SIOCGIFFLAGS: Final = 0x8913
+SIOCSIFFLAGS: Final = 0x8914
+IFF_UP: Final = 1
+IFREQ: Final = struct.Struct("16sh14x")
+"""The argument of these requests: the name of the interface, and its flags."""
+
+_has_user_namespace: bool = False
 
 
 def enter() -> None:
@@ -53,19 +64,19 @@ def enter() -> None:
     An ordinary user needs a user namespace for this. In it, the process has the same user as before, but may create
     more namespaces. So only the first call creates a user namespace. Raises `OSError`.
     """
-    global _entered
-    if USER == 0 or _entered:
+    global _has_user_namespace
+    if USER == 0 or _has_user_namespace:
         unshare(CLONE_NEWNET)
     else:
         unshare(CLONE_NEWNET | CLONE_NEWUSER)
         keep_user()
-        _entered = True
-    _raise_loopback()
+        _has_user_namespace = True
+    _turn_on_loopback()
 
 
 def fork_server() -> int:
     """Like `os.fork`, but the child has the namespaces of a server. It has to call `keep_user`. Raises `OSError`."""
-    return fork(OF_A_SERVER if USER == 0 else OF_A_SERVER | CLONE_NEWUSER)
+    return fork(SERVER_NAMESPACES if USER == 0 else SERVER_NAMESPACES | CLONE_NEWUSER)
 
 
 def keep_user() -> None:
@@ -84,7 +95,8 @@ def mount_own_disk(folder: Path, size: int) -> None:
     unshare(CLONE_NEWNS)
     mount("none", "/", "none", MS_REC | MS_PRIVATE)
     folder.mkdir(exist_ok=True)
-    mount("tmpfs", str(folder), "tmpfs", MS_NOSUID | MS_NODEV, f"size={size},nr_inodes={size // 4096},mode=700")
+    inodes = size // BYTES_PER_INODE
+    mount("tmpfs", str(folder), "tmpfs", MS_NOSUID | MS_NODEV, f"size={size},nr_inodes={inodes},mode=700")
 
 
 def enter_root(root: str, readable: Iterable[str], writable: Iterable[str], tmp: str = "") -> None:
@@ -106,7 +118,7 @@ def enter_root(root: str, readable: Iterable[str], writable: Iterable[str], tmp:
     except OSError:  # Linux is older than 5.12
         for point in _mounts_below(root):
             _make_read_only(point)
-    mount("none", root, "none", MS_BIND | MS_REMOUNT)  # the root itself needs some more folders
+    mount("none", root, "none", MS_BIND | MS_REMOUNT)  # make the root writable again, to add more folders
     if tmp:
         mount("none", f"{root}/tmp", "none", MS_BIND | MS_REMOUNT | _as_mount_flags(os.statvfs(tmp).f_flag))
     for path in writable:
@@ -132,44 +144,56 @@ def _show(path: str, root: str) -> None:
     except (FileNotFoundError, NotADirectoryError):
         return
     shown = root + path
-    if not os.access(parent := shown.rpartition("/")[0], os.F_OK):
+    parent, _, _ = shown.rpartition("/")
+    if not os.access(parent, os.F_OK):
         os.makedirs(parent)
     if stat.S_ISLNK(mode):
         os.symlink(os.readlink(path), shown)
         return
     if not os.access(shown, os.F_OK):  # it may be inside a folder that is already shown
-        os.mkdir(shown) if stat.S_ISDIR(mode) else os.mknod(shown)
+        if stat.S_ISDIR(mode):
+            os.mkdir(shown)
+        else:
+            os.mknod(shown)
     mount(path, shown, "none", MS_BIND | MS_REC)
 
 
 def _mounts_below(folder: str) -> list[str]:
-    """Return all mount points below a folder. The kernel writes some characters in their names as octal numbers."""
+    """Return all mount points below a folder."""
     lines = Path("/proc/self/mountinfo").read_bytes().removesuffix(b"\n").split(b"\n")
-    points = (OCTAL.sub(lambda code: bytes([int(code[1], 8)]), line.split(b" ")[4]) for line in lines)
-    beginning = os.fsencode(os.path.realpath(folder)) + b"/"
-    return [os.fsdecode(point) for point in points if point.startswith(beginning)]
+    points = [_unescape(line.split(b" ")[MOUNT_POINT_FIELD]) for line in lines]
+    prefix = os.fsencode(os.path.realpath(folder)) + b"/"
+    return [os.fsdecode(point) for point in points if point.startswith(prefix)]
+
+
+def _unescape(path: bytes) -> bytes:
+    """Replace each octal number in a path of /proc/self/mountinfo by its character."""
+    return OCTAL.sub(lambda match: bytes([int(match[1], base=8)]), path)
 
 
 def _make_read_only(point: str) -> None:
     try:
-        kept = os.statvfs(point).f_flag
+        statvfs_flags = os.statvfs(point).f_flag
     except (FileNotFoundError, NotADirectoryError, PermissionError):  # the server cannot reach this mount either
         return
     try:  # an ordinary user must keep the restrictions of the original mount, such as `noexec`, and can only add some
-        mount("none", point, "none", MS_BIND | MS_REMOUNT | MS_RDONLY | _as_mount_flags(kept))
+        mount("none", point, "none", MS_BIND | MS_REMOUNT | MS_RDONLY | _as_mount_flags(statvfs_flags))
     except OSError as error:
         if error.errno != errno.EINVAL:  # with this error, another mount hides this one
             raise
 
 
-def _as_mount_flags(kept: int) -> int:
+def _as_mount_flags(statvfs_flags: int) -> int:
     """Convert the flags of statvfs to flags for mount. Only the flag for relatime differs between the two."""
-    same = kept & (MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC | MS_NOATIME | MS_NODIRATIME)
-    return same | (MS_RELATIME if kept & ST_RELATIME else 0)
+    flags = statvfs_flags & (MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC | MS_NOATIME | MS_NODIRATIME)
+    if statvfs_flags & ST_RELATIME:
+        flags |= MS_RELATIME
+    return flags
 
 
-def _raise_loopback() -> None:
+def _turn_on_loopback() -> None:
+    """Turn on the loopback interface. In a new network, it is off."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
-        request = struct.pack("16sh14x", b"lo", 0)
-        flags = struct.unpack("16sh14x", fcntl.ioctl(any_socket, SIOCGIFFLAGS, request))[1]
-        fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sh14x", b"lo", flags | IFF_UP))
+        answer = fcntl.ioctl(any_socket, SIOCGIFFLAGS, IFREQ.pack(b"lo", 0))
+        _, flags = IFREQ.unpack(answer)
+        fcntl.ioctl(any_socket, SIOCSIFFLAGS, IFREQ.pack(b"lo", flags | IFF_UP))

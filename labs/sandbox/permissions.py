@@ -31,7 +31,7 @@ def close(secret: Iterable[Path]) -> None:
     for path in secret:
         public.update(path.parents)
         try:
-            _take(path, stat.S_IRWXO)
+            _revoke(path, stat.S_IRWXO)
         except OSError as error:
             if all(folder.stat().st_mode & stat.S_IXOTH for folder in path.parents):
                 raise BadUsage(
@@ -40,35 +40,40 @@ def close(secret: Iterable[Path]) -> None:
                 ) from None
     for path in public:
         with contextlib.suppress(OSError):  # nobody can write to it
-            _take(path, stat.S_IWOTH)
+            _revoke(path, stat.S_IWOTH)
 
 
 def make_read_only(folder: Path) -> None:
     """Until this process ends, do not let other users change anything in this folder."""
-    os.umask(os.umask(0o077) | stat.S_IWOTH)  # Python may add compiled modules to it
-    for above, _, names in os.walk(folder.resolve()):
-        for path in (above, *(os.path.join(above, name) for name in names)):
+    umask = os.umask(0o077)  # the only way to read the umask is to set it
+    os.umask(umask | stat.S_IWOTH)  # Python may add compiled modules to the folder
+    for parent, _, names in os.walk(folder.resolve()):
+        for path in (parent, *(os.path.join(parent, name) for name in names)):
             with contextlib.suppress(OSError):  # nobody can write to it
                 if os.lstat(path).st_mode & stat.S_IWOTH:
-                    _take(Path(path), stat.S_IWOTH)
+                    _revoke(Path(path), stat.S_IWOTH)
 
 
 def hide(folder: Path) -> None:
     """Until this process ends, do not let other users enter this folder, if its permissions can be changed."""
     with contextlib.suppress(OSError):
-        _take(folder.resolve(), stat.S_IRWXO)
+        _revoke(folder.resolve(), stat.S_IRWXO)
 
 
-def _take(path: Path, rights: int) -> None:
+def _revoke(path: Path, rights: int) -> None:
+    """Remove these rights from a file or folder until this process ends."""
     with _opened(path) as file:
-        if file is not None and (mode := stat.S_IMODE(os.fstat(file).st_mode)) & rights:
+        if file is None:
+            return
+        mode = stat.S_IMODE(os.fstat(file).st_mode)
+        if mode & rights:
             os.fchmod(file, mode & ~rights)
-            atexit.register(_give_back, path, mode)
+            atexit.register(_restore, path, mode)
             if os.fstat(file).st_mode & rights:
                 raise OSError(errno.ENOTSUP, "its file system ignores chmod")
 
 
-def _give_back(path: Path, mode: int) -> None:
+def _restore(path: Path, mode: int) -> None:
     with contextlib.suppress(OSError), _opened(path) as file:
         if file is not None:
             os.fchmod(file, mode)

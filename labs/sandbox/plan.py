@@ -39,8 +39,21 @@ SYSTEM: Final = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32",
 PRIVATE: Final = ("/usr/src", "/usr/tmp")
 """Folders in `SYSTEM` that no program needs, and in which people keep their own files. Some are links."""
 SETTINGS: Final = (
-    *("ld.so.cache", "ld.so.conf", "ld.so.conf.d", "localtime", "timezone", "hosts", "host.conf", "nsswitch.conf"),
-    *("resolv.conf", "ssl/certs", "ssl/openssl.cnf", "passwd", "group", "alternatives", "locale.alias"),
+    "ld.so.cache",
+    "ld.so.conf",
+    "ld.so.conf.d",
+    "localtime",
+    "timezone",
+    "hosts",
+    "host.conf",
+    "nsswitch.conf",
+    "resolv.conf",
+    "ssl/certs",
+    "ssl/openssl.cnf",
+    "passwd",
+    "group",
+    "alternatives",
+    "locale.alias",
 )
 """Files in /etc that programs read, and that contain no secrets."""
 JAVA_SETTINGS: Final = ("java*", "crypto-policies")
@@ -48,6 +61,7 @@ JAVA_SETTINGS: Final = ("java*", "crypto-policies")
 LIBRARIES: Final = ("lib", "lib64", "libexec", "conf")
 """A program in a folder `bin` may need files from these folders, which are next to `bin`."""
 HARMLESS: Final = ("PATH", "LANG", "LANGUAGE", "TZ", "TERM", "PYTHONIOENCODING", "PYTHONUTF8", "LAB_LOOP")
+"""The environment variables that a submission may see, besides those that begin with LC_."""
 
 
 _COPIED: Final = re.compile(r'/[^\s"]{0,300}-cell-[^/\s"]{1,40}/(?:code-\d+|borrowed|build/code)/')
@@ -80,16 +94,17 @@ class Sandbox(msgspec.Struct, frozen=True):
 
         Raises `BadUsage` if servers could change the results.
         """
-        there = next(folder for folder in (results, *results.absolute().parents) if folder.is_dir())
-        findings = layers.probe(there)
+        candidates = (results, *results.absolute().parents)
+        existing = next(folder for folder in candidates if folder.is_dir())
+        findings = layers.probe(existing)
         if findings.exposed:
-            found = {layer.name: layer for layer in findings.layers}
-            if found["user"].works:
-                raise BadUsage(f"Every user can write to {there}. Choose another folder for the results.")
+            by_name = {layer.name: layer for layer in findings.layers}
+            if by_name["user"].works:
+                raise BadUsage(f"Every user can write to {existing}. Choose another folder for the results.")
             raise BadUsage(
-                f"A submission could change its results in {there}, because no layer of the sandbox prevents it. Run "
-                f"this as root, or on a Linux with Landlock. (Landlock: {found['landlock'].found}; other users: "
-                f"{found['user'].found})"
+                f"A submission could change its results in {existing}, because no layer of the sandbox prevents it. "
+                f"Run this as root, or on a Linux with Landlock. (Landlock: {by_name['landlock'].found}; other users: "
+                f"{by_name['user'].found})"
             )
         return cls(findings.layers, limits, lends, str(results.absolute()), _of_other_labs(course))
 
@@ -138,28 +153,33 @@ class Sandbox(msgspec.Struct, frozen=True):
         The paths must be resolved already, because a student could put a link in the place of a submission.
         """
         if self.has("user") and not self.has("landlock"):
-            allowed = list(readable(self.other_labs))
-            ours = [
-                path.resolve()
-                for path in packages_folder().iterdir()
-                if not any(path.is_relative_to(each) or each.is_relative_to(path) for each in allowed)
-            ]
-            needed = [path.resolve() for path in (*allowed, Path(tempfile.gettempdir()))]
-            ours += [part for path in self.other_labs for part in _without(Path(path), needed)]
-            permissions.close([*ours, *secret])
+            permissions.close([*self._own_files(), *secret])
             for code in (packages_folder() / "common", Path(sys.prefix), Path(sysconfig.get_path("stdlib"))):
                 permissions.make_read_only(code)  # root runs this code, too
         elif self.has("user") and not self.has("processes") and self.results:
             permissions.hide(Path(self.results))  # Landlock does not hide which files exist, and how large they are
+
+    def _own_files(self) -> list[Path]:
+        """Return the files and folders of the harness and of the labs that no server needs."""
+        allowed = list(readable(self.other_labs))
+        ours = []
+        for path in packages_folder().iterdir():
+            is_needed = is_inside(path, allowed) or _contains_any(path, allowed)
+            if not is_needed:
+                ours.append(path.resolve())
+        needed = [path.resolve() for path in (*allowed, Path(tempfile.gettempdir()))]
+        for folder in self.other_labs:
+            ours += _without(Path(folder), needed)
+        return ours
 
     def check_secret(self, *secret: Path) -> None:
         """Raise `BadUsage` if one of these resolved paths is in a folder that every server may read."""
         if self.has("landlock") or not self.has("user"):  # otherwise, `close_files` protects them
             allowed = [folder.resolve() for folder in readable(self.other_labs)]
             for path in secret:
-                folder = next(filter(path.is_relative_to, allowed), None)
-                if folder is not None:
-                    raise BadUsage(f"Every submission can read {folder}, so it could also read {path}. Move that.")
+                for folder in allowed:
+                    if path.is_relative_to(folder):
+                        raise BadUsage(f"Every submission can read {folder}, so it could also read {path}. Move that.")
 
     def plan(
         self, course: Course, package: str, folders: Sequence[Path], command: SubmissionCommand | None
@@ -169,28 +189,38 @@ class Sandbox(msgspec.Struct, frozen=True):
         The keeper looks for packages in `folders` first. If there is a `command`, the keeper starts servers with it.
         """
         labs = course.used_labs(package) if command is None else []
-        lent = [lab.solution / lab.package for lab in lent_labs(course, package, folders, self.lends)] if labs else []
-        solutions = [str(folder) for folder in lent if folder.is_dir()]
-        messages = [str(file) for lab in reversed(labs) if (file := lab.file(lab.messages))]
-        paths = self._readable(command and [*_program(command.words[0]), *map(Path, command.readable)])
+        lent = lent_labs(course, package, folders, self.lends) if labs else []
+        lent_packages = [lab.solution / lab.package for lab in lent]
+        solutions = [str(folder) for folder in lent_packages if folder.is_dir()]
+        message_files = [lab.file(lab.messages) for lab in reversed(labs)]
+        messages = [str(file) for file in message_files if file]
+        program = None
+        if command is not None:
+            program = _program(command.words[0]) + [Path(path) for path in command.readable]
+        paths = self._readable(program)
         return SandboxSettings(self._active, self.limits, paths, solutions, messages, course.borrows(package))
 
     def plan_for_build(self, toolchains: Iterable[str]) -> SandboxSettings:
         """Return the settings for a build that needs these files."""
-        return SandboxSettings(self._active, self.limits, self._readable([*map(Path, toolchains)]), [], builds=True)
+        paths = self._readable([Path(path) for path in toolchains])
+        return SandboxSettings(self._active, self.limits, paths, solutions=[], builds=True)
 
     @property
     def _active(self) -> list[Name]:
         return [layer.name for layer in self.layers if layer.works]
 
     def _readable(self, program: list[Path] | None) -> list[str]:
-        """Return the files and folders that a process may read: a server in Python, or a program with these files."""
+        """Return the files and folders that a process may read.
+
+        `program` are the files of its program. It is None for a server in Python.
+        """
         paths = list(readable(self.other_labs))
-        java = (folder for pattern in JAVA_SETTINGS for folder in Path("/etc").glob(pattern))
-        for path in [] if program is None else _without_ours(sorted([*program, *java]), self.other_labs):
-            if not any(path.is_relative_to(each) for each in paths):
-                paths.append(path)
-        return [*map(str, paths)]
+        if program is not None:
+            java = [folder for pattern in JAVA_SETTINGS for folder in Path("/etc").glob(pattern)]
+            for path in _without_ours(sorted(program + java), self.other_labs):
+                if not is_inside(path, paths):
+                    paths.append(path)
+        return [str(path) for path in paths]
 
     def has(self, name: Name) -> bool:
         """Whether a layer is active."""
@@ -237,13 +267,23 @@ def readable(other_labs: Iterable[str] = ()) -> Iterator[Path]:
     yield from _without_ours([*programs, *settings, packages_folder() / "common"], other_labs)
 
 
+def is_inside(path: Path, folders: Iterable[Path | str]) -> bool:
+    """Whether `path` is one of these folders, or lies below one."""
+    return any(path.is_relative_to(folder) for folder in folders)
+
+
+def _contains_any(folder: Path, paths: Iterable[Path]) -> bool:
+    """Whether one of these paths is `folder`, or lies below it."""
+    return any(path.is_relative_to(folder) for path in paths)
+
+
 def _of_other_labs(course: Course) -> tuple[str, ...]:
-    labs = [lab for lab in course.labs if not is_built_in(lab)]
-    return tuple(
-        str(path.resolve())
-        for lab in labs
-        for path in (lab.folder, lab.tests, lab.mistakes, lab.solution / lab.package)
-    )
+    """Return the folders for `Sandbox.other_labs`."""
+    folders = []
+    for lab in course.labs:
+        if not is_built_in(lab):
+            folders += [lab.folder, lab.tests, lab.mistakes, lab.solution / lab.package]
+    return tuple(str(folder.resolve()) for folder in folders)
 
 
 def _without_ours(paths: Iterable[Path], other_labs: Iterable[str]) -> Iterator[Path]:
@@ -252,13 +292,7 @@ def _without_ours(paths: Iterable[Path], other_labs: Iterable[str]) -> Iterator[
     If the harness was installed by pip, they are in the same folder as other packages. In a checkout, everything is
     hidden except `common` and Python.
     """
-    code = packages_folder().resolve()
-    hidden = [
-        path
-        for path in code.iterdir()
-        if path.name.startswith(("lab", "tests"))
-        or (is_checkout() and path.name != "common" and not Path(sys.prefix).resolve().is_relative_to(path))
-    ]
+    hidden = [path for path in packages_folder().resolve().iterdir() if _is_ours(path)]
     hidden += [Path(folder).resolve() for folder in PRIVATE]
     hidden += map(Path, other_labs)
     hidden += Path(sys.base_prefix).resolve().glob("envs")  # conda's other environments may have the reference solution
@@ -267,17 +301,31 @@ def _without_ours(paths: Iterable[Path], other_labs: Iterable[str]) -> Iterator[
             yield from _without(path, hidden)
 
 
+def _is_ours(path: Path) -> bool:
+    """Whether this file or folder in the folder of our packages must be hidden from servers."""
+    if path.name.startswith(("lab", "tests")):
+        return True
+    if not is_checkout() or path.name == "common":
+        return False
+    contains_python = Path(sys.prefix).resolve().is_relative_to(path)
+    return not contains_python
+
+
 def _without(path: Path, hidden: list[Path]) -> Iterator[Path]:
     """Yield `path`. If something inside it is hidden, yield everything else inside it instead.
 
     `path` can be a link. For example, `lib64` in a virtual environment leads to `lib`.
     """
     real = path.resolve()
-    if not any(each.is_relative_to(real) for each in hidden):
+    if not _contains_any(real, hidden):
         yield path
-    elif real not in hidden and not (path.is_symlink() and path.parent.resolve().is_relative_to(real)):
-        for part in path.iterdir():
-            yield from _without(part, hidden)
+        return
+    if real in hidden:
+        return
+    if path.is_symlink() and path.parent.resolve().is_relative_to(real):
+        return  # the link leads to a folder above it, so following it would never end
+    for part in path.iterdir():
+        yield from _without(part, hidden)
 
 
 def _program(name: str) -> list[Path]:
@@ -286,11 +334,14 @@ def _program(name: str) -> list[Path]:
     If the program is in a folder `bin`, its libraries are in other folders next to `bin`. Only folders with the usual
     names are returned, because private files of the user may also be there.
     """
-    found = None if "/" in name else shutil.which(name)
-    if found is None:
+    file = None if "/" in name else shutil.which(name)
+    if file is None:
         return []
-    program = Path(found).resolve()
-    return [program, *(program.parents[1] / name for name in LIBRARIES if program.parent.name == "bin")]
+    program = Path(file).resolve()
+    if program.parent.name != "bin":
+        return [program]
+    prefix = program.parent.parent
+    return [program] + [prefix / folder for folder in LIBRARIES]
 
 
 def harmless() -> dict[str, str]:

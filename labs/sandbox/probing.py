@@ -36,7 +36,7 @@ PATIENCE: Final = 10.0
 """The time limit for one test, in seconds. Normally it takes milliseconds."""
 POLL: Final = 0.005
 """Seconds between two checks for the answer."""
-MOST_SAID: Final = 10_000
+MAX_ANSWER: Final = 10_000
 """The maximum length of the answer, in bytes."""
 
 
@@ -73,14 +73,19 @@ def _landlock(outside: Outside) -> str:
     with contextlib.suppress(OSError):
         outside.forbidden.read_text()
         raise Missing("a process could read a file that it may not read")
-    found = landlock.version()
-    return f"version {found}" + ("" if found >= landlock.SCOPED_SINCE else ": files only, signals are not held back")
+    version = landlock.version()
+    if version >= landlock.SCOPED_SINCE:
+        return f"version {version}"
+    return f"version {version}: files only, signals are not held back"
 
 
 def _user(outside: Outside) -> str:
     for path in outside.readable:
         try:
-            os.listdir(path) if path.is_dir() else path.read_bytes()
+            if path.is_dir():
+                os.listdir(path)
+            else:
+                path.read_bytes()
         except PermissionError:
             raise Missing(f"other users cannot read {path}") from None
     return "a user of its own for each server"
@@ -121,7 +126,8 @@ CHECKS: Final[dict[Name, Callable[[Outside], str]]] = {
 
 def _writes(outside: Outside) -> str:
     """Return "yes" if the process can change the file or replace it."""
-    file, aside = outside.forbidden, outside.forbidden.with_suffix(".aside")
+    file = outside.forbidden
+    aside = file.with_suffix(".aside")
     with contextlib.suppress(OSError):
         file.open("a").close()
         return "yes"
@@ -132,12 +138,12 @@ def _writes(outside: Outside) -> str:
     return "no"
 
 
-def _act(checks: list[Callable[[Outside], str]], outside: Outside) -> NoReturn:
+def _run_checks(checks: list[Callable[[Outside], str]], outside: Outside) -> NoReturn:
     """Listen on a port and run the checks, in the confined process. Print the port and the last check's result."""
     try:
         server = socket.create_server(("127.0.0.1", 0))
-        found = [check(outside) for check in checks]
-        answer = {"port": server.getsockname()[1], "found": found[-1]}
+        details = [check(outside) for check in checks]
+        answer = {"port": server.getsockname()[1], "found": details[-1]}
     except (Missing, OSError) as error:
         answer = {"missing": str(error)}
     print(json.dumps(answer), flush=True)
@@ -152,17 +158,19 @@ def _confined(names: list[Name], checks: list[Callable[[Outside], str]], outside
     """Return the result of the last check in a process with these layers. Raises `Missing` and `OSError`."""
     if "user" in names and os.geteuid() != 0:
         raise Missing("only root can run servers as other users")
-    cell = SandboxCell(SandboxSettings(names, LIMITS, [*map(str, outside.readable)], []), [])
+    settings = SandboxSettings(names, LIMITS, [str(path) for path in outside.readable], solutions=[])
+    cell = SandboxCell(settings, folders=[])
     try:
-        folder, log = cell.make_folder(cell.home / "server"), cell.home / "log"
-        started = cell.start(folder, log, partial(_act, checks, outside))
+        folder = cell.make_folder(cell.home / "server")
+        log = cell.home / "log"
+        started = cell.start(folder, log, partial(_run_checks, checks, outside))
         try:
             answer = _answer(started, log)
             if "missing" in answer:
                 raise Missing(answer["missing"])
             if gate.own_socket(started.pid, answer["port"]) is None:
                 raise Missing("the harness cannot see where such a process listens")
-            files.write(folder / "link", "")
+            files.write(folder / "link", "")  # the harness must be able to write a server's links
             return str(answer["found"])
         finally:
             with contextlib.suppress(ProcessLookupError, ChildProcessError):  # the process may have ended by itself
@@ -179,15 +187,22 @@ def _answer(started: Started, log: Path) -> dict[str, Any]:
     """
     deadline = time.monotonic() + PATIENCE
     while time.monotonic() < deadline:
-        said = files.read(log, MOST_SAID)
-        if said.endswith(b"\n"):
-            return cast(dict[str, Any], json.loads(said))
-        if os.waitpid(started.pid, os.WNOHANG)[0]:
+        output = files.read(log, MAX_ANSWER)
+        if output.endswith(b"\n"):
+            return cast(dict[str, Any], json.loads(output))
+        ended, _ = os.waitpid(started.pid, os.WNOHANG)
+        if ended:
             raise Missing("it ended the process")
         listeners = [] if started.listener is None else [started.listener]
-        if select.select(listeners, [], [], POLL)[0] and (attempt := seccomp.receive(listeners[0])):
-            seccomp.perform(listeners[0], started.pid, attempt, lambda *address: socket.create_connection(address), [])
+        ready, _, _ = select.select(listeners, [], [], POLL)
+        for listener in ready:
+            if pending := seccomp.receive(listener):
+                seccomp.perform(listener, started.pid, pending, _connect, epolls=[])
     raise Missing("it stopped the process")
+
+
+def _connect(host: str, port: int) -> socket.socket:
+    return socket.create_connection((host, port))
 
 
 def _network() -> str:
@@ -221,16 +236,22 @@ def find(results: Path) -> Findings:
     system.become_subreaper()
     os.environ["LAB_RUN"] = f"probing-{os.getpid()}"
     layers = [_layer("network", _network)]
-    with tempfile.NamedTemporaryFile(dir=results, prefix=".lab-") as file, socket.create_server(("127.0.0.1", 0)) as to:
+    with (
+        tempfile.NamedTemporaryFile(dir=results, prefix=".lab-") as file,
+        socket.create_server(("127.0.0.1", 0)) as server,
+    ):
         os.chmod(file.name, 0o644)
-        outside = Outside(list(readable()), Path(file.name), to.getsockname()[1])
-        names: list[Name] = []
+        _, port = server.getsockname()
+        outside = Outside(list(readable()), Path(file.name), port)
+        working: list[Name] = []
         for name in CHECKS:
-            tried = [*names, name]
-            layers.append(_layer(name, partial(_confined, tried, [CHECKS[each] for each in tried], outside)))
-            if layers[-1].works:
-                names = tried
-        return Findings(layers, exposed=_confined(names, [_writes], outside) == "yes")
+            tried = [*working, name]
+            checks = [CHECKS[each] for each in tried]
+            layer = _layer(name, partial(_confined, tried, checks, outside))
+            layers.append(layer)
+            if layer.works:
+                working = tried
+        return Findings(layers, exposed=_confined(working, [_writes], outside) == "yes")
 
 
 def _layer(name: Name, attempt: Callable[[], str]) -> Layer:
@@ -241,4 +262,5 @@ def _layer(name: Name, attempt: Callable[[], str]) -> Layer:
 
 
 if __name__ == "__main__":
-    sys.stdout.buffer.write(msgspec.json.encode(find(Path(sys.argv[1]))))
+    findings = find(Path(sys.argv[1]))
+    sys.stdout.buffer.write(msgspec.json.encode(findings))

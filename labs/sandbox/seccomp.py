@@ -19,8 +19,8 @@ the harness makes a connection of its own, and puts it in the place of the serve
 own `connect` continue, because the server could change the address in its memory after the harness has read it. And it
 never connects the server's own socket, because the server could use or change that one at the same time.
 
-The same with each `socketpair`: many programs need it, for example asyncio. But it makes local sockets, and a server
-could hide open files from us in messages between them. So the harness makes two TCP sockets instead.
+Each `socketpair` waits for the harness, too. Many programs need this call, for example asyncio. But it makes local
+sockets, and a server could hide open files from us in messages between them. So the harness makes two TCP sockets.
 
 The harness also makes each epoll, and keeps it. Otherwise, a server could close an epoll while a thread waits for it.
 The epoll would then go on watching files, and we could not count them.
@@ -47,81 +47,191 @@ from typing import BinaryIO, Final, NamedTuple
 from labs.sandbox import kernel, system_calls
 from labs.sandbox.foreign import ForeignSocket
 
-SET_MODE_FILTER: Final = 1
-NEW_LISTENER: Final = 1 << 3
-WAIT_KILLABLE: Final = 1 << 5
+# The arguments of the system call `seccomp`, from linux/seccomp.h.
+SECCOMP_SET_MODE_FILTER: Final = 1
+SECCOMP_FILTER_FLAG_NEW_LISTENER: Final = 1 << 3
+SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV: Final = 1 << 5
 """While a process waits for the harness, only signals that kill it can interrupt it."""
 
-RECEIVE, ANSWER, IS_VALID, ADD_FILE = 0xC0502100, 0xC0182101, 0x40082102, 0x40182103
-"""The ioctl requests for the listener: receive a message, answer it, check whether it is still valid, and give the
-process an open file."""
-ADDED: Final = struct.Struct("=QIIII")
-"""The request that gives the process an open file: id, flags, our descriptor, the new one, and the new one's flags."""
-REPLACE: Final = 1
-"""With this flag, the process gets the file in the place of another one."""
-NOTICE: Final = struct.Struct("=QIIiIQ6Q")
+# The results of a filter.
+SECCOMP_RET_ALLOW: Final = 0x7FFF0000
+SECCOMP_RET_KILL_PROCESS: Final = 0x80000000
+SECCOMP_RET_ERRNO: Final = 0x00050000
+"""The call fails. The low 16 bits of the result are the number of the error."""
+SECCOMP_RET_USER_NOTIF: Final = 0x7FC00000
+"""The call waits until the harness answers it through the listener."""
+
+# The `ioctl` requests for the listener, and their arguments.
+SECCOMP_IOCTL_NOTIF_RECV: Final = 0xC0502100
+SECCOMP_IOCTL_NOTIF_SEND: Final = 0xC0182101
+SECCOMP_IOCTL_NOTIF_ID_VALID: Final = 0x40082102
+SECCOMP_IOCTL_NOTIF_ADDFD: Final = 0x40182103
+SECCOMP_NOTIF: Final = struct.Struct("=QIIiIQ6Q")
 """The message about a system call: id, pid, flags, number of the call, architecture, instruction pointer, arguments."""
+SECCOMP_NOTIF_RESP: Final = struct.Struct("=QqiI")
+"""The answer to a system call: id, result, negated error, flags."""
+SECCOMP_NOTIF_ADDFD: Final = struct.Struct("=QIIII")
+"""The request that gives the process an open file: id, flags, our descriptor, the new one, and the new one's flags."""
+SECCOMP_ADDFD_FLAG_SETFD: Final = 1
+"""With this flag, the process gets the file in the place of another one."""
 
-ALLOW, KILL, REFUSE, ASK = 0x7FFF0000, 0x80000000, 0x00050000, 0x7FC00000
-"""The possible results of a filter. The number of the error is added to `REFUSE`."""
-LOAD, JUMP_IF_EQUAL, JUMP_IF_GREATER, JUMP_IF_ANY_BIT, AND, RETURN = 0x20, 0x15, 0x25, 0x45, 0x54, 0x06
-NUMBER_AT, ARCHITECTURE_AT, ARGUMENTS_AT = 0, 4, 16
+# The input of a filter is a `struct seccomp_data`. These are the positions of its fields, in bytes.
+NR_OFFSET: Final = 0
+ARCH_OFFSET: Final = 4
+ARGS_OFFSET: Final = 16
+ARGUMENT_SIZE: Final = 8
 
-NOT_FOR_THREADS: Final = 0xFE82F000
-"""The flags of `clone` that no usual thread needs. They create namespaces, for example. With CLONE_VFORK, a thread
-could wait in the kernel for as long as it likes, and keep a signal that should pause the server."""
-THREAD: Final = 0x00010000 | 0x00000400
+# The values of the field `arch`, from linux/audit.h.
+AUDIT_ARCH_X86_64: Final = 0xC000003E
+AUDIT_ARCH_AARCH64: Final = 0xC00000B7
+ARCHITECTURES: Final = {"x86_64": AUDIT_ARCH_X86_64, "aarch64": AUDIT_ARCH_AARCH64}
+
+# A filter is written in classic BPF. These are the parts of its operation codes, from linux/bpf_common.h.
+BPF_LD: Final = 0x00
+BPF_ALU: Final = 0x04
+BPF_JMP: Final = 0x05
+BPF_RET: Final = 0x06
+BPF_W: Final = 0x00
+BPF_ABS: Final = 0x20
+BPF_AND: Final = 0x50
+BPF_JEQ: Final = 0x10
+BPF_JGT: Final = 0x20
+BPF_JSET: Final = 0x40
+BPF_K: Final = 0x00
+
+# The operations that our filters use. `LOAD` reads 32 bits of the input, and the jumps and `AND` work on these bits.
+LOAD: Final = BPF_LD | BPF_W | BPF_ABS
+JUMP_IF_EQUAL: Final = BPF_JMP | BPF_JEQ | BPF_K
+JUMP_IF_GREATER: Final = BPF_JMP | BPF_JGT | BPF_K
+JUMP_IF_ANY_BIT: Final = BPF_JMP | BPF_JSET | BPF_K
+AND: Final = BPF_ALU | BPF_AND | BPF_K
+RETURN: Final = BPF_RET | BPF_K
+SOCK_FILTER: Final = struct.Struct("=HBBI")
+"""One instruction: its operation, how far it jumps if true and if false, and its value."""
+ALL_BITS: Final = 0xFFFFFFFF
+
+SOCKADDR_STORAGE_SIZE: Final = 128
+"""The size of the longest address of a socket, in bytes."""
+
+NEW_NAMESPACES: Final = (
+    kernel.CLONE_NEWNS
+    | kernel.CLONE_NEWCGROUP
+    | kernel.CLONE_NEWUTS
+    | kernel.CLONE_NEWIPC
+    | kernel.CLONE_NEWUSER
+    | kernel.CLONE_NEWPID
+    | kernel.CLONE_NEWNET
+)
+"""The flags of `clone` that create a namespace."""
+NOT_FOR_THREADS: Final = (
+    NEW_NAMESPACES
+    | kernel.CLONE_PIDFD
+    | kernel.CLONE_PTRACE
+    | kernel.CLONE_VFORK
+    | kernel.CLONE_PARENT
+    | kernel.CLONE_UNTRACED
+    | kernel.CLONE_IO
+)
+"""The flags of `clone` that no usual thread needs. With CLONE_VFORK, a thread could wait in the kernel for as long as
+it likes, and hold back a signal that should pause the server."""
+THREAD: Final = kernel.CLONE_THREAD | kernel.CLONE_FILES
 """These flags of `clone` create a thread, not a process, and let it share the table of open files. With a table of its
 own, a thread could hide files from us."""
-OWN_FILES: Final = 2
-"""With this flag, the call `close_range` also gives a thread its own table of open files."""
-SHARED_WITHOUT_FILE: Final = 0x21
-"""With these flags of `mmap`, MAP_SHARED and MAP_ANONYMOUS, a process can share memory with its children. Servers have
-no children, so they do not need this. And we could not measure it: all the memory stays in use even if the server
-unmaps everything but one page."""
-WAY_TO_OPEN: Final = os.O_ACCMODE | os.O_TRUNC
-DIRECT: Final = getattr(os, "O_DIRECT", 0)
-PAST_THE_CACHE: Final = DIRECT | os.O_SYNC
-"""With these flags, each `write` waits for the disk."""
-WAYS_TO_OPEN: Final = (os.O_RDONLY, os.O_WRONLY, os.O_RDWR, os.O_WRONLY | os.O_TRUNC, os.O_RDWR | os.O_TRUNC)
+
+OPEN_MODE_MASK: Final = os.O_ACCMODE | os.O_TRUNC
+OPEN_MODES: Final = (os.O_RDONLY, os.O_WRONLY, os.O_RDWR, os.O_WRONLY | os.O_TRUNC, os.O_RDWR | os.O_TRUNC)
 """How `open` may open a file. Before version 3, Landlock lets a server empty each file that it may read, by opening it
 with O_RDONLY and O_TRUNC."""
-FILE_COMMANDS: Final = (0, 1, 2, 3, 4, 1030)
+O_DIRECT: Final = getattr(os, "O_DIRECT", 0)
+PAST_THE_CACHE: Final = O_DIRECT | os.O_SYNC
+"""With these flags, each `write` waits for the disk."""
+FILE_COMMANDS: Final = (
+    kernel.F_DUPFD,
+    kernel.F_GETFD,
+    kernel.F_SETFD,
+    kernel.F_GETFL,
+    kernel.F_SETFL,
+    kernel.F_DUPFD_CLOEXEC,
+)
 """The allowed commands of `fcntl`: duplicate a descriptor, and read or change its flags. Others lock files, watch
 folders, or send signals to other processes."""
-DEVICE_REQUESTS: Final = (0x5401, 0x802C542A, 0x5413, 0x541B, 0x5421, 0x5450, 0x5451)
-"""The allowed requests of `ioctl`: is this a terminal, how large is it, how many bytes can be read, and do calls wait.
-Others reserve disk space, or send signals to other processes."""
-PROCESS_OPTIONS: Final = (2, 3, 15, 16, 21, 23, 29, 38, 39)
-"""The allowed options of `prctl`, such as the name of a thread. With others, a process could hide from us, or
-outlive its keeper."""
-SOCKET_OPTIONS: Final = (6, 7, 8, 9, 12, 18, 20, 21)
-"""The allowed options of all sockets, such as SO_KEEPALIVE."""
-TCP_OPTIONS: Final = (1, 2, 3, 4, 5, 6, 9, 12, 13)
-"""The allowed options of TCP, such as TCP_NODELAY. With TCP_FASTOPEN_CONNECT, `connect` would only seem to work: the
-first data opens the connection, and by then another server could listen at the port. With TCP_USER_TIMEOUT or
-TCP_LINGER2, a closed connection could occupy its port long after the end of the server."""
-ADVICE: Final = (0, 1, 2, 4, 8, 14, 15)
+DEVICE_REQUESTS: Final = (
+    kernel.TCGETS,  # is this a terminal?
+    kernel.TCGETS2,
+    kernel.TIOCGWINSZ,  # how large is the terminal?
+    kernel.FIONREAD,  # how many bytes can be read?
+    kernel.FIONBIO,  # set whether calls wait
+    kernel.FIONCLEX,  # set whether `exec` closes the descriptor
+    kernel.FIOCLEX,
+)
+"""The allowed requests of `ioctl`. Others reserve disk space, or send signals to other processes."""
+PROCESS_OPTIONS: Final = (
+    kernel.PR_GET_PDEATHSIG,
+    kernel.PR_GET_DUMPABLE,
+    kernel.PR_SET_NAME,
+    kernel.PR_GET_NAME,
+    kernel.PR_GET_SECCOMP,
+    kernel.PR_CAPBSET_READ,
+    kernel.PR_SET_TIMERSLACK,
+    kernel.PR_SET_NO_NEW_PRIVS,
+    kernel.PR_GET_NO_NEW_PRIVS,
+)
+"""The allowed options of `prctl`. With others, a process could hide from us, or outlive its keeper."""
+SOCKET_OPTIONS: Final = (
+    kernel.SO_BROADCAST,
+    kernel.SO_SNDBUF,
+    kernel.SO_RCVBUF,
+    kernel.SO_KEEPALIVE,
+    kernel.SO_PRIORITY,
+    kernel.SO_RCVLOWAT,
+    kernel.SO_RCVTIMEO,
+    kernel.SO_SNDTIMEO,
+)
+"""The allowed options of all sockets."""
+TCP_OPTIONS: Final = (
+    kernel.TCP_NODELAY,
+    kernel.TCP_MAXSEG,
+    kernel.TCP_CORK,
+    kernel.TCP_KEEPIDLE,
+    kernel.TCP_KEEPINTVL,
+    kernel.TCP_KEEPCNT,
+    kernel.TCP_DEFER_ACCEPT,
+    kernel.TCP_QUICKACK,
+    kernel.TCP_CONGESTION,
+)
+"""The allowed options of TCP. With TCP_FASTOPEN_CONNECT, `connect` would only seem to work: the first data opens the
+connection, and by then another server could listen at the port. With TCP_USER_TIMEOUT or TCP_LINGER2, a closed
+connection could occupy its port long after the end of the server."""
+
+ADVICE: Final = (
+    kernel.MADV_NORMAL,
+    kernel.MADV_RANDOM,
+    kernel.MADV_SEQUENTIAL,
+    kernel.MADV_DONTNEED,
+    kernel.MADV_FREE,
+    kernel.MADV_HUGEPAGE,
+    kernel.MADV_NOHUGEPAGE,
+)
 """The allowed values for `madvise`. With others, a server can keep its memory map locked for seconds. Meanwhile, we can
 neither read the address in a `connect` nor measure the server."""
-POPULATE: Final = 0xA000
-"""With these flags of `mmap`, MAP_LOCKED and MAP_POPULATE, the same is possible."""
-GROWS_DOWN: Final = 0x100
-"""With this flag of `mmap`, the memory is a stack, and the kernel's limit for data does not apply to it."""
-HUGE_PAGES: Final = 0x40000
-"""With this flag of `mmap`, the memory comes from a reserve of the machine, and our measurements would miss it."""
-MSG_FASTOPEN: Final = 0x20000000
-"""With this flag, sending data also opens the connection."""
+SHARED_WITHOUT_FILE: Final = kernel.MAP_SHARED | kernel.MAP_ANONYMOUS
+"""With both of these flags of `mmap`, a process can share memory with its children. Servers have no children, so they
+do not need this. And we could not measure it: all the memory stays in use even if the server unmaps everything but one
+page."""
+REFUSED_MAP_FLAGS: Final = (
+    kernel.MAP_LOCKED  # with this flag or the next, a server can keep its memory map locked for seconds
+    | kernel.MAP_POPULATE
+    | kernel.MAP_GROWSDOWN  # the memory is a stack, and the kernel's limit for data does not apply to it
+    | kernel.MAP_HUGETLB  # the memory comes from a reserve of the machine, and our measurements would miss it
+)
+
 MOST_POLLED: Final = 128
 """How many files `poll` and `select` may wait for. While a thread waits, these files stay open even if the server
 closes their descriptors. So each thread could hide them, with their buffers. `epoll` does not keep files open."""
 MOST_EPOLLS: Final = 50
 """How many epolls a server may make in its life. Most programs make one."""
-TYPE_OF_SOCKET: Final = 0xF
 ASKED: Final = ("connect", "socketpair", "epoll_create", "epoll_create1")
 """The calls that wait for the harness."""
-
-ARCHITECTURES: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
 
 
 Connect = Callable[[str, int], AbstractContextManager[socket.socket]]
@@ -134,56 +244,62 @@ class _FilterProgram(ctypes.Structure):
 
 def step(code: int, value: int, if_true: int = 0, if_false: int = 0) -> bytes:
     """Encode one instruction. `if_true` and `if_false` say how many of the next instructions a jump skips."""
-    return struct.pack("=HBBI", code, if_true, if_false, value)
+    return SOCK_FILTER.pack(code, if_true, if_false, value)
 
 
-def on(number: int, *steps: bytes) -> bytes:
+def for_call(number: int, *steps: bytes) -> bytes:
     """Run these steps for the system call with this number. Every path through them must return a result."""
-    return step(JUMP_IF_EQUAL, number, 0, len(steps)) + b"".join(steps)
+    return step(JUMP_IF_EQUAL, number, if_false=len(steps)) + b"".join(steps)
 
 
 def refuse(error: int) -> bytes:
     """Let the system call fail with this error."""
-    return step(RETURN, REFUSE | error)
+    return step(RETURN, SECCOMP_RET_ERRNO | error)
 
 
-ALLOWED: Final = step(RETURN, ALLOW)
-NOTHING: Final = refuse(0)
+ALLOWED: Final = step(RETURN, SECCOMP_RET_ALLOW)
+DO_NOTHING: Final = refuse(0)
 """The system call does nothing, but seems to succeed."""
 
 
-def begin() -> list[bytes]:
+def first_steps() -> list[bytes]:
     """Return the first steps of every filter. After them, the number of the system call is loaded."""
     architecture = ARCHITECTURES[platform.machine()]
     return [
-        step(LOAD, ARCHITECTURE_AT),
-        step(JUMP_IF_EQUAL, architecture, 1, 0),
-        step(RETURN, KILL),
-        step(LOAD, NUMBER_AT),
+        step(LOAD, ARCH_OFFSET),
+        step(JUMP_IF_EQUAL, architecture, if_true=1),
+        step(RETURN, SECCOMP_RET_KILL_PROCESS),
+        step(LOAD, NR_OFFSET),
     ]
 
 
-def only(index: int, values: Sequence[int], error: int = errno.EPERM, mask: int = 0xFFFFFFFF) -> list[bytes]:
-    """Refuse the call unless the bits in `mask` of this argument have one of these values."""
-    skips = [step(JUMP_IF_EQUAL, value, len(values) - number) for number, value in enumerate(values)]
-    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(AND, mask), *skips, refuse(error)]
+def _load_argument(index: int) -> bytes:
+    """Load the low 32 bits of an argument of the system call. The first argument has the index 0."""
+    return step(LOAD, ARGS_OFFSET + ARGUMENT_SIZE * index)
+
+
+def refuse_unless(index: int, values: Sequence[int], error: int = errno.EPERM, mask: int = ALL_BITS) -> list[bytes]:
+    """Refuse the call unless the bits in `mask` of argument `index` have one of these values."""
+    # A match skips the remaining comparisons and the refusal.
+    jumps = [step(JUMP_IF_EQUAL, value, if_true=len(values) - position) for position, value in enumerate(values)]
+    return [_load_argument(index), step(AND, mask), *jumps, refuse(error)]
 
 
 def _refuse_if(index: int, comparison: int, value: int, error: int = errno.EPERM) -> list[bytes]:
-    """Refuse the call if the comparison of this argument with `value` is true. `comparison` is one of the jumps."""
-    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(comparison, value, 0, 1), refuse(error)]
+    """Refuse the call if the comparison of argument `index` with `value` is true. `comparison` is one of the jumps."""
+    return [_load_argument(index), step(comparison, value, if_false=1), refuse(error)]
 
 
-def if_equal(index: int, value: int, steps: Sequence[bytes], mask: int = 0xFFFFFFFF) -> list[bytes]:
-    """Run these steps only if the bits in `mask` of this argument have this value.
+def if_equal(index: int, value: int, steps: Sequence[bytes]) -> list[bytes]:
+    """Run these steps only if argument `index` has this value.
 
     Some commands of a call have fewer arguments than others. A filter sees random values in the place of the rest.
     """
-    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(AND, mask), step(JUMP_IF_EQUAL, value, 0, len(steps)), *steps]
+    return [_load_argument(index), step(AND, ALL_BITS), step(JUMP_IF_EQUAL, value, if_false=len(steps)), *steps]
 
 
-def without(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
-    """Refuse the call if this argument has any of these flags."""
+def refuse_flags(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
+    """Refuse the call if argument `index` has any of these flags."""
     return _refuse_if(index, JUMP_IF_ANY_BIT, flags, error)
 
 
@@ -196,63 +312,77 @@ def _ignore_options() -> list[bytes]:
     With SO_REUSEADDR, a server could take the port of another submission's server between its `bind` and `listen`.
     With SO_REUSEPORT, several servers could listen at one port, and the gate would see only one of them.
     """
-    return [
-        step(LOAD, ARGUMENTS_AT + 8),
-        step(JUMP_IF_EQUAL, socket.SOL_SOCKET, 0, 5),
-        step(LOAD, ARGUMENTS_AT + 16),
-        step(JUMP_IF_EQUAL, socket.SO_LINGER, 2, 0),
-        step(JUMP_IF_EQUAL, socket.SO_REUSEADDR, 1, 0),
-        step(JUMP_IF_EQUAL, socket.SO_REUSEPORT, 0, 1),
-        NOTHING,
+    check_option = [
+        _load_argument(2),
+        step(JUMP_IF_EQUAL, socket.SO_LINGER, if_true=2),  # each match leads to `DO_NOTHING`
+        step(JUMP_IF_EQUAL, socket.SO_REUSEADDR, if_true=1),
+        step(JUMP_IF_EQUAL, socket.SO_REUSEPORT, if_false=1),
+        DO_NOTHING,
     ]
+    return [_load_argument(1), step(JUMP_IF_EQUAL, socket.SOL_SOCKET, if_false=len(check_option)), *check_option]
+
+
+def _check_open_flags(index: int) -> list[bytes]:
+    """Check the flags with which a file is opened. They are in argument `index`."""
+    return [*refuse_unless(index, OPEN_MODES, mask=OPEN_MODE_MASK), *refuse_flags(index, PAST_THE_CACHE, errno.EINVAL)]
 
 
 def conditions(process: int) -> dict[str, list[bytes]]:
-    """Return the steps that check the arguments of some system calls. `process` is the id of the server."""
-    itself = only(0, (0, process))
+    """Return the steps that check the arguments of some system calls. `process` is the id of the server.
+
+    In each check, the first number is the index of the argument, from 0. The manual page of the call lists them.
+    """
+    only_itself = refuse_unless(0, (0, process))
     return {
         "fork": [refuse(errno.EPERM)],  # "not permitted" is clearer than "not implemented"
         "vfork": [refuse(errno.EPERM)],
-        "clone": [*without(0, NOT_FOR_THREADS), *only(0, (THREAD,), mask=THREAD)],
-        "open": [*only(1, WAYS_TO_OPEN, mask=WAY_TO_OPEN), *without(1, PAST_THE_CACHE, errno.EINVAL)],
-        "openat": [*only(2, WAYS_TO_OPEN, mask=WAY_TO_OPEN), *without(2, PAST_THE_CACHE, errno.EINVAL)],
-        "fsync": [NOTHING],
-        "fdatasync": [NOTHING],
-        "msync": [NOTHING],
-        "close_range": without(2, OWN_FILES),
+        "clone": [*refuse_flags(0, NOT_FOR_THREADS), *refuse_unless(0, (THREAD,), mask=THREAD)],
+        "open": _check_open_flags(1),
+        "openat": _check_open_flags(2),
+        "fsync": [DO_NOTHING],
+        "fdatasync": [DO_NOTHING],
+        "msync": [DO_NOTHING],
+        "close_range": refuse_flags(2, kernel.CLOSE_RANGE_UNSHARE),  # it gives a thread its own table of open files
         "fallocate": [refuse(errno.EOPNOTSUPP)],  # programs then write the data, so that we can measure it
-        "fcntl": [*only(1, FILE_COMMANDS), *if_equal(1, fcntl.F_SETFL, without(2, DIRECT, errno.EINVAL))],
-        "ioctl": only(1, DEVICE_REQUESTS, errno.ENOTTY),
-        "mmap": [*only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN | HUGE_PAGES)],
-        "madvise": only(2, ADVICE, errno.EINVAL),
+        "fcntl": [
+            *refuse_unless(1, FILE_COMMANDS),
+            *if_equal(1, kernel.F_SETFL, refuse_flags(2, O_DIRECT, errno.EINVAL)),
+        ],
+        "ioctl": refuse_unless(1, DEVICE_REQUESTS, errno.ENOTTY),
+        "mmap": [
+            *refuse_unless(3, (0, kernel.MAP_SHARED, kernel.MAP_ANONYMOUS), mask=SHARED_WITHOUT_FILE),  # not both
+            *refuse_flags(3, REFUSED_MAP_FLAGS),
+        ],
+        "madvise": refuse_unless(2, ADVICE, errno.EINVAL),
         "poll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "ppoll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "select": _refuse_if(0, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "pselect6": _refuse_if(0, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
-        "prctl": only(0, PROCESS_OPTIONS, errno.EINVAL),
-        "kill": [*itself, *_refuse_if(1, JUMP_IF_EQUAL, signal.SIGCONT)],
-        "tgkill": [*itself, *_refuse_if(2, JUMP_IF_EQUAL, signal.SIGCONT)],
-        "prlimit64": [*itself, *_refuse_if(1, JUMP_IF_EQUAL, resource.RLIMIT_CORE)],  # see `limits.NO_CORE`
+        "prctl": refuse_unless(0, PROCESS_OPTIONS, errno.EINVAL),
+        "kill": [*only_itself, *_refuse_if(1, JUMP_IF_EQUAL, signal.SIGCONT)],
+        "tgkill": [*only_itself, *_refuse_if(2, JUMP_IF_EQUAL, signal.SIGCONT)],
+        "prlimit64": [*only_itself, *_refuse_if(1, JUMP_IF_EQUAL, resource.RLIMIT_CORE)],  # see `limits.NO_CORE`
         "setrlimit": _refuse_if(0, JUMP_IF_EQUAL, resource.RLIMIT_CORE),
         "socket": [
-            *only(0, (socket.AF_INET, socket.AF_INET6), errno.EACCES),
-            *only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),
-            *only(2, (0, socket.IPPROTO_TCP), errno.EPROTONOSUPPORT),
-            *only(0, (socket.AF_INET,), errno.EAFNOSUPPORT),  # programs then use IPv4
+            *refuse_unless(0, (socket.AF_INET, socket.AF_INET6), errno.EACCES),
+            *refuse_unless(1, (socket.SOCK_STREAM,), errno.EACCES, mask=kernel.SOCK_TYPE_MASK),
+            *refuse_unless(2, (0, socket.IPPROTO_TCP), errno.EPROTONOSUPPORT),
+            *refuse_unless(0, (socket.AF_INET,), errno.EAFNOSUPPORT),  # programs then use IPv4
         ],
         "socketpair": [
-            *only(0, (socket.AF_UNIX,), errno.EACCES),
-            *only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),
+            *refuse_unless(0, (socket.AF_UNIX,), errno.EACCES),
+            *refuse_unless(1, (socket.SOCK_STREAM,), errno.EACCES, mask=kernel.SOCK_TYPE_MASK),
         ],
         "setsockopt": [
             *_ignore_options(),
-            *only(1, (socket.SOL_SOCKET, socket.IPPROTO_TCP), errno.ENOPROTOOPT),
-            *if_equal(1, socket.SOL_SOCKET, only(2, SOCKET_OPTIONS, errno.ENOPROTOOPT)),
-            *if_equal(1, socket.IPPROTO_TCP, only(2, TCP_OPTIONS, errno.ENOPROTOOPT)),
+            *refuse_unless(1, (socket.SOL_SOCKET, socket.IPPROTO_TCP), errno.ENOPROTOOPT),
+            *if_equal(1, socket.SOL_SOCKET, refuse_unless(2, SOCKET_OPTIONS, errno.ENOPROTOOPT)),
+            *if_equal(1, socket.IPPROTO_TCP, refuse_unless(2, TCP_OPTIONS, errno.ENOPROTOOPT)),
         ],
-        "sendto": without(3, MSG_FASTOPEN, errno.EOPNOTSUPP),
-        "sendmsg": without(2, MSG_FASTOPEN, errno.EOPNOTSUPP),
-        "sendmmsg": without(3, MSG_FASTOPEN, errno.EOPNOTSUPP),
+        # With MSG_FASTOPEN, sending data also opens the connection.
+        "sendto": refuse_flags(3, kernel.MSG_FASTOPEN, errno.EOPNOTSUPP),
+        "sendmsg": refuse_flags(2, kernel.MSG_FASTOPEN, errno.EOPNOTSUPP),
+        "sendmmsg": refuse_flags(3, kernel.MSG_FASTOPEN, errno.EOPNOTSUPP),
     }
 
 
@@ -261,10 +391,10 @@ def program(ask: bool, process: int) -> bytes:
     """Return the filter for a server with this process id, as instructions for the kernel."""
     calls = system_calls.allowed()
     checks = conditions(process)
-    steps = begin()
+    steps = first_steps()
     for name, number in calls.items():
-        last = step(RETURN, ASK) if ask and name in ASKED else ALLOWED
-        steps.append(on(number, *checks.get(name, ()), last))
+        result = step(RETURN, SECCOMP_RET_USER_NOTIF) if ask and name in ASKED else ALLOWED
+        steps.append(for_call(number, *checks.get(name, ()), result))
     return b"".join([*steps, refuse(errno.ENOSYS)])
 
 
@@ -273,8 +403,8 @@ def load(code: bytes, flags: int = 0) -> int:
 
     The process must have `PR_SET_NO_NEW_PRIVS` or root's privileges.
     """
-    filter_ = ctypes.byref(_FilterProgram(len(code) // 8, code))
-    return kernel.syscall(system_calls.number_of("seccomp"), SET_MODE_FILTER, flags, filter_)
+    sock_fprog = _FilterProgram(len(code) // SOCK_FILTER.size, code)
+    return kernel.syscall(system_calls.number_of("seccomp"), SECCOMP_SET_MODE_FILTER, flags, ctypes.byref(sock_fprog))
 
 
 def install(ask: bool = False) -> int | None:
@@ -283,14 +413,18 @@ def install(ask: bool = False) -> int | None:
     If `ask` is true, return a file descriptor. Another process must use it to answer the calls in `ASKED`.
     Raises `OSError`.
     """
-    listener = load(program(ask, os.getpid()), NEW_LISTENER | WAIT_KILLABLE if ask else 0)
-    return listener if ask else None
+    code = program(ask, os.getpid())
+    if ask:
+        return load(code, SECCOMP_FILTER_FLAG_NEW_LISTENER | SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
+    load(code)
+    return None
 
 
 class PendingSystemCall(NamedTuple):
     """A system call of a server. The server waits for the harness to answer it."""
 
-    number: int
+    id: int
+    """The kernel's id for this call. Our answer must contain it."""
     task: int
     """The id of the thread that makes the call."""
     call: int
@@ -299,45 +433,46 @@ class PendingSystemCall(NamedTuple):
 
 
 def receive(listener: int) -> PendingSystemCall | None:
-    """Return the next attempt, or None if the process has ended."""
-    buffer = bytearray(NOTICE.size)
+    """Return the next system call that waits for an answer, or None if the process has ended."""
+    buffer = bytearray(SECCOMP_NOTIF.size)
     try:
-        fcntl.ioctl(listener, RECEIVE, buffer)
+        fcntl.ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, buffer)
     except OSError:
         return None
-    number, task, _, call, _, _, *arguments = NOTICE.unpack(buffer)
-    return PendingSystemCall(number, task, call, tuple(arguments))
+    call_id, task, _flags, call, _architecture, _instruction, *arguments = SECCOMP_NOTIF.unpack(buffer)
+    return PendingSystemCall(call_id, task, call, tuple(arguments))
 
 
 def perform(
-    listener: int, process: int, attempt: PendingSystemCall, connect: Connect, epolls: "list[select.epoll]"
+    listener: int, process: int, pending: PendingSystemCall, connect: Connect, epolls: "list[select.epoll]"
 ) -> None:
-    """Make the connection, the pair of sockets or the epoll that the server wants. Answer the attempt.
+    """Make the connection, the pair of sockets or the epoll that the server wants. Then answer its call.
 
     `process` is the server's only process. `epolls` are the epolls that it has got so far.
     """
-    calls, result = system_calls.allowed(), 0
+    calls = system_calls.allowed()
+    result = 0
     try:
-        if attempt.call == calls["connect"]:
-            _connect(listener, process, attempt, connect)
-        elif attempt.call == calls["socketpair"]:
-            _make_pair(listener, attempt)
+        if pending.call == calls["connect"]:
+            _connect(listener, process, pending, connect)
+        elif pending.call == calls["socketpair"]:
+            _make_pair(listener, pending)
         else:
-            result = _make_epoll(listener, attempt, epolls)
-        answer(listener, attempt, 0, result)
-    except TimeoutError:  # Python's own has no number
-        answer(listener, attempt, errno.ETIMEDOUT)
+            result = _make_epoll(listener, pending, epolls)
+        answer(listener, pending, 0, result)
+    except TimeoutError:  # a timeout of a Python socket has no `errno`
+        answer(listener, pending, errno.ETIMEDOUT)
     except (OSError, ValueError, OverflowError, struct.error) as reason:
-        answer(listener, attempt, getattr(reason, "errno", None) or errno.EACCES)
+        answer(listener, pending, getattr(reason, "errno", None) or errno.EACCES)
 
 
-def _connect(listener: int, process: int, attempt: PendingSystemCall, connect: Connect) -> None:
+def _connect(listener: int, process: int, pending: PendingSystemCall, connect: Connect) -> None:
     """Replace the server's socket by a connection to the address that the server wants."""
-    descriptor, position, length, *_ = attempt.arguments
-    with _memory_of(listener, attempt) as memory:
-        address = _read_address(memory, position, min(length, 128))
+    descriptor, position, length, *_ = pending.arguments
+    with _memory_of(listener, pending) as memory:
+        address = _read_address(memory, position, min(length, SOCKADDR_STORAGE_SIZE))
     with ForeignSocket(process, descriptor) as theirs:
-        _check_waiting(listener, attempt)
+        _check_waiting(listener, pending)
         if not theirs.is_unused:
             raise OSError(errno.EISCONN, "this socket is in use")
         options, is_blocking = theirs.options(), theirs.is_blocking
@@ -345,67 +480,71 @@ def _connect(listener: int, process: int, attempt: PendingSystemCall, connect: C
         for level, option, value in options:
             ours.setsockopt(level, option, value)
         ours.setblocking(is_blocking)
-        _give(listener, attempt, ours.fileno(), in_place_of=descriptor)
+        _give(listener, pending, ours.fileno(), in_place_of=descriptor)
 
 
-def _make_pair(listener: int, attempt: PendingSystemCall) -> None:
+def _make_pair(listener: int, pending: PendingSystemCall) -> None:
     """Give the server two sockets that are connected to each other, and write their descriptors to its memory."""
-    _, kind, _, position, *_ = attempt.arguments
-    with _memory_of(listener, attempt) as memory, socket.create_server(("127.0.0.1", 0)) as server:
+    _domain, kind, _protocol, position, *_ = pending.arguments
+    with _memory_of(listener, pending) as memory, socket.create_server(("127.0.0.1", 0)) as server:
         with socket.create_connection(server.getsockname()) as one, server.accept()[0] as other:
             if other.getpeername() != one.getsockname():
                 raise OSError(errno.EAGAIN, "somebody else has connected to this port")
             for end in (one, other):
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 end.setblocking(not kind & socket.SOCK_NONBLOCK)
-            descriptors = [_give(listener, attempt, end.fileno()) for end in (one, other)]
+            descriptors = [_give(listener, pending, end.fileno()) for end in (one, other)]
         memory.seek(position)
         memory.write(struct.pack("=2i", *descriptors))
 
 
-def _make_epoll(listener: int, attempt: PendingSystemCall, epolls: "list[select.epoll]") -> int:
+def _make_epoll(listener: int, pending: PendingSystemCall, epolls: "list[select.epoll]") -> int:
     """Give the server a new epoll, and add it to `epolls`. Return its descriptor in the server."""
     if len(epolls) >= MOST_EPOLLS:
         raise OSError(errno.EMFILE, "too many epolls")
-    epolls.append(epoll := select.epoll())
-    return _give(listener, attempt, epoll.fileno())
+    epoll = select.epoll()
+    epolls.append(epoll)
+    return _give(listener, pending, epoll.fileno())
 
 
 @contextlib.contextmanager
-def _memory_of(listener: int, attempt: PendingSystemCall) -> Iterator[BinaryIO]:
+def _memory_of(listener: int, pending: PendingSystemCall) -> Iterator[BinaryIO]:
     """Open the memory of the thread that makes a call. Raises `OSError` if this thread has ended.
 
     Its id could then belong to any other process, even to the harness. So we first open the file, and then check that
     the call still waits. An open file keeps leading to the same memory.
     """
-    with open(f"/proc/{attempt.task}/mem", "r+b", buffering=0) as memory:
-        _check_waiting(listener, attempt)
+    with open(f"/proc/{pending.task}/mem", "r+b", buffering=0) as memory:
+        _check_waiting(listener, pending)
         yield memory
 
 
-def _check_waiting(listener: int, attempt: PendingSystemCall) -> None:
-    fcntl.ioctl(listener, IS_VALID, struct.pack("=Q", attempt.number))  # fails if the thread has ended
+def _check_waiting(listener: int, pending: PendingSystemCall) -> None:
+    """Raise `OSError` if the call does not wait any more, for example because its thread has ended."""
+    fcntl.ioctl(listener, SECCOMP_IOCTL_NOTIF_ID_VALID, struct.pack("=Q", pending.id))
 
 
-def _give(listener: int, attempt: PendingSystemCall, ours: int, in_place_of: int | None = None) -> int:
+def _give(listener: int, pending: PendingSystemCall, ours: int, in_place_of: int | None = None) -> int:
     """Give the server one of our open files, perhaps in the place of another one. Return its descriptor there."""
-    there = (0, 0) if in_place_of is None else (REPLACE, in_place_of)
-    request = ADDED.pack(attempt.number, there[0], ours, there[1], os.O_CLOEXEC)
-    descriptor: int = fcntl.ioctl(listener, ADD_FILE, bytearray(request))
+    if in_place_of is None:
+        request = SECCOMP_NOTIF_ADDFD.pack(pending.id, 0, ours, 0, os.O_CLOEXEC)
+    else:
+        request = SECCOMP_NOTIF_ADDFD.pack(pending.id, SECCOMP_ADDFD_FLAG_SETFD, ours, in_place_of, os.O_CLOEXEC)
+    descriptor: int = fcntl.ioctl(listener, SECCOMP_IOCTL_NOTIF_ADDFD, bytearray(request))
     return descriptor
 
 
-def answer(listener: int, attempt: PendingSystemCall, error: int, result: int = 0) -> None:
+def answer(listener: int, pending: PendingSystemCall, error: int, result: int = 0) -> None:
     """Let the server's call fail with this error. If `error` is 0, the call returns `result`."""
     with contextlib.suppress(OSError):  # the process may have ended
-        fcntl.ioctl(listener, ANSWER, struct.pack("=QqiI", attempt.number, result, -error, 0))
+        fcntl.ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, SECCOMP_NOTIF_RESP.pack(pending.id, result, -error, 0))
 
 
-def _read_address(memory: BinaryIO, address: int, length: int) -> tuple[str, int]:
-    """Read an address from the memory of a thread. Raises `ValueError` if it is not an IPv4 address."""
-    memory.seek(address)
-    data = memory.read(length)
-    family, port, host = struct.unpack_from("=H2s4s", data)
+def _read_address(memory: BinaryIO, position: int, length: int) -> tuple[str, int]:
+    """Read a host and a port from the memory of a thread. Raises `ValueError` if it is not an IPv4 address."""
+    memory.seek(position)
+    sockaddr_in = memory.read(length)
+    family, port, host = struct.unpack_from("=H2s4s", sockaddr_in)
     if family != socket.AF_INET:
         raise ValueError("this is not an IPv4 address")
     return socket.inet_ntoa(host), int.from_bytes(port, "big")

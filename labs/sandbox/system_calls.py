@@ -5,8 +5,9 @@ for old kernels: if a call does not exist, they use another one.
 
 `mremap` is missing on purpose. With it, a server could move a mapped file while the harness reads the list of them.
 
-So are `timerfd_create` and `signalfd`. A timer could then wake thousands of watchers of such a file. The kernel does
-that in an interrupt, and counts the time for whichever process runs. So the harness would blame the wrong submission.
+`timerfd_create` and `signalfd` are missing, too. With them, a timer could wake thousands of watchers of one file. The
+kernel does that in an interrupt, and counts the time for whichever process runs. So the harness would blame the wrong
+submission.
 """
 
 import platform
@@ -75,8 +76,8 @@ def parse(table: str) -> dict[str, int]:
     if machine not in MACHINES:
         raise OSError(f"this works only on {' and '.join(MACHINES)}, not on {machine}")
     column = MACHINES.index(machine)
-    return {
-        name: int(number[column])
-        for name, *number in re.findall(r"(\w+) (\d+) (\d+|-)", table)
-        if number[column] != "-"
-    }
+    numbers = {}
+    for name, *columns in re.findall(r"(\w+) (\d+) (\d+|-)", table):
+        if columns[column] != "-":
+            numbers[name] = int(columns[column])
+    return numbers

@@ -19,7 +19,7 @@ import msgspec
 
 from labs.building import Build, sources
 from labs.course import go
-from labs.sandbox.plan import LIBRARIES, SYSTEM, harmless
+from labs.sandbox.plan import LIBRARIES, SYSTEM, harmless, is_inside
 
 VARIABLE: Final = "LAB_TOOLCHAINS"
 """Staff can name further files and folders in this variable, separated as in PATH."""
@@ -40,6 +40,10 @@ GO_LIBRARY: Final = (
     "runtime/debug",
 )
 """The parts of Go's standard library that the kit and most solutions use."""
+RUST_CHANNEL: Final = re.compile(rb'(?m)(?:^\+?|channel *= *")(stable|beta|nightly|1\.[\d.]+)')
+"""A version of Rust, as a command names it (`+stable`), or a file `rust-toolchain` (`channel = "1.75"`)."""
+MAGIC_LENGTH: Final = 8
+"""This many bytes at the start of a file show whether it is a compiled program."""
 
 
 class Toolchains(msgspec.Struct):
@@ -54,28 +58,34 @@ class Toolchains(msgspec.Struct):
 
 def find(build: Build) -> Toolchains:
     """Return the toolchains that this build or its servers may use."""
-    named = {*IMPLIED, build.words[0], build.command.words[0]} if not build.command.kit else {"go"}
-    texts = [*build.words, *(each.decode("latin-1") for each in build.copy.scripts(build.words).values())]
-    mentioned = named | {word for text in texts for word in re.findall(r"\w[\w.+-]*", text)}
-    found = Toolchains(readable=[f"/etc/{name}" for name in SETTINGS])
-    found.readable += map(os.path.realpath, filter(None, os.environ.get(VARIABLE, "").split(os.pathsep)))
+    named = {"go"} if build.command.kit else {*IMPLIED, build.words[0], build.command.words[0]}
+    scripts = [script.decode("latin-1") for script in build.copy.scripts(build.words).values()]
+    mentioned = set(named)
+    for text in [*build.words, *scripts]:
+        mentioned.update(re.findall(r"\w[\w.+-]*", text))
+    tools = Toolchains(readable=[f"/etc/{name}" for name in SETTINGS])
+    staff_paths = os.environ.get(VARIABLE, "").split(os.pathsep)
+    tools.readable += [os.path.realpath(path) for path in staff_paths if path]
     for name in sorted(mentioned & _names_in_path()):
         if file := shutil.which(name):
-            _add(found, name, Path(file).resolve(), name in named, build)
-    if "go" in found.programs:
-        found.cache = go_cache(build.words, build.environment)
-    return found
+            _add(tools, name, Path(file).resolve(), name in named, build)
+    if "go" in tools.programs:
+        tools.cache = go_cache(build.words, build.environment)
+    return tools
 
 
 def real_command(build: Build) -> tuple[str, ...]:
     """Return the command for the real compiler. In `cargo +stable build`, the second word is for rustup's proxy."""
-    first, *rest = build.words
-    return (first, *rest[1:]) if first in ("cargo", "rustc") and "".join(rest).startswith("+") else build.words
+    program, *arguments = build.words
+    if program in ("cargo", "rustc") and "".join(arguments).startswith("+"):
+        return (program, *arguments[1:])
+    return build.words
 
 
 def is_of_system(path: Path) -> bool:
     """Whether every confined process can use this path."""
-    return all(any(map(each.is_relative_to, SYSTEM)) for each in (path, path.resolve()))
+    resolved = path.resolve()
+    return is_inside(path, SYSTEM) and is_inside(resolved, SYSTEM)
 
 
 def _names_in_path() -> set[str]:
@@ -83,21 +93,27 @@ def _names_in_path() -> set[str]:
     return {file.name for folder in folders for file in folder.glob("*")}
 
 
-def _add(found: Toolchains, name: str, file: Path, is_named: bool, build: Build) -> None:
+def _add(tools: Toolchains, name: str, file: Path, is_named: bool, build: Build) -> None:
+    """Add a program and its installation to `tools`. `is_named` is false if a command or script only mentions it."""
     parts = _managed(name, build)
     if parts:
-        found.programs |= {each.name: str(each.resolve()) for each in parts[0].iterdir()}
+        bin_folder = parts[0]
+        tools.programs |= {program.name: str(program.resolve()) for program in bin_folder.iterdir()}
     elif is_of_system(file):
-        found.programs[name] = str(file)
-    elif (parts := _installation(file)) or is_named or _is_compiled(file):  # a user's script may contain a password
-        found.programs[name] = str(file)
-        parts = parts or [file]
-    found.readable += [str(each) for part in parts for each in (part, part.resolve())]
+        tools.programs[name] = str(file)
+    else:
+        parts = _installation(file)
+        if not parts and (is_named or _is_compiled(file)):  # any other script of the user may contain a password
+            parts = [file]
+        if parts:
+            tools.programs[name] = str(file)
+    for part in parts:
+        tools.readable += [str(part), str(part.resolve())]
 
 
 def _is_compiled(file: Path) -> bool:
     with suppress(OSError), file.open("rb") as opened:
-        return sources.is_compiled(file, opened.read(8))
+        return sources.is_compiled(file, opened.read(MAGIC_LENGTH))
     return False
 
 
@@ -108,26 +124,50 @@ def _installation(program: Path) -> list[Path]:
         is_unpacked = (program.parent / "lib").is_dir() and not home.is_relative_to(program.parent)
         return [program, program.parent / "lib"] if is_unpacked else []
     if home.is_relative_to(prefix) or prefix.name.startswith("."):  # such as ~/.local, with the data of all programs
-        own = [each for part in (*LIBRARIES, "share") for each in prefix.glob(f"{part}/{program.name}*")]
+        own: list[Path] = []
+        for part in (*LIBRARIES, "share"):
+            own += prefix.glob(f"{part}/{program.name}*")
         return [program, *own] if own else []
-    return [each for part in PARTS for each in prefix.glob(part)]
+    return [path for part in PARTS for path in prefix.glob(part)]
 
 
 def _managed(name: str, build: Build) -> list[Path]:
-    """Ask Go or Rust for their installation, beginning with its `bin`. Return [] for other programs.
+    """Ask Go or Rust for the folders of their installation. The first is `bin`. Return [] for other programs.
 
     Their programs in PATH are often proxies, which would read the user's settings to find the real ones.
     """
-    if name in ("go", "gofmt") and (root := _ask("go", "env", "GOROOT")):
-        return [Path(root, "bin").resolve(), Path(root).resolve()]
-    if name in ("cargo", "rustc") and (root := _ask("rustc", "--print", "sysroot")) and Path(root) != Path("/usr"):
-        pinned = [file.content for each, file in build.copy.files.items() if str(each).startswith("rust-toolchain")]
-        wishes = b"\n".join([*map(str.encode, build.words[1:2]), *pinned])
-        channel = re.search(rb'(?m)(?:^\+?|channel *= *")(stable|beta|nightly|1\.[\d.]+)', wishes)
-        others = sorted(Path(root).parent.glob(f"{channel[1].decode()}[-.]*-linux-*")) if channel else []
-        chosen = (others[-1] if others else Path(root)).resolve()
-        return [chosen / part for part in ("bin", "lib", "libexec")] if (chosen / "bin" / name).exists() else []
+    if name in ("go", "gofmt"):
+        return _go_installation()
+    if name in ("cargo", "rustc"):
+        return _rust_installation(name, build)
     return []
+
+
+def _go_installation() -> list[Path]:
+    root = _ask("go", "env", "GOROOT")
+    return [Path(root, "bin").resolve(), Path(root).resolve()] if root else []
+
+
+def _rust_installation(program: str, build: Build) -> list[Path]:
+    """Return the folders of the Rust that the build asks for. If that one is not installed, use the default."""
+    default = _ask("rustc", "--print", "sysroot")
+    if not default or Path(default) == Path("/usr"):
+        return []
+    root = Path(default)
+    if channel := _rust_channel(build):
+        root = max(root.parent.glob(f"{channel}[-.]*-linux-*"), default=root)
+    root = root.resolve()
+    if not (root / "bin" / program).exists():
+        return []
+    return [root / "bin", root / "lib", root / "libexec"]
+
+
+def _rust_channel(build: Build) -> str:
+    """Return the version of Rust in the command's second word, or in a file `rust-toolchain`. Return "" for none."""
+    texts = [word.encode() for word in build.words[1:2]]
+    texts += [file.content for path, file in build.copy.files.items() if str(path).startswith("rust-toolchain")]
+    match = RUST_CHANNEL.search(b"\n".join(texts))
+    return match[1].decode() if match else ""
 
 
 def _ask(*words: str) -> str:
@@ -140,14 +180,16 @@ def _ask(*words: str) -> str:
 
 
 def go_cache(words: Sequence[str], environment: Mapping[str, str]) -> str:
-    """Return a cache folder with `GO_LIBRARY`, compiled as `words` would. Return "" if there is no place for it.
+    """Return a cache folder with `GO_LIBRARY`, compiled as by the command `words`. Return "" if Go has no cache.
 
     Go has come without a compiled library since 1.20, and compiling it takes ten times as long as a submission.
     """
     match _ask("go", "env", "GOROOT", "GOCACHE", "GOVERSION").splitlines():
         case [root, cache, version] if os.path.isabs(cache):
             tags = [word for word in words if word == go.TAGS]
-            folder = Path(f"{cache}-labs", version.split()[0] + "-kit" * len(tags))
+            release = version.split()[0]
+            # The kit's build tags change the compiled library, so they get a folder of their own.
+            folder = Path(f"{cache}-labs", release + "-kit" * len(tags))
             ours = {**harmless(), **environment, "GOCACHE": str(folder / "go-build"), "GOTOOLCHAIN": "local"}
             command = [f"{root}/bin/go", "build", *tags, *GO_LIBRARY]
             subprocess.run(command, cwd="/", env=ours, capture_output=True, check=False)

@@ -20,8 +20,8 @@ class User(NamedTuple):
 
 def new_user(run: str) -> User:
     """Return a new user for a server of this run."""
-    first, room = free_ids()
-    return User(first + secrets.randbelow(room), group_of(run))
+    first, count = free_ids()
+    return User(first + secrets.randbelow(count), group_of(run))
 
 
 def become(user: User) -> None:

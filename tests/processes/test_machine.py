@@ -22,10 +22,10 @@ from tests.commands import ROOT
 
 WATCHING = """
 import threading
-from labs.processes.busyness import Watch
+from labs.processes.busyness import BusynessMeter
 
 measures = threading.Event()
-watch = Watch(used=lambda: measures.set() or 0.0)
+watch = BusynessMeter(used=lambda: measures.set() or 0.0)
 watch.start()
 measures.wait()
 print("measuring", flush=True)
@@ -57,7 +57,7 @@ def test_a_blocked_event_loop_is_no_delay() -> None:
 
 def test_a_busy_disk_is_reported() -> None:
     seen = BusynessMeter()
-    seen._counted(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
+    seen._add_counters(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
     assert "programs waited for the disk 90% of the time" in seen.complaint()
 
 
@@ -103,7 +103,7 @@ def test_a_lack_of_memory_for_tcp_is_no_excuse_if_the_own_connections_hold_it(
 
 def test_a_long_delay_is_reported() -> None:
     seen = BusynessMeter()
-    seen._ticked(took=3 * MOST_LAG, ours=0.0, own=0.0)
+    seen._add_tick(took=3 * MOST_LAG, harness_time=0.0, server_time=0.0)
     assert re.search(r"had to wait \d+\.\d\d s", seen.complaint())
 
 
@@ -123,18 +123,18 @@ def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, 
     monkeypatch.setattr(platforms, "LINUX", is_linux)
     seen = BusynessMeter()
     for took in (busyness.TICK + delay for delay in delays):
-        seen._ticked(took, ours=0.0, own=own * took * cores())
+        seen._add_tick(took, harness_time=0.0, server_time=own * took * cores())
     assert seen.complaint().startswith("on average, the harness had to wait") == (is_excused and is_linux)
 
 
 def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 2)
     seen = BusynessMeter()
-    seen._counted(Counters(10.0, 5.0, 3.0, 0.0, 0.0), Counters(11.0, 5.3, 3.9, 0.0, 0.0))
+    seen._add_counters(Counters(10.0, 5.0, 3.0, 0.0, 0.0), Counters(11.0, 5.3, 3.9, 0.0, 0.0))
     assert seen.steal == pytest.approx(0.15)
     assert seen.pressure == pytest.approx(0.9)
     assert not seen.complaint(), "pressure alone does no harm"
-    seen._counted(Counters(11.0, 5.3, 3.9, 0.0, 0.0), Counters(12.0, 6.3, 4.0, 0.0, 0.0))
+    seen._add_counters(Counters(11.0, 5.3, 3.9, 0.0, 0.0), Counters(12.0, 6.3, 4.0, 0.0, 0.0))
     assert "50% of the processors' time went to other virtual machines" in seen.complaint()
     assert "90%" in seen.complaint()
 
@@ -150,16 +150,16 @@ def test_missing_counters_are_zero(answer, monkeypatch):
 def test_delays_caused_by_the_servers_themselves_are_no_excuse() -> None:
     """If the servers themselves keep the machine busy, even for a moment, the machine is not to blame."""
     seen = BusynessMeter()
-    seen._ticked(took=2 * MOST_LAG, ours=0.0, own=0.9 * 2 * MOST_LAG * cores())
+    seen._add_tick(took=2 * MOST_LAG, harness_time=0.0, server_time=0.9 * 2 * MOST_LAG * cores())
     assert not seen.complaint()
     assert "These servers themselves kept the machine busy" in seen.blame()
-    seen._ticked(took=2 * MOST_LAG, ours=0.0, own=0.1 * 2 * MOST_LAG * cores())
+    seen._add_tick(took=2 * MOST_LAG, harness_time=0.0, server_time=0.1 * 2 * MOST_LAG * cores())
     assert seen.complaint()
 
 
 def test_a_disk_that_the_servers_themselves_keep_busy_is_no_excuse() -> None:
     seen = BusynessMeter()
-    seen._counted(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
+    seen._add_counters(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
     seen.traffic = lambda: Traffic(0, MOST_TRAFFIC)
     assert seen.complaint()
     assert not seen.blame()
@@ -171,7 +171,7 @@ def test_a_disk_that_the_servers_themselves_keep_busy_is_no_excuse() -> None:
 def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
     """A server can send a long reply, and keep the processors busy while the harness reads it."""
     seen = BusynessMeter()
-    seen._ticked(took=3.0, ours=2.0, own=0.9 * (3.0 * cores() - 2.0))
+    seen._add_tick(took=3.0, harness_time=2.0, server_time=0.9 * (3.0 * cores() - 2.0))
     assert not seen.complaint()
     assert seen.blame()
 
@@ -179,9 +179,9 @@ def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
 def test_work_of_the_harness_s_other_threads_is_no_excuse() -> None:
     """A server can make these threads work, for example with many calls of `connect`."""
     seen = BusynessMeter()
-    seen._ticked(took=2 * MOST_LAG, ours=MOST_LAG, own=0.0)
+    seen._add_tick(took=2 * MOST_LAG, harness_time=MOST_LAG, server_time=0.0)
     assert not seen.complaint()
-    seen._ticked(took=2 * MOST_LAG, ours=0.01, own=0.0)
+    seen._add_tick(took=2 * MOST_LAG, harness_time=0.01, server_time=0.0)
     assert seen.complaint()
 
 
@@ -224,7 +224,7 @@ def test_servers_cannot_make_the_disk_seem_busy_with_small_reads() -> None:
 def test_tasks_that_wait_while_the_disks_are_idle_are_no_excuse() -> None:
     """A server can let its threads wait for each other at one page, and Linux counts this as waiting for the disk."""
     seen = BusynessMeter()
-    seen._counted(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 7.01))
+    seen._add_counters(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 7.01))
     assert not seen.complaint()
 
 

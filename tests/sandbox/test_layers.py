@@ -160,7 +160,7 @@ def _start_a_thread() -> None:
 
 def _send_fast() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as client:
-        client.sendto(b"x", seccomp.MSG_FASTOPEN, server.getsockname())
+        client.sendto(b"x", kernel.MSG_FASTOPEN, server.getsockname())
 
 
 def test_the_filter_forbids_ways_around_the_network(offered: Offered) -> None:
@@ -176,7 +176,7 @@ def test_the_filter_forbids_ways_around_the_network(offered: Offered) -> None:
     assert filtered(lambda: socket.socketpair(type=socket.SOCK_DGRAM)) == "EACCES"
     assert filtered(lambda: socket.socketpair(socket.AF_TIPC)) == "EACCES"
     assert filtered(lambda: socket.socket().setsockopt(socket.IPPROTO_TCP, TCP_FASTOPEN_CONNECT, 1)) == "ENOPROTOOPT"
-    assert filtered(lambda: kernel.syscall(foreign.PIDFD_GETFD, 0, 0, 0)) == "ENOSYS"
+    assert filtered(lambda: kernel.syscall(kernel.SYS_pidfd_getfd, 0, 0, 0)) == "ENOSYS"
     assert filtered(lambda: kernel.syscall(425, 1, None)) == "ENOSYS"  # io_uring_setup
     assert filtered(lambda: subprocess.run(["true"], check=True)) == "EPERM"
     assert filtered(os.fork) == "EPERM"
@@ -315,7 +315,7 @@ def test_a_server_cannot_keep_its_closed_connections_for_longer(offered: Offered
 
 def test_servers_get_no_huge_pages(offered: Offered) -> None:
     needs(offered, "calls")
-    assert filtered(lambda: mmap.mmap(-1, 2**21, mmap.MAP_PRIVATE | seccomp.HUGE_PAGES).close()) == "EPERM"
+    assert filtered(lambda: mmap.mmap(-1, 2**21, mmap.MAP_PRIVATE | kernel.MAP_HUGETLB).close()) == "EPERM"
 
 
 def test_bytes_in_pipes_cannot_keep_more_memory_in_use(offered: Offered) -> None:
@@ -452,7 +452,7 @@ from labs.sandbox import kernel, namespaces
 
 shown, root, linux = sys.argv[1:]
 if linux == "old":
-    kernel.MOUNT_SETATTR = -1
+    kernel.SYS_mount_setattr = -1
 if namespaces.fork_server():
     sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
 namespaces.keep_user()
@@ -621,8 +621,8 @@ def test_processor_time_is_measured_and_servers_get_a_low_priority() -> None:
         assert 0.2 <= watched.seconds() < 30
         ours = _autogroup(os.getpid())
         consumption.make_way([busy.pid, beside.pid])
-        assert os.getpriority(os.PRIO_PROCESS, busy.pid) == consumption.LAST
-        assert _autogroup(busy.pid).endswith(f"nice {consumption.LAST}")
+        assert os.getpriority(os.PRIO_PROCESS, busy.pid) == consumption.LOWEST_PRIORITY
+        assert _autogroup(busy.pid).endswith(f"nice {consumption.LOWEST_PRIORITY}")
         assert _autogroup(os.getpid()) == ours, "our own session must keep its priority"
     finally:
         for process in (busy, beside):
@@ -634,7 +634,7 @@ def _autogroup(process: int) -> str:
     """Return the priority of a process's session, or the expected value if the kernel has no such priorities."""
     with contextlib.suppress(OSError):
         return Path(f"/proc/{process}/autogroup").read_text().strip()
-    return f"nice {consumption.LAST}"
+    return f"nice {consumption.LOWEST_PRIORITY}"
 
 
 # --- files -----------------------------------------------------------------------------------------------------------

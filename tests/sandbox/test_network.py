@@ -614,7 +614,7 @@ async def test_no_server_runs_on_if_the_harness_fails_to_note_its_start(
     await cluster.start("rogue", "a")
     asyncio.get_running_loop().set_exception_handler(lambda *_: None)
     with monkeypatch.context() as patch:
-        patch.setattr(keeper, "_hear", Mock(side_effect=MemoryError))
+        patch.setattr(keeper, "_handle_message", Mock(side_effect=MemoryError))
         with pytest.raises(KeeperFailed, match="could not handle a message"):
             await cluster.start("rogue", "b")
     assert not list(belonging(keeper.run))

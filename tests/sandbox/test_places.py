@@ -67,7 +67,8 @@ def grade_in(place: str, folder: Path, *words: str, **environment: str) -> Grade
     for path in (folder, *folder.rglob("*")):
         os.chown(path, user, user, follow_symlinks=False)
     command = ["-m", "tests.sandbox.places", place, folder, *LAB, "grade"]
-    command += [folder / "submissions"] * any((folder / "submissions").iterdir())  # otherwise, a roster has the paths
+    if any((folder / "submissions").iterdir()):  # otherwise, a roster has the paths
+        command.append(folder / "submissions")
     done = python(*command, "--out", folder / "out", *words, PYTHONPATH=str(ROOT), **environment)
     return Graded(done.returncode, done.stdout + done.stderr, folder / "out")
 
