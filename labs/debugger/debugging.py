@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import shlex
 import sys
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -88,8 +89,10 @@ def debug(
                 Schedule.of(debugged.item, debugged.patience, outcome.message.strip(), outcome).write(file)
             except BadUsage as error:
                 raise CommandRefused(str(error)) from None
-            submission_option = f" --submission {short(submission)}" if submission else ""
-            return f"{command()} replay {short(file)}{submission_option}"
+            words = ["replay", short(file)]
+            if submission:
+                words += ["--submission", short(submission)]
+            return f"{command()} {shlex.join(words)}"
 
         shell = Shell(session, console, save)
         _introduce(console, debugged, session)

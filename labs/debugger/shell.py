@@ -230,7 +230,7 @@ class Shell:
             raise CommandRefused(f"there is no server {shown(parts[0])}. {NO_VARIABLES}")
         paths = [field.path for server in servers for field in server.fields]
         if parts and not any(_matches(path, parts) for path in paths):
-            raise CommandRefused(f"no server ({', '.join(known)}) and no part of their state has this name")
+            raise CommandRefused(f"no server ({', '.join(sorted(known))}) and no part of their state has this name")
         for server in servers:
             self._server(server, parts)
         if is_go:

@@ -207,7 +207,8 @@ async def release(words: TypedCommand) -> str:
     requests = sum(not message.is_reply for message in messages)
     replies = ", and the held replies back" if any(message.is_reply for message in messages) else ""
     words.session.cluster.release(src, dst)
-    return f"{requests} requests are sent from {src} to {dst}{replies}"
+    amount = "1 request is" if requests == 1 else f"{requests} requests are"
+    return f"{amount} sent from {src} to {dst}{replies}"
 
 
 @command("held", NETWORK, "held", recorded=False)

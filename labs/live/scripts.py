@@ -12,8 +12,7 @@ from labs.live.code import literal, variable
 from labs.live.command_table import SESSION, CommandSession, TypedCommand, carry_out, command
 from labs.live.layouts import FIRST_CLERKS, Launch, Layout, messages_of
 from labs.live.live_session import GivenCommand, Trouble
-from labs.prompt.grammar import Arguments, BadCommand, find, joined, split
-from labs.prompt.loop import LEAVE
+from labs.prompt.grammar import LEAVE, Arguments, BadCommand, find, joined, split
 from labs.traces.history import Operation
 
 SHORTEST_PAUSE: Final = 0.15

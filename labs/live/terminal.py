@@ -11,6 +11,7 @@ from labs.live.cluster_state import ClusterPicture
 from labs.live.command_table import CommandSession, carry_out, complete
 from labs.live.live_session import Trouble
 from labs.prompt.loop import at_terminal, converse, show
+from labs.support.text import counted
 from labs.support.usage import FAILED
 
 HISTORY: Final = ".up-history"
@@ -59,8 +60,8 @@ def toolbar(picture: ClusterPicture) -> FormattedText:
     held = sum(len(link.held) for link in picture.links)
     faults = []
     if cut:
-        faults.append(f"{cut} links cut")
+        faults.append(f"{counted(cut, 'link')} cut")
     if held:
-        faults.append(f"{held} messages held")
+        faults.append(f"{counted(held, 'message')} held")
     parts.append(("", "  ".join(faults)))
     return FormattedText(parts)

@@ -54,6 +54,7 @@ def probability(caught: int, runs: int, seeds: int = SEEDS) -> float:
 
 def is_known(caught: int, runs: int) -> bool:
     """Whether the rate is high enough, and known within a factor of two. Then no more runs are needed."""
-    rate = caught / runs
-    is_precise = rate > 0 and 2 * least_rate(caught, runs) >= rate
+    if caught == 0:
+        return False
+    is_precise = 2 * least_rate(caught, runs) >= caught / runs
     return is_precise and probability(caught, runs) > SURE

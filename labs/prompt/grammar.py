@@ -94,6 +94,8 @@ class Command:
 
 
 C = TypeVar("C", bound=Command)
+LEAVE: Final = ("quit", "exit", "q")
+"""The words that end a session. They are in no table of commands."""
 
 
 def named(commands: Sequence[C], name: str) -> list[C]:
@@ -145,6 +147,8 @@ def explain(commands: Sequence[Command], name: str = "") -> str:
 
     Raises `BadCommand`.
     """
+    if name in LEAVE:
+        return "quit\n  End the session. Ctrl-D does the same."
     if name:
         return "\n\n".join(
             f"{each.usage}\n{indent(each.help, '  ')}\n  For example: {each.example}" for each in named(commands, name)

@@ -15,11 +15,11 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.formatted_text import FormattedText
 from prompt_toolkit.history import FileHistory
 
+from labs.prompt.grammar import LEAVE
 from labs.support.paths import runs_folder
 from labs.support.text import printable
 from labs.support.usage import FAILED, PASSED
 
-LEAVE: Final = ("quit", "exit", "q")
 TOOLBAR_REFRESH: Final = 0.5
 """Seconds between two updates of the toolbar."""
 CC: Final = 6

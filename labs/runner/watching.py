@@ -198,11 +198,11 @@ def syntax_errors(folders: Iterable[Path]) -> Iterator[str]:
             except SyntaxError as error:
                 text = error.text or ""
                 offset = error.offset or 1  # Python counts from 1
-                column = max(0, min(offset - 1, len(text)))
+                column = len(text[: max(0, offset - 1)].expandtabs())
                 line = text.rstrip("\n").expandtabs()
                 yield f"{short(file)}, line {error.lineno}: {error.msg}\n    {line}\n    {' ' * column}^"
             except (ValueError, RecursionError, MemoryError) as error:
-                yield f"{short(file)}: {error or type(error).__name__}"
+                yield f"{short(file)}: {str(error) or type(error).__name__}"
             except OSError:
                 continue  # the file was just deleted, which counts as the next change
 

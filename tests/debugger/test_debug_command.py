@@ -33,17 +33,18 @@ def test_the_cause_of_a_failure_can_be_found_by_going_back(mine: Path) -> None:
 
 
 def test_a_changed_run_can_be_saved_and_replayed_exactly(mine: Path, tmp_path: Path) -> None:
-    file = tmp_path / "mine.json"
+    file = tmp_path / "my run.json"
     first = "next 'ck-old > pb-1: Read'"
     found = re.search(r"Read\(.*#(\d+)", lab("debug", TEST, "--seed", 1, "--submission", mine, typed=first).stdout)
     assert found is not None
     read = found[1]
-    typed = f"{first}\nflight\ndelay {read} 400\nchoices\ngoto end\nback 3\nchoices\nsave {file}\nundo\nchoices"
+    typed = f"{first}\nflight\ndelay {read} 400\nchoices\ngoto end\nback 3\nchoices\nsave '{file}'\nundo\nchoices"
     done = lab("debug", TEST, "--seed", 1, "--submission", mine, typed=typed, status=0)
     said = done.stdout.split(" s> ")
     assert f"Read #{read} (request ck-old > pb-1) arrives 400 ms later. Now the test" in said[3]
     assert said[4].splitlines()[1] == said[7].splitlines()[1]
     assert said[4].splitlines()[1].endswith(f"Read #{read} (request ck-old > pb-1) arrives 400 ms later")
+    assert f"replay '{file}'" in said[8]
     assert f"undone: Read #{read}" in said[9]
     assert "you have not changed this run" in said[10]
     schedule = Schedule.read(file)

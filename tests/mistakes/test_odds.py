@@ -25,5 +25,6 @@ def test_rare_mistakes_need_more_runs() -> None:
     assert odds.is_known(10, 10)
     assert not odds.is_known(2, 10)
     assert not odds.is_known(0, 10)
+    assert not odds.is_known(0, 0), "all runs were inconclusive"
     assert not odds.is_known(2, 100)
     assert odds.is_known(20, 100)

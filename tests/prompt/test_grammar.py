@@ -115,6 +115,7 @@ def test_completion_begins_with_the_names_of_commands() -> None:
 
 def test_help_lists_all_commands_or_explains_one() -> None:
     assert "\n  join SRC DST              Does nothing.\n" in explain(COMMANDS)
+    assert "End the session" in explain(COMMANDS, "quit")
     assert explain(COMMANDS, "put") == (
         "put KEY VALUE [by CLERK]\n  Does nothing.\n\n  It is an example.\n  For example: put a 1"
     )

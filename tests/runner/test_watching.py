@@ -109,6 +109,13 @@ def test_syntax_errors_are_found_without_executing_the_code(tmp_path: Path) -> N
     assert "worse.py" in worse
 
 
+def test_the_caret_of_a_syntax_error_allows_for_tabs(tmp_path: Path) -> None:
+    (tmp_path / "tabs.py").write_text("def f():\n\treturn 1 ? 2\n")
+    (error,) = syntax_errors([tmp_path])
+    _, line, caret = error.splitlines()
+    assert line[caret.index("^")] == "?"
+
+
 # --- the command -----------------------------------------------------------------------------------------------------
 
 
