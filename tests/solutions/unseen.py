@@ -1,8 +1,10 @@
 """`python -m tests.solutions.unseen`: count how many mistakes of `unseen_mistakes` lose points in one sandboxed run.
 
-Each mistake runs against its own suite, and then against the later suites of its lab, until a test fails.
+Each mistake runs against its own suite, and then against the later suites of its lab, until a test fails. With
+`--original`, only the tests of 2015 run.
 """
 
+import argparse
 import json
 import subprocess
 import sys
@@ -24,13 +26,17 @@ def write_submission(solution, mistake, folder):
     return folder / "submission"
 
 
-def first_failure(mistake, submission, folder):
+def first_failure(mistake, submission, folder, original):
     """Return the title of a test that takes points, or None if all pass."""
     course = inherited_course()
     (own,) = course.find_suites(mistake.suite)
     suites = [suite.name for suite in course.known[own.lab].suites]
     for suite in suites[suites.index(own.name) :]:
         words = ["test", suite, "--sandbox", "-x", "--submission", submission, "--out", folder / suite]
+        if original:
+            if suite == "paxosrsm":  # the course had no such tests
+                continue
+            words.append("--original")
         if own.lab == "lab3":
             words += ["--reference", "lab2"]
         done = subprocess.run([sys.executable, "-m", "labs", *words], capture_output=True, text=True)
@@ -44,11 +50,14 @@ def first_failure(mistake, submission, folder):
 
 
 def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--original", action="store_true")
+    original = parser.parse_args().original
     noticed = []
     for solution, mistakes in MISTAKES.items():
         for mistake in mistakes:
             with TemporaryDirectory() as name:
-                failure = first_failure(mistake, write_submission(solution, mistake, Path(name)), Path(name))
+                failure = first_failure(mistake, write_submission(solution, mistake, Path(name)), Path(name), original)
             noticed.append(failure is not None)
             print(f"{mistake.name} ({mistake.student_bug}): {failure or 'KEEPS ITS POINTS'}", flush=True)
     print(f"{sum(noticed)} of {len(noticed)} mistakes lose points")
