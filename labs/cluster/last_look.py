@@ -33,7 +33,7 @@ async def last_look(cluster: Cluster, subject: Subject = NO_SUBJECT) -> None:
                     answer = LastAnswer(name, fields_of(question), fields_of(reply))
                     if len(msgspec.json.encode(answer)) <= LARGEST:
                         cluster.last_answers.append(answer)
-                        feed.hear(answer)
+                        feed.see_answer(answer)
 
     running = [name for name in cluster.started_as if cluster.running(name)]
     await asyncio.gather(*map(ask, running))

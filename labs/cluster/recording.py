@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labs.cluster.timing import Timing
-from labs.traces.bodies import MOST, cut_text
+from labs.traces.bodies import BODY_CHARACTERS, cut_text
 from labs.traces.events import Event, Kind, LastAnswer
 from labs.traces.history import History, Operation
 from labs.traces.recorder import Recorder
@@ -31,7 +31,7 @@ class MessageCounts:
 
 def _cut_values(values: Mapping[str, str | None]) -> dict[str, Any]:
     """Shorten long texts for a trace, and leave out None."""
-    return {name: cut_text(value, MOST) for name, value in values.items() if value is not None}
+    return {name: cut_text(value, BODY_CHARACTERS) for name, value in values.items() if value is not None}
 
 
 class Recording(Timing):
@@ -87,12 +87,12 @@ class Recording(Timing):
         if operation.return_ is None:
             body = _cut_values({"key": operation.key, "expected": operation.expected, "value": operation.value})
             if operation.reads:
-                body["reads"] = [cut_text(key, MOST) for key in operation.reads]
+                body["reads"] = [cut_text(key, BODY_CHARACTERS) for key in operation.reads]
             if operation.writes:
                 body["writes"] = _cut_values(operation.writes)
             self.record("call", operation.client, "", number, operation.op, body)
         elif operation.reads:
             self.record("answer", operation.client, "", number, operation.op, _cut_values(operation.reads))
         else:
-            result = None if operation.result is None else cut_text(operation.result, MOST)
+            result = None if operation.result is None else cut_text(operation.result, BODY_CHARACTERS)
             self.record("answer", operation.client, "", number, operation.op, result)

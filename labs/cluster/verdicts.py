@@ -12,7 +12,7 @@ from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.grading import Inconclusive, NoStart, no_start
 from labs.cluster.subjects import subject_of
 from labs.course.tracebacks import is_own_code, own_traceback, place_in_log
-from labs.traces.bodies import MOST, cut_text
+from labs.traces.bodies import BODY_CHARACTERS, cut_text
 from labs.traces.events import Subject, Symptom
 from labs.traces.findings import Cause, Finding, Frame
 
@@ -74,8 +74,8 @@ def describe(error: Exception, cluster: Cluster) -> Finding:
     if subject.key and subject.shard is None and cluster.shard_of is not None:
         subject = replace(subject, shard=cluster.shard_of(subject.key))
     # Shorten the key and the values in the same way as the trace does.
-    values = tuple(cut_text(value, MOST) for value in subject.values[:MOST_VALUES])
-    subject = replace(subject, key=cut_text(subject.key, MOST), values=values)
+    values = tuple(cut_text(value, BODY_CHARACTERS) for value in subject.values[:MOST_VALUES])
+    subject = replace(subject, key=cut_text(subject.key, BODY_CHARACTERS), values=values)
     cause, symptom = _cause(error, cluster), _symptom(error)
     return Finding(type(error).__name__, origin, cause, symptom, subject, proof, frames, cluster.episode_hint)
 

@@ -16,7 +16,7 @@ from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import SimHandle, SimLoop
 from labs.simulation.one_run import Outcome, RunContext, run, what_may_differ
 from labs.simulation.sim_cluster import SimCluster
-from labs.simulation.worker import NotImported, load, say, serve
+from labs.simulation.worker import NotImported, load, send_answer, serve
 from labs.traces.events import Event, Header
 from labs.traces.recorder import Recorder
 
@@ -111,12 +111,12 @@ class DebugWorker:
         try:
             load(order.job)
         except NotImported as error:
-            say(self._answers, Failed(str(error)))
+            send_answer(self._answers, Failed(str(error)))
             return
         if order.stop is None:
             context = DebugContext(order, lambda cluster: 0.0)
             outcome = self._run(order, context)
-            say(self._answers, RecordedRun(outcome, context.events))
+            send_answer(self._answers, RecordedRun(outcome, context.events))
             return
         present = order  # the latest `RunOrder` for this run
 
@@ -125,7 +125,7 @@ class DebugWorker:
             nonlocal present
             assert present.stop is not None
             while True:
-                say(self._answers, look_into(cluster, context.loop.chosen))
+                send_answer(self._answers, look_into(cluster, context.loop.chosen))
                 following = next(self._orders, None)
                 if following is None:
                     raise RunAbandoned
@@ -139,12 +139,14 @@ class DebugWorker:
         context = DebugContext(order, reached)
         outcome = self._run(order, context)
         if self._waiting is None and outcome.finding.error != RunAbandoned.__name__:
-            say(self._answers, Failed(f"{ANOTHER_RUN} {what_may_differ(order.job)}\n{outcome.message}".rstrip()))
+            send_answer(
+                self._answers, Failed(f"{ANOTHER_RUN} {what_may_differ(order.job)}\n{outcome.message}".rstrip())
+            )
 
     def _run(self, order: RunOrder, context: DebugContext) -> Outcome:
         test, rules = load(order.job)
         job = msgspec.structs.replace(order.job, note_choices=True, note_origins=True)
-        return run(test, job, job.seeds[0], rules, stage=context)
+        return run(test, job, job.seeds[0], rules, context=context)
 
 
 def _same_run(one: RunOrder, other: RunOrder) -> bool:

@@ -4,7 +4,7 @@ from typing import Final
 
 from labs.support.text import visible
 from labs.traces.events import Event
-from labs.traces.wording import content, said
+from labs.traces.wording import content, format_value
 
 LONG: Final = 100
 """Longer messages are cut after this many characters."""
@@ -66,7 +66,7 @@ def _in_words(event: Event, asked: Event | None, answered: Event | None) -> str:
         case "call":
             return f"{src}: {_operation(event)} is called"
         case "answer":
-            result = "" if event.body is None else f": {_short(said(event.body))}"
+            result = "" if event.body is None else f": {_short(format_value(event.body))}"
             operation = _operation(event if asked is None else asked)
             return f"{src}: {operation} is answered{result}"
         case "log":
@@ -83,17 +83,17 @@ def _request(event: Event) -> str:
     if event.kind != "request":
         return event.method
     method = event.method if event.dst else ""
-    return _short(said(content(event), method))
+    return _short(format_value(content(event), method))
 
 
 def _operation(event: Event) -> str:
     """Format an operation of a client, for example `Put("a", "x")`."""
     parts = list(event.body.values()) if event.kind == "call" and isinstance(event.body, dict) else []
-    return _short(said(parts, event.method.capitalize()))
+    return _short(format_value(parts, event.method.capitalize()))
 
 
 def _answer(event: Event) -> str:
-    return _short(f"the error {event.text!r}" if event.text else said(content(event)))
+    return _short(f"the error {event.text!r}" if event.text else format_value(content(event)))
 
 
 def _short(text: str) -> str:

@@ -19,9 +19,9 @@ import msgspec
 
 from labs.debugger.messages import Field
 from labs.support.text import visible
-from labs.traces.bodies import MOST, cut_text
+from labs.traces.bodies import BODY_CHARACTERS, cut_text
 from labs.traces.naming import decoded_bytes
-from labs.traces.wording import said
+from labs.traces.wording import format_value
 
 WIDTH: Final = 140
 """The maximum length of a value on one line. Longer values are split into their parts."""
@@ -234,11 +234,11 @@ def _string(value: str) -> str:
 
 def _decoded(data: bytes) -> str | None:
     """Format bytes that hold a MessagePack array or map, such as an entry of a log. Return None for other bytes."""
-    digits = data[:MOST].hex()
-    if len(data) > MOST:
+    digits = data[:BODY_CHARACTERS].hex()
+    if len(data) > BODY_CHARACTERS:
         digits += "…"
     value = decoded_bytes(digits)
-    return None if value is None else cut_text(said(value), 2 * TEXT)
+    return None if value is None else cut_text(format_value(value), 2 * TEXT)
 
 
 def _variables(function: FunctionType) -> Iterator[tuple[str, Any]]:

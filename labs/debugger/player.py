@@ -59,7 +59,7 @@ class WorkerPlayer:
         self._child.stop()
 
     def _ask(self, order: RunOrder, kind: type[A]) -> A:
-        self._child.tell(order)
+        self._child.send(order)
         try:
             answer = self._decoder.decode(self._read_line())
         except BaseException:  # for example after Ctrl-C: the next order must not get a late answer to this one

@@ -10,7 +10,7 @@ from labs.debugger.messages import RecordedRun
 from labs.simulation.one_run import Outcome
 from labs.traces.events import HARNESS, Event
 from labs.traces.naming import named
-from labs.traces.wording import content, said
+from labs.traces.wording import content, format_value
 
 FAULTS: Final = frozenset(
     {"kill", "crash", "pause", "resume", "disk fault"}
@@ -85,7 +85,9 @@ class Timeline:
 
     def mentions(self, event: Event, text: str) -> bool:
         """Whether this text is in the line of an event, or in a part of its message that the line leaves out."""
-        return text in self.words(event) or (event.kind in ("request", "reply") and text in said(content(event)))
+        return text in self.words(event) or (
+            event.kind in ("request", "reply") and text in format_value(content(event))
+        )
 
     def forward(self, place: int, wanted: Wanted) -> int | None:
         """Search forward for a wanted event. Return the position just after it, or None if there is none."""

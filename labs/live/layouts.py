@@ -164,3 +164,8 @@ def _is_message(value: object) -> bool:
 def requests_of(lab: Lab) -> dict[str, type[Request[Any]]]:
     """Return the official requests of a lab, by name."""
     return {name: each for name, each in messages_of(lab).items() if issubclass(each, Request)}
+
+
+# The names that these classes had in earlier releases.
+Start = Launch
+Step = Instruction

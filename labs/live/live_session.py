@@ -200,7 +200,7 @@ class LiveSession:
         try:
             answers[method] = await self.cluster.peek(name, question, LOOK_WITHIN * self.cluster.patience)
             seen.silent = False
-            self.table.hear(LastAnswer(name, fields_of(question), fields_of(answers[method])))
+            self.table.see_answer(LastAnswer(name, fields_of(question), fields_of(answers[method])))
         except CallRefused:
             self._refused.add((name, method))
         except (CallFailed, ServerStopped):

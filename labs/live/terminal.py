@@ -20,8 +20,8 @@ SIGNS: Final = {"running": "●", "paused": "‖", "dead": "✕"}
 """The sign for each state of a server, for users who cannot tell the colours apart."""
 
 
-async def ask(session: CommandSession, stays: bool) -> int:
-    """Carry out the user's commands until they leave (for `stays`, see `converse`). Return the exit status."""
+async def ask(session: CommandSession, needs_quit: bool) -> int:
+    """Carry out the user's commands until they leave (for `needs_quit`, see `converse`). Return the exit status."""
     session.hearers.append(show)
     # Answers can arrive while the user types. `patch_stdout` prints them above the prompt.
     with patch_stdout() if at_terminal() else contextlib.nullcontext():
@@ -31,7 +31,7 @@ async def ask(session: CommandSession, stays: bool) -> int:
             complete=partial(complete, session),
             history=HISTORY,
             toolbar=lambda: toolbar(session.picture()),
-            stays=stays,
+            needs_quit=needs_quit,
         )
 
 

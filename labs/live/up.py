@@ -225,7 +225,7 @@ async def _take_commands(options: UpOptions, session: CommandSession) -> int:
             session.hearers.append(show)
             await scripts.run(session, options.script)
             session.hearers.remove(show)
-        return await ask(session, stays=options.web or options.data is not None)
+        return await ask(session, needs_quit=options.web or options.data is not None)
     except Quit:
         return session.exit_status
 

@@ -142,13 +142,13 @@ class MeasuredCase:
         self.waiting = len(jobs)
         return jobs
 
-    def take(self, job: MeasuringJob, came: Sequence[NoticeCount] | str) -> list[MeasuringJob]:
+    def take(self, job: MeasuringJob, result: Sequence[NoticeCount] | str) -> list[MeasuringJob]:
         """Add the outcome of a job, and return the next jobs. `came` has a count for each test, or is an error."""
         self.waiting -= 1
-        if isinstance(came, str):
-            self.error = came
+        if isinstance(result, str):
+            self.error = result
             return []
-        for test, tally in zip(job.tests, came, strict=True):
+        for test, tally in zip(job.tests, result, strict=True):
             self.tallies[test].add(tally)
         seeds_done = job.seeds.stop - 1
         if seeds_done >= self.seeds:

@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 from labs.cluster import Cluster
 from labs.course.tracebacks import ERROR, own_lines
 from labs.processes import logs
-from labs.traces.bodies import MOST, cut_text
+from labs.traces.bodies import BODY_CHARACTERS, cut_text
 from labs.traces.events import Event
 
 R = TypeVar("R")
@@ -53,7 +53,7 @@ class ClusterLogs:
                 written_at = (line.time - self._began).total_seconds()
                 if not 0 <= written_at < now:  # a server can write any time into its log
                     written_at = now
-                recorder.add(Event(written_at, "log", name, text=cut_text(line.text, MOST)))
+                recorder.add(Event(written_at, "log", name, text=cut_text(line.text, BODY_CHARACTERS)))
 
     async def look(self) -> None:
         """Record the new lines of all logs, and shorten those that have become too long."""

@@ -34,7 +34,7 @@ from labs.cluster.faults import NONE, Fate, Faults, Slowdown
 from labs.cluster.traps import Catcher, Message, is_caught
 from labs.processes.pacing import PacedChannel
 from labs.support.text import params_text
-from labs.traces.bodies import MOST, body_of, cut_text
+from labs.traces.bodies import BODY_CHARACTERS, body_of, cut_text
 from labs.traces.events import Event, Kind
 from labs.traces.recorder import Recorder
 
@@ -196,7 +196,7 @@ class TappedCall:
 
     def __init__(self, tap: Tap, caller: "CallerConnection", frame: RequestFrame) -> None:
         self.frame = frame
-        self.method = cut_text(frame.method, MOST)
+        self.method = cut_text(frame.method, BODY_CHARACTERS)
         self.fate: Fate
         """The faults that were drawn for this request. Not set while the request is held."""
         self.silent = False
@@ -260,7 +260,7 @@ class TappedCall:
         if self._is_over or self._has_reply:
             return
         self._has_reply = True
-        self.record("reply", frame.result, cut_text(frame.error or "", MOST))
+        self.record("reply", frame.result, cut_text(frame.error or "", BODY_CHARACTERS))
         self._tap.on_reply(frame.error, frame.result)
         size = len(memoryview(frame.result)) + sys.getsizeof(frame.error)
         self._size += size  # a trap may keep the reply

@@ -78,7 +78,7 @@ class Command:
         return self.usage.split()[0]
 
     @property
-    def does(self) -> str:
+    def summary(self) -> str:
         """What the command does, in one line."""
         return self.help.partition("\n")[0]
 
@@ -157,7 +157,7 @@ def explain(commands: Sequence[Command], name: str = "") -> str:
     lines = []
     for topic in dict.fromkeys(each.topic for each in commands):
         lines.append(topic)
-        lines += [f"  {each.usage:{width}}  {each.does}" for each in commands if each.topic == topic]
+        lines += [f"  {each.usage:{width}}  {each.summary}" for each in commands if each.topic == topic]
         lines.append("")
     return "\n".join([*lines, "`help COMMAND` says more about a command. `quit` or Ctrl-D leaves."])
 

@@ -32,16 +32,16 @@ async def converse(
     complete: Callable[[list[str]], list[str]],
     history: str,
     toolbar: Callable[[], FormattedText] | None = None,
-    stays: bool = False,
+    needs_quit: bool = False,
 ) -> int:
     """Carry out what the user types, until they leave. Without a terminal, carry out the lines of standard input.
 
     `do` carries out a line, and returns whether it succeeded. `complete` returns the words that can follow the words
-    typed so far. `history` is the name of a file with earlier lines, for the arrow keys. If `stays` is true, a file
-    or pipe must say `quit`; its end is not enough. Returns the exit status.
+    typed so far. `history` is the name of a file with earlier lines, for the arrow keys. If `needs_quit` is true, a
+    file or pipe must say `quit`; its end is not enough. Returns the exit status.
     """
     if not at_terminal():
-        return await carry_out_input(do, prompt, stays and not sys.stdin.isatty())
+        return await carry_out_input(do, prompt, needs_quit and not sys.stdin.isatty())
     runs_folder().mkdir(parents=True, exist_ok=True)
     session: PromptSession[str] = PromptSession(
         history=FileHistory(str(runs_folder() / history)),
@@ -61,10 +61,10 @@ async def converse(
             await do(line)
 
 
-async def carry_out_input(do: Callable[[str], Awaitable[bool]], prompt: Callable[[], str], stays: bool) -> int:
+async def carry_out_input(do: Callable[[str], Awaitable[bool]], prompt: Callable[[], str], needs_quit: bool) -> int:
     """Carry out all lines of standard input, and print each line. Returns 1 if one of them failed, or 0."""
     status = PASSED
-    lines = lines_of_input(stays)
+    lines = lines_of_input(needs_quit)
     while (line := await lines.get()) not in LEAVE:
         show(f"\n{prompt()}{line}")
         if not await do(line):
@@ -117,10 +117,10 @@ def keys_typed_ahead() -> Iterator[None]:
             termios.tcsetattr(sys.stdin, termios.TCSANOW, before)
 
 
-def lines_of_input(stays: bool) -> asyncio.Queue[str]:
+def lines_of_input(needs_quit: bool) -> asyncio.Queue[str]:
     """Return a queue that gets the lines of standard input as they arrive, except empty ones.
 
-    Unless `stays` is true, it gets `quit` at the end of the input.
+    Unless `needs_quit` is true, it gets `quit` at the end of the input.
     """
     loop = asyncio.get_running_loop()
     lines: asyncio.Queue[str] = asyncio.Queue()
@@ -132,7 +132,7 @@ def lines_of_input(stays: bool) -> asyncio.Queue[str]:
             for line in source:
                 if line.strip():
                     loop.call_soon_threadsafe(lines.put_nowait, line.decode(errors="replace").strip())
-            if not stays:
+            if not needs_quit:
                 loop.call_soon_threadsafe(lines.put_nowait, LEAVE[0])
 
     # The event loop cannot wait for a file, so a thread reads it. This is a daemon thread, so the process can end while

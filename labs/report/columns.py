@@ -6,7 +6,7 @@ from typing import Any, Final, get_args
 import msgspec
 
 from labs.traces.events import Event, Kind
-from labs.traces.wording import NamedEvent, content, is_below, said
+from labs.traces.wording import NamedEvent, content, format_value, is_below
 
 SCALE: Final = 1_000_000
 """Time units per second. Each time is stored as the difference from the previous one, in whole microseconds."""
@@ -36,7 +36,7 @@ def meanings(events: Sequence[Event]) -> dict[str, Any]:
     def index_of_words(event: Event) -> int:
         if not isinstance(event, NamedEvent) or event.body is None:
             return 0
-        text = said(content(event), event.method if event.kind == "request" else "")
+        text = format_value(content(event), event.method if event.kind == "request" else "")
         return words.add(text, text)
 
     return {

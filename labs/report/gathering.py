@@ -143,7 +143,7 @@ def _of_trace(file: Path, folder: Path) -> FailedTest:
     """Describe a trace that belongs to no recorded failure. Only its first and last line are read."""
     scene = FailedTest(str(file.relative_to(folder)), "", "", "", trace=file)
     try:
-        header, last = events.ends(file)
+        header, last = events.header_and_last_event(file)
     except (Unreadable, OSError) as error:
         scene.unreadable = str(error)
         return scene

@@ -18,7 +18,7 @@ import msgspec
 from labs.course import Course
 from labs.report.columns import columns, meanings
 from labs.report.gathering import FailedTest, ReportedRun
-from labs.report.sequence import Diagram, figure_of
+from labs.report.sequence import Diagram, diagram_of
 from labs.story.telling import Story, story_of
 from labs.support.html import render
 from labs.support.paths import LABS, command, short
@@ -63,7 +63,7 @@ class Section:
     problem: str = ""
     command: str = ""
     heading: str = ""
-    figure: Diagram | None = None
+    diagram: Diagram | None = None
     """The sequence diagram of the story, if the run has one."""
     parting: str = ""
     """A random delay or fault without which the run passes."""
@@ -120,7 +120,7 @@ def _fill(section: Section, trace: Path, course: Course | None) -> None:
     section.data = pack(header, recorded, story, course)
     if story.lines:
         section.heading = story.heading
-        section.figure = figure_of(story.lines, recorded)
+        section.diagram = diagram_of(story.lines, recorded)
         section.parting = recorded[-1].body.get("parting", "")
 
 

@@ -81,7 +81,7 @@ class Diagram(NamedTuple):
         return sum(lane.width for lane in self.lanes)
 
 
-def figure_of(lines: Sequence[Line], events: Sequence[Event]) -> Diagram:
+def diagram_of(lines: Sequence[Line], events: Sequence[Event]) -> Diagram:
     """Return the diagram of a story. `events` are those of its trace."""
     roles = {event.src: event.text for event in events if event.kind == "start"}
     lanes = _lanes(_groups(lines, roles), roles)

@@ -186,9 +186,9 @@ class ProcessRunner:
 
         If the new run fails in the same way, return its failure. Otherwise return the first failure, with a note.
         """
-        again = Failure("", seed, failure.replay, str(folder / events.AGAIN))
+        again = Failure("", seed, failure.replay, str(folder / events.RERUN_FOLDER))
         with self._turn():
-            status = self._once(item, seed, folder / events.AGAIN, again, tap_all=True)
+            status = self._once(item, seed, folder / events.RERUN_FOLDER, again, tap_all=True)
         if status in ("passed", "failed"):
             failure.repeats = again.repeats = status == "failed" and again.signature == failure.signature
         if again.repeats:
@@ -196,9 +196,8 @@ class ProcessRunner:
                 again.search = failure.search
             return again
         outcome = {"passed": "passed", "failed": "failed in another way"}.get(status, "gave no verdict")
-        failure.again = (
-            f"It ran once more to record all messages, and {outcome}. That run is in {short(folder / events.AGAIN)}"
-        )
+        place = short(folder / events.RERUN_FOLDER)
+        failure.again = f"It ran once more to record all messages, and {outcome}. That run is in {place}"
         return failure
 
     def _once(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:

@@ -210,7 +210,7 @@ class Child:
         assert self._process.stdout is not None
         return self._process.stdout.fileno()
 
-    def tell(self, order: msgspec.Struct) -> None:
+    def send(self, order: msgspec.Struct) -> None:
         """Send the process a request, as a line of JSON."""
         self.start()
         assert self._process is not None
@@ -287,7 +287,7 @@ class _WorkerProcess(Child):
 
     def begin(self, job: SimJob) -> None:
         """Send the process the job that it should run now."""
-        self.tell(job)  # first, because starting a process resets `todo`
+        self.send(job)  # first, because starting a process resets `todo`
         self.job = job
         self.todo = list(job.seeds)
         self.since = time.monotonic()

@@ -8,7 +8,7 @@ from typing import Final, Literal
 
 from common.protocol import Done
 from labs.story.shortening import parts_of
-from labs.traces.events import BEGINS, HARNESS, Event, Kind
+from labs.traces.events import EPISODE_BEGINS, HARNESS, Event, Kind
 from labs.traces.wording import NamedMessage, content
 
 LATE: Final = 0.05
@@ -190,7 +190,7 @@ def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
             lives[event.src] += 1
         elif event.kind in ("hold", "release"):
             holds[event.src, event.dst] = event.kind == "hold"
-        elif event.kind == "note" and event.text.startswith(BEGINS) and last_sent and last_sent.id in calls:
+        elif event.kind == "note" and event.text.startswith(EPISODE_BEGINS) and last_sent and last_sent.id in calls:
             calls[last_sent.id].stopped = last_sent.kind
         elif event.kind == "request":
             is_held = holds.get((event.src, event.dst), False)

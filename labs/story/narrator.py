@@ -12,7 +12,7 @@ from labs.story.setbacks import Setback
 from labs.story.shortening import LONGEST_TEXT, OMITTED, is_count, shortened
 from labs.story.topics import carried
 from labs.traces.events import HARNESS, Event, Subject
-from labs.traces.wording import NamedMessage, content, said
+from labs.traces.wording import NamedMessage, content, format_value
 
 
 class Size(NamedTuple):
@@ -221,8 +221,8 @@ class Narrator:
 
     def _wanted(self, disputed: Sequence[str], setback: Setback | None) -> list[str]:
         """Return the texts that a shortened message should keep, the most important first."""
-        wanted = [f"{setback.field}={setback.value}", said(setback.field)] if setback else []
-        wanted += [said(text) for text in (*disputed[-2:], self._subject.key) if text]
+        wanted = [f"{setback.field}={setback.value}", format_value(setback.field)] if setback else []
+        wanted += [format_value(text) for text in (*disputed[-2:], self._subject.key) if text]
         shard = self._subject.shard
         if shard is not None:
             # The forms with a space match a field of the message itself. The others match a field of a nested record.
@@ -257,7 +257,7 @@ class Narrator:
 
 def _beginning(value: str) -> str:
     """Return the beginning of a value without its quotes, as far as even a shortened message shows it."""
-    unquoted = said(value)[1:-1]
+    unquoted = format_value(value)[1:-1]
     return unquoted[: LONGEST_TEXT // 2 - 1]
 
 

@@ -11,10 +11,10 @@ from labs.story.groups import listed
 from labs.story.lines import Line
 from labs.story.shortening import LONGEST_TEXT, shortened
 from labs.story.topics import Topic, configurations
-from labs.traces.events import GO_ON, HARNESS, Event, Subject
+from labs.traces.events import HARNESS, MESSAGES_GO_ON, Event, Subject
 from labs.traces.recorder import LEFT_OUT
 from labs.traces.tables import Role
-from labs.traces.wording import NamedMessage, content, is_below, said, scalars
+from labs.traces.wording import NamedMessage, content, format_value, is_below, scalars
 
 SILENCE: Final = 5.0
 """If the servers send nothing for this many seconds before the end, the story says so."""
@@ -59,7 +59,9 @@ def _waiting(events: Sequence[Event], index: int, operation: str) -> str:
 
 def _result(events: Sequence[Event], asked: int, end: int, key: str = "") -> str:
     if events[end].kind == "answer":
-        return "an answer" if events[end].body is None else shortened(events[end].body, LONGEST_TEXT, [said(key)])
+        return (
+            "an answer" if events[end].body is None else shortened(events[end].body, LONGEST_TEXT, [format_value(key)])
+        )
     replies = (each for each in events[asked : end + 1] if (each.kind, each.id) == ("reply", events[asked].id))
     reply = next(replies, None)
     if reply is None:
@@ -75,7 +77,9 @@ def operation_text(asked: Event) -> str:
     if asked.kind == "call":
         return f"{asked.method.capitalize()}({', '.join(shortened(each, 0) for each in asked.body.values())})"
     request = content(asked)
-    return shortened(request, LONGEST_RESULT) if isinstance(request, NamedMessage) else said(request, asked.method)
+    return (
+        shortened(request, LONGEST_RESULT) if isinstance(request, NamedMessage) else format_value(request, asked.method)
+    )
 
 
 def writes(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
@@ -176,8 +180,8 @@ def topic_of_log(text: str, subject: Subject) -> Topic:
 def notes(events: Sequence[Event]) -> Iterator[Line]:
     """Yield the end of an episode's fault, and the gap in a trace that is too long."""
     for index, event in enumerate(events):
-        if event.kind == "note" and (event.text == GO_ON or LEFT_OUT in event.text):
-            yield Line(event.t, event.text, kind="fault" if event.text == GO_ON else "note", event=index)
+        if event.kind == "note" and (event.text == MESSAGES_GO_ON or LEFT_OUT in event.text):
+            yield Line(event.t, event.text, kind="fault" if event.text == MESSAGES_GO_ON else "note", event=index)
 
 
 def is_cut(events: Iterable[Event]) -> bool:
@@ -219,7 +223,7 @@ def missing(events: Sequence[Event], focus: Focus, server: str) -> Iterator[Line
     sent = {(event.kind, event.id): content(event) for event in events if event.kind in ("request", "reply")}
     received = [sent.get(("request", event.id)) for event in events if event.kind == "arrive" and event.dst == server]
     received += [sent.get(("reply", event.id)) for event in events if event.kind == "return" and event.src == server]
-    if not focus.subject.key or "…" in said(received):  # the part of a message that was cut may have the value
+    if not focus.subject.key or "…" in format_value(received):  # the part of a message that was cut may have the value
         return
     names = {event.src for event in events if event.kind == "start"}
     answered = {event.id for event in events[: focus.asked] if event.kind == "answer"}

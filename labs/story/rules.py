@@ -18,7 +18,7 @@ from labs.story.slicing import Slice
 from labs.story.topics import carried, numbers_named
 from labs.story.variety import kinds, one_each, varied
 from labs.traces.events import HARNESS, Event
-from labs.traces.wording import content, is_below, said, scalars
+from labs.traces.wording import content, format_value, is_below, scalars
 
 HASTE: Final = 100
 """A server that repeats a request this often in a second is hasty: it should pause between its tries."""
@@ -222,7 +222,7 @@ def _between_retries(run: Slice, requests: Sequence[Exchange]) -> list[Exchange]
     moves = [each for each in run.about("other") if each.replies and retried.request.t < each.request.t < last_try]
     moves = [each for each in run.worth_a_line(moves) if numbers_named(content(each.request), "shard")]
     for move in reversed(moves):
-        text = said(content(move.request))
+        text = format_value(content(move.request))
         if any(client_id in text for client_id in ids):
             return [move]
     return []

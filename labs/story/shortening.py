@@ -6,7 +6,7 @@ from functools import lru_cache
 from typing import Any, Final
 
 from labs.support.text import first_difference
-from labs.traces.wording import NamedMessage, said
+from labs.traces.wording import NamedMessage, format_value
 
 LONGEST_TEXT: Final = 44
 """A longer text loses its middle."""
@@ -74,7 +74,7 @@ def shortened(
 def _label(value: Any, key: Any) -> str:
     """Return the text before a part: `"key":` in a table, `name=` for a named field, and otherwise nothing."""
     if isinstance(value, dict):
-        return f"{said(key)}:"
+        return f"{format_value(key)}:"
     return f"{key}=" if isinstance(key, str) else ""
 
 
@@ -121,7 +121,7 @@ def _keys_with(wanted: Sequence[str], parts: dict[Any, Any]) -> list[Any]:
     """For each wanted text, return the key of the first part that has it, if there is one."""
     if not wanted:
         return []
-    texts = {key: f"{said(key)} {said(part)}" for key, part in parts.items()}
+    texts = {key: f"{format_value(key)} {format_value(part)}" for key, part in parts.items()}
     keys = []
     for text in wanted:
         matching = [key for key in parts if text in texts[key]]
@@ -152,7 +152,7 @@ def is_id(value: Any) -> bool:
 
 def _compact(value: Any) -> str:
     """Write a value without encoded data, with only the end of a long id, and with a count for a repeated number."""
-    return _compact_text(said(value))
+    return _compact_text(format_value(value))
 
 
 @lru_cache(maxsize=1024)  # a story is worded again for each line that it tries to add

@@ -8,7 +8,7 @@ import msgspec
 
 from common.checks import LONG_ARRAY
 
-MOST: Final = 500
+BODY_CHARACTERS: Final = 500
 """About this many characters of a body are kept. A note says how long the whole body was."""
 COST_OF_VALUE: Final = 2
 """Each value counts as this many characters, in addition to its text."""
@@ -65,7 +65,7 @@ class _Cutter:
     """Copies a value, and leaves out everything beyond the limit for one body."""
 
     def __init__(self) -> None:
-        self._room = MOST
+        self._room = BODY_CHARACTERS
 
     def cut(self, value: Any) -> Any:
         if isinstance(value, msgspec.Raw):  # decoded only now, because all parts together could fill our memory
@@ -101,8 +101,8 @@ class _Cutter:
             return self._hex(data)
 
     def _hex(self, data: bytes) -> dict[str, str]:
-        digits = self._text(data[: MOST + 1].hex())
-        if len(data) <= MOST + 1:
+        digits = self._text(data[: BODY_CHARACTERS + 1].hex())
+        if len(data) <= BODY_CHARACTERS + 1:
             return {"hex": digits}
         kept_digits, _, _ = digits.partition("…")
         return {"hex": f"{kept_digits}… ({len(data)} bytes)"}

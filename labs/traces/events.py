@@ -15,7 +15,7 @@ VERSION: Final = 1
 """The version of the format. It is increased when a field is removed or gets another meaning."""
 FILE: Final = "trace.jsonl"
 """The name of the trace in the folder of a test."""
-AGAIN: Final = "recorded"
+RERUN_FOLDER: Final = "recorded"
 """A failed test runs again to record all messages. The files of the second run are in this subfolder."""
 TIME_DIGITS: Final = 6
 """Times are saved with this many digits after the point, so in whole microseconds."""
@@ -23,9 +23,9 @@ TIME_DIGITS: Final = 6
 HARNESS: Final = "the harness"
 """The `src` of calls that the test makes itself. Faults do not affect these calls. No server can have this name."""
 
-BEGINS: Final = "the episode begins at"
+EPISODE_BEGINS: Final = "the episode begins at"
 """The first words of the note that directly follows the request or reply that a sweep has stopped."""
-GO_ON: Final = "the stopped messages go on"
+MESSAGES_GO_ON: Final = "the stopped messages go on"
 """The note at the end of an episode's fault."""
 
 Kind = Literal[
@@ -181,7 +181,7 @@ def read(path: Path) -> tuple[Header, list[Event]]:
     return _header(path, lines[0]), list(read_lines(path, lines[1:]))
 
 
-def ends(path: Path) -> tuple[Header, Event | None]:
+def header_and_last_event(path: Path) -> tuple[Header, Event | None]:
     """Return the header and the last event of a saved trace. Raises `Unreadable` and `OSError`."""
     first, _, others = path.read_bytes().partition(b"\n")
     header = _header(path, first)

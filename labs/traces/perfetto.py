@@ -21,7 +21,7 @@ from typing import Any, Final
 import msgspec
 
 from labs.traces.events import HARNESS, Event, Header
-from labs.traces.wording import LINKS, MESSAGES, said, summary
+from labs.traces.wording import LINKS, MESSAGES, format_value, summary
 
 LIFE: Final = 1
 """The number of the thread that shows when a process starts and ends, its log and its operations."""
@@ -215,9 +215,9 @@ class _Picture:
 
     def _operation(self, event: Event) -> None:
         if event.kind == "call":
-            phase, args = "b", {"asked": said(event.body)}
+            phase, args = "b", {"asked": format_value(event.body)}
         else:
-            phase, args = "e", {"answer": said(event.body)}
+            phase, args = "e", {"answer": format_value(event.body)}
         item = {
             "ph": phase,
             "name": event.method,

@@ -162,7 +162,7 @@ class TableFeed:
                     next(self.questions(server), None)  # the result is not needed: this only reveals an exception
                 with suppress(msgspec.ValidationError):
                     for answer in msgspec.convert(event.body, RunVerdict).answers:
-                        self.hear(answer)
+                        self.see_answer(answer)
 
     def _see_process(self, event: Event) -> None:
         if _STATES[event.kind] == "dead":
@@ -209,7 +209,7 @@ class TableFeed:
                     raise TypeError(f"questions must return requests, and {question!r} is none")
                 yield question
 
-    def hear(self, answer: LastAnswer) -> None:
+    def see_answer(self, answer: LastAnswer) -> None:
         """Take note of the reply to a question."""
         self.asked.add(answer.server)
         with self._guard():

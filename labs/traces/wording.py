@@ -82,15 +82,15 @@ def summary(event: Event) -> str:
 def _full_summary(event: Event) -> str:
     match event.kind:
         case "request":
-            return said(content(event), event.method)
+            return format_value(content(event), event.method)
         case "reply":
-            return f"refused: {event.text}" if event.text else f"{event.method}: {said(content(event))}"
+            return f"refused: {event.text}" if event.text else f"{event.method}: {format_value(content(event))}"
         case "fail":
             return f"{event.method}: {event.text}"
         case "call":
-            return said(list((event.body or {}).values()), event.method)
+            return format_value(list((event.body or {}).values()), event.method)
         case "answer":
-            return event.method if event.body is None else f"{event.method}: {said(event.body)}"
+            return event.method if event.body is None else f"{event.method}: {format_value(event.body)}"
         case "tap":
             return event.text or "taken away"
         case "verdict":
@@ -103,19 +103,19 @@ def _full_summary(event: Event) -> str:
     return event.method or event.text
 
 
-def said(value: Any, name: str = "") -> str:
+def format_value(value: Any, name: str = "") -> str:
     """Format a message or a value as in Python or JSON. With a `name`, format it like a call: `name(value)`."""
     match value:
         case NamedMessage(class_name, fields):
             arguments = []
             for field, each in fields.items():
-                arguments.append(f"{field}={said(each)}" if isinstance(field, str) else said(each))
+                arguments.append(f"{field}={format_value(each)}" if isinstance(field, str) else format_value(each))
             return f"{class_name}({', '.join(arguments)})"
         case list():
-            items = ", ".join(map(said, value))
+            items = ", ".join(map(format_value, value))
             return f"{name}({items})" if name else f"[{items}]"
         case dict():
-            pairs = ",".join(f"{said(key)}:{said(each)}" for key, each in value.items())
+            pairs = ",".join(f"{format_value(key)}:{format_value(each)}" for key, each in value.items())
             text = "{" + pairs + "}"
             return f"{name}({text})" if name else text
         case None if name:

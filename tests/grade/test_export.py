@@ -33,7 +33,7 @@ def ran(status, title="a", suite="s", essential=False):
     """Make the result of a test that is worth two points. A skipped one did not run."""
     return shapes.TestGrade(
         *(title, title, suite, 2, status, 1, 0, None, None, "", 0, [], 1.0, "", "", essential),
-        points=2 * (status == "passed"),
+        points=2 if status == "passed" else 0,
         part="A",
         ran=status != "skipped",
     )
@@ -142,7 +142,10 @@ COURSE = (
 )
 def test_an_unknown_status_never_means_that_nothing_was_handed_in(read, text, is_sure, correction):
     plan = export.plan(read(text), result(grade("11", correction, "missing")))
-    assert ([each.new for each in plan.changes], plan.needs_attention) == ([str(correction)] * is_sure, not is_sure)
+    assert ([each.new for each in plan.changes], plan.needs_attention) == (
+        [str(correction)] if is_sure else [],
+        not is_sure,
+    )
 
 
 def test_a_class_without_any_points_needs_attention(read):
@@ -290,13 +293,14 @@ def test_an_export_changes_only_the_grades_that_it_announces(read, seed):
         ]
     )
     head = rng.sample([key, lab, other, "Student", "Section", "Maximum Grade"], 6)
-    before = [dict.fromkeys(head, "") | {"Student": "Points Possible", lab: "20"}] * (key == "ID")
+    before = [dict.fromkeys(head, "") | {"Student": "Points Possible", lab: "20"}] if key == "ID" else []
     grades = {}
     for number in rng.sample(range(100, 999), 12):
         row = {name: rng.choice(["", "-", "EX", "3.50", "0", 'a "b";\nc,', "Zoé", "007"]) for name in head}
         before.append(row | {key: f"0{number}", "Student": rng.choice(["Lee, Ann", "Total"]), "Maximum Grade": "20"})
         outcome = rng.choice(["graded", "graded", "missing", "refused", "broken"])
-        grades[f"0{number}"] = grade(f"0{number}", rng.randrange(17) / 2 * (outcome == "graded"), outcome)
+        points = rng.randrange(17) / 2
+        grades[f"0{number}"] = grade(f"0{number}", points if outcome == "graded" else 0.0, outcome)
     text, separator = io.StringIO(), rng.choice(",;")
     csv.writer(text, delimiter=separator).writerows([head, *([row[name] for name in head] for row in before)])
 

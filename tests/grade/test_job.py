@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from labs.course import inherited_course
-from labs.grade.running.job import CRASHED, ENDED, GradingJob, Running, told
+from labs.grade.running.job import CRASHED, ENDED, GradingJob, Running, read_results
 from labs.processes import logs
 from labs.processes.leftovers import KEEPERS
 from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status
@@ -85,7 +85,7 @@ def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_pat
 def test_a_repeated_test_gives_no_points_until_all_its_runs_are_over(tmp_path: Path) -> None:
     running = Running(inherited_course(), job(FIRST, repeat=1000), right(tmp_path / "alice"), tmp_path / "runs" / "1")
     try:
-        until(lambda: told(tmp_path / "runs" / "1"), "the first run to be over")
+        until(lambda: read_results(tmp_path / "runs" / "1"), "the first run to be over")
         running.stop()
         came = running.wait()
     finally:
@@ -154,7 +154,7 @@ def test_a_run_whose_files_were_deleted_is_reported_as_broken(tmp_path: Path) ->
 def test_damaged_results_are_ignored(tmp_path: Path) -> None:
     for content in (b"no JSON\n", b"\xff\n", b"{}\n"):
         (tmp_path / ATTEMPTS).write_bytes(content)
-        assert told(tmp_path) == []
+        assert read_results(tmp_path) == []
 
 
 def test_a_run_that_is_killed_before_its_first_test_is_reported_as_broken(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from labs.course import VARIABLE, CourseSettings, inherited_course
 from labs.course.manifest import read_toml
 from labs.course.version import version
 from labs.grade.running import dask_cluster
-from labs.grade.running.job import GradingJob, GradingResult, told
+from labs.grade.running.job import GradingJob, GradingResult, read_results
 from labs.handout import given_code, handout
 from labs.handout.new_lab import new_lab
 from labs.support.files import all_files
@@ -96,7 +96,7 @@ def test_a_new_lab_needs_a_free_folder_and_name(folder, complaint):
 def test_a_dask_worker_grades_with_its_own_copy_of_the_course(tmp_path, monkeypatch):
     identity = dask_cluster.identity(inherited_course())
     lab(ROOT, "test --course . -k numbered -n 0 --out run")
-    job = GradingJob("ann", told(Path("run")), 1, None, LIMIT, None, False, "all", 1.0)
+    job = GradingJob("ann", read_results(Path("run")), 1, None, LIMIT, None, False, "all", 1.0)
     archive = Path(shutil.make_archive("ann", "gztar", "solution")).read_bytes()
     (tmp_path / "lock").rename(tmp_path / "on-the-worker")
     monkeypatch.chdir(tmp_path)

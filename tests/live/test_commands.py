@@ -16,7 +16,7 @@ def test_commands_have_help_an_example_and_code_and_experiments_are_valid(suite:
     commands = commands_of(inherited_course(), layout)
     operations = {"put", "get", "append", "expect", "until", "send"}  # their code depends on their results
     for command in commands:
-        assert command.does.endswith(".")
+        assert command.summary.endswith(".")
         assert len(command.help.splitlines()) > 2, "the help must explain what the command teaches"
         assert (find(commands, command.example) or [None])[0] is command
         assert command.in_test or not command.recorded or command.name in operations

@@ -123,7 +123,7 @@ def test_help_lists_all_commands_or_explains_one() -> None:
 
 @pytest.mark.parametrize("command", shell.COMMANDS, ids=lambda command: command.usage)
 def test_every_command_of_the_debugger_has_an_example_that_fits(command: Command) -> None:
-    assert command.does.endswith(".")
+    assert command.summary.endswith(".")
     found = find(shell.COMMANDS, command.example)
     assert found is not None
     assert found[0] is command

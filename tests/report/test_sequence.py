@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Page
 
 from labs.report.gathering import gather
-from labs.report.sequence import figure_of
+from labs.report.sequence import diagram_of
 from labs.report.showing import write
 from labs.story.lines import Line
 from labs.story.telling import Story, story_of
@@ -64,23 +64,23 @@ def old_primary_story() -> list[Line]:
 
 
 def test_only_the_servers_of_the_story_have_lanes() -> None:
-    figure = figure_of([message("ck-1", "kv-100-1"), message(HARNESS, "sm-0")], STARTS)
-    assert [lane.name for lane in figure.lanes] == ["the test", "ck-1", "sm-0", "kv-100-1"]
-    assert [row.text for row in figure.rows] == ["Op()", "Op()"]
+    diagram = diagram_of([message("ck-1", "kv-100-1"), message(HARNESS, "sm-0")], STARTS)
+    assert [lane.name for lane in diagram.lanes] == ["the test", "ck-1", "sm-0", "kv-100-1"]
+    assert [row.text for row in diagram.rows] == ["Op()", "Op()"]
 
 
 def test_groups_share_a_lane_if_there_are_too_many_and_their_rows_name_the_servers() -> None:
     lines = [message("ck-1", "sm-0"), message("kv-100-0", "kv-100-1"), *(message("ck-1", name) for name in GROUPS)]
-    figure = figure_of(lines, STARTS)
-    assert [lane.name for lane in figure.lanes] == ["ck-1", "sm-0", *GROUPS[:3], "kv-101-*", "kv-102-*"]
-    assert [figure.rows[1].text, figure.rows[-1].text] == ["Op()", "ck-1 → kv-102-2: Op()"]
+    diagram = diagram_of(lines, STARTS)
+    assert [lane.name for lane in diagram.lanes] == ["ck-1", "sm-0", *GROUPS[:3], "kv-101-*", "kv-102-*"]
+    assert [diagram.rows[1].text, diagram.rows[-1].text] == ["Op()", "ck-1 → kv-102-2: Op()"]
 
 
 def test_peers_that_only_call_each_other_keep_their_lanes() -> None:
     peers = [f"px-{number}" for number in range(9)]
-    figure = figure_of([message("px-1", *peers)], [])
-    assert [lane.name for lane in figure.lanes] == peers
-    arrow = figure.rows[0].arrow
+    diagram = diagram_of([message("px-1", *peers)], [])
+    assert [lane.name for lane in diagram.lanes] == peers
+    arrow = diagram.rows[0].arrow
     assert arrow
     assert arrow.loop
     assert [tip.direction for tip in arrow.tips] == [-1, 1, 1, 1, 1, 1, 1, 1]
@@ -93,7 +93,7 @@ def test_an_arrow_has_a_head_only_where_the_request_has_arrived() -> None:
         Event(2.0, "arrive", "a", "d", 3),
     ]
     lines = [message("a", "b", "c", "d", calls=(1, 2, 3)), message("a", "d", time=2.0, calls=(3,), fate="late")]
-    arrow = figure_of(lines, found).rows[0].arrow
+    arrow = diagram_of(lines, found).rows[0].arrow
     assert arrow
     assert [tip.fate for tip in arrow.tips] == ["", "lost", "held"]
 
@@ -110,8 +110,8 @@ def test_a_lane_is_dead_from_the_kill_to_the_next_start() -> None:
         Line(time=1.0, text="a is killed", kind="death", event=2, dst=("a",)),
         message("a", "b", time=3.0),
     ]
-    figure = figure_of(lines, found)
-    assert [row.dead_after for row in figure.rows] == [set(), {figure.lanes[0].x}, set()]
+    diagram = diagram_of(lines, found)
+    assert [row.dead_after for row in diagram.rows] == [set(), {diagram.lanes[0].x}, set()]
 
 
 # --- in the browser --------------------------------------------------------------------------------------------------

@@ -112,13 +112,13 @@ def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str
 
 
 def test_the_first_and_last_event_of_a_trace_can_be_read(trace: Path, tmp_path: Path) -> None:
-    header, last = events.ends(trace)
+    header, last = events.header_and_last_event(trace)
     whole = events.read(trace)
     assert (header, last) == (whole[0], whole[1][-1])
     events.write(trace, header, [])
-    assert events.ends(trace) == (header, None)
+    assert events.header_and_last_event(trace) == (header, None)
     trace.write_bytes(b"")
     with pytest.raises(Unreadable):
-        events.ends(trace)
+        events.header_and_last_event(trace)
     events.write(trace, header, [Event(0.0, "note", text="a\u2028b")])
-    assert events.ends(trace)[1] == Event(0.0, "note", text="a\u2028b")
+    assert events.header_and_last_event(trace)[1] == Event(0.0, "note", text="a\u2028b")

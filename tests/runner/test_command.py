@@ -274,7 +274,9 @@ async def test_wrong(cluster: Cluster) -> None:
 def test_the_replay_command_of_a_users_own_test_has_the_same_options(lab: Lab, tmp_path: Path, world: str) -> None:
     file = tmp_path / "test my own.py"
     file.write_text(OWN)
-    words = ["--world", world, "--patience", "2.5", *["--no-trace"] * (world == "process")]
+    words = ["--world", world, "--patience", "2.5"]
+    if world == "process":
+        words.append("--no-trace")
     done = lab("test", file, *words, "--out", tmp_path / "run", status=1)
     (replay,) = re.findall("^replay  (.*)$", done.stdout, re.MULTILINE)
     assert replay.endswith(f"::test_wrong' --world {world} --seed 1 --patience 2.5")

@@ -45,7 +45,8 @@ def test_the_exception_of_a_kept_task_is_shown(tmp_path, world, then):
     end = "import asyncio\ndef start(server): server.task = asyncio.create_task(fail())\nasync def fail(): 1 / 0"
     solution(tmp_path, f"hasattr(self, 'task') or start(self); {then}", end)
     patience = "--patience=0.3" if "sleep" in then else "--patience=1"
-    done = commands.lab(*TEST, world, patience, *["--no-trace"] * ("process" in world), folder=tmp_path)
+    no_trace = ["--no-trace"] if "process" in world else []
+    done = commands.lab(*TEST, world, patience, *no_trace, folder=tmp_path)
     assert re.search(r"A task of counter ended.*1 / 0.*ZeroDivisionError", done.stdout, re.DOTALL), done.stdout
 
 

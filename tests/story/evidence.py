@@ -3,9 +3,9 @@
 import json
 import re
 
-from labs.traces.events import BEGINS, HARNESS
+from labs.traces.events import EPISODE_BEGINS, HARNESS
 from labs.traces.naming import named_run
-from labs.traces.wording import LINKS, content, said
+from labs.traces.wording import LINKS, content, format_value
 
 
 def names_in(text):
@@ -57,15 +57,17 @@ def _message(line, event, events):
         "gives up|gave up": "fail",
     }.items():
         assert not re.search(claim, words) or kind in kinds, line
-    assert "episode stops the reply" not in words or any(f"{BEGINS} the reply" in each.text for each in events), line
-    assert "episode" not in words or any(each.text.startswith(BEGINS) for each in events), line
+    assert "episode stops the reply" not in words or any(
+        f"{EPISODE_BEGINS} the reply" in each.text for each in events
+    ), line
+    assert "episode" not in words or any(each.text.startswith(EPISODE_BEGINS) for each in events), line
     assert " arrives at " not in words or "arrive" in kinds, line
     if times := re.search(r", (\d+) times until ([\d.]+) s", words):
         first = own[0]
         same = [each for each in events if (each.kind, each.src, each.dst) == ("request", first.src, first.dst)]
         same = [each for each in same if each.body == first.body and first.t <= each.t <= float(times[2]) + 1e-4]
         assert len(same) >= int(times[1]), line
-    bodies = " ".join(f"{said(content(each))} {each.text}" for each in own)
+    bodies = " ".join(f"{format_value(content(each))} {each.text}" for each in own)
     for text in re.findall(r'"(?:[^"\\]|\\.)*"', line.text.partition(" with ")[0]):
         assert "…" in text or "\\" in text or " ".join(text.split()) in " ".join(bodies.split()), (text, line)
 
@@ -98,7 +100,9 @@ def _other(line, event, events):
     if " writes: " in line.text:
         assert line.text == f"{event.src} writes: {event.text}", line
     elif owner := re.match(r"configuration (\d+) gives shard (\d+) to (?:group (\d+)|no group)", line.text):
-        owners = re.search(rf'num"?[=:]{owner[1]}, ?"?shards"?[=:]\[([^]]*)\]', said(content(event)), re.IGNORECASE)
+        owners = re.search(
+            rf'num"?[=:]{owner[1]}, ?"?shards"?[=:]\[([^]]*)\]', format_value(content(event)), re.IGNORECASE
+        )
         assert owners[1].split(", ")[int(owner[2])] == (owner[3] or "0"), line
     elif silence := re.match(r"from here to [\d.]+ s, (.+) send each other (.+)", line.text):
         servers = {*names_in(silence[1])}

@@ -56,8 +56,8 @@ def check_story(header, trace):
         assert f"of shard {subject.shard}" in story.heading
         assert subject.shard is not None
     check_subject(subject, story, trace)
-    if any(event.text.startswith(events.BEGINS) for event in trace[: story.lines[-1].event]):
-        stopped = next(at for at, event in enumerate(trace) if event.text.startswith(events.BEGINS))
+    if any(event.text.startswith(events.EPISODE_BEGINS) for event in trace[: story.lines[-1].event]):
+        stopped = next(at for at, event in enumerate(trace) if event.text.startswith(events.EPISODE_BEGINS))
         sent = [event.id for event in trace[:stopped] if event.kind in ("request", "reply")]
         assert any(sent[-1] in line.calls for line in story.lines), text
 
@@ -71,7 +71,7 @@ def check_subject(subject, story, trace):
 
     One line may: the step of an episode, or the move of a table of executed requests while a client retries.
     """
-    has_a_cause = any(event.text.startswith(events.BEGINS) or event.kind == "lose reply" for event in trace)
+    has_a_cause = any(event.text.startswith(events.EPISODE_BEGINS) or event.kind == "lose reply" for event in trace)
     lines = [line for line in story.lines[:-1] if not re.search("key=|DoneUpTo", line.text)]  # other meanings of seq
     for field, number in (("seq", subject.instance), ("shard", subject.shard)):
         if number is None:

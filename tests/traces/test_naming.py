@@ -14,7 +14,7 @@ from labs.traces.events import Event
 from labs.traces.filters import EventSelector, TraceFilter
 from labs.traces.naming import named
 from labs.traces.shapes import MOST, Shape, shapes_in
-from labs.traces.wording import content, is_below, said
+from labs.traces.wording import content, format_value, is_below
 
 
 class Reconfigure(Record, tag=True):
@@ -53,7 +53,7 @@ def call(request: Request[Any], reply: Any = None, number: int = 1) -> list[Even
 def words(events: list[Event], shapes: Any = SHAPES) -> list[str]:
     _, *messages = named([Event(0.0, "start", "a", body=shapes), *events])
     with_body = [each for each in messages if each.body is not None]
-    return [said(content(each), each.method if each.kind == "request" else "") for each in with_body]
+    return [format_value(content(each), each.method if each.kind == "request" else "") for each in with_body]
 
 
 def test_nested_records_and_replies_have_names() -> None:
@@ -115,7 +115,7 @@ def test_invalid_shapes_give_no_names(shapes: Any) -> None:
 
 def test_a_trace_without_shapes_gets_the_names_of_official_messages() -> None:
     (ping,) = named([Event(1.0, "request", "a", "vs", 1, "Ping", ["a", 2])], inherited_course())
-    assert said(content(ping)) == 'Ping(me="a", viewnum=2)'
+    assert format_value(content(ping)) == 'Ping(me="a", viewnum=2)'
 
 
 def test_only_requests_of_other_packages_are_of_the_layer_below() -> None:

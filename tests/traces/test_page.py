@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from labs.cli import lab
-from labs.traces.bodies import MOST
+from labs.traces.bodies import BODY_CHARACTERS
 from labs.traces.events import Event, Header, Kind, RunVerdict
 from labs.traces.recorder import END, START
 from tests.traces.page import TEXT, record
@@ -56,4 +56,4 @@ def test_the_page_has_the_limits_of_the_code() -> None:
     assert f"at most {START.events + END.events:,} events and {(START.bytes + END.bytes) >> 20} MiB" in TEXT
     assert f"first {START.events:,} ({START.bytes >> 20} MiB)" in " ".join(TEXT.split())
     assert f"last {END.events:,} ({END.bytes >> 20} MiB)" in " ".join(TEXT.split())
-    assert f"a body has more than {MOST} characters" in TEXT
+    assert f"a body has more than {BODY_CHARACTERS} characters" in TEXT

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from common.wire import encode
-from labs.traces.bodies import LARGE, MOST, body_of, plain
+from labs.traces.bodies import BODY_CHARACTERS, LARGE, body_of, plain
 from labs.traces.events import Event, Header, Unreadable, append, read
 from labs.traces.recorder import Limit, Recorder
 
@@ -138,13 +138,13 @@ def test_a_body_is_converted_to_json_values(value: Any, expected: Any) -> None:
 def test_a_long_body_is_cut_and_marked(value: Any) -> None:
     for cut in (plain(value), body_of(msgspec.msgpack.encode(value))):
         text = msgspec.json.encode(cut).decode()
-        assert len(text) < 4 * MOST
+        assert len(text) < 4 * BODY_CHARACTERS
         assert "…" in text
 
 
 def test_a_deep_body_is_cut() -> None:
     deep = b"\x91" * 900 + b"\xc0"  # nested lists
-    assert len(msgspec.json.encode(body_of(deep))) < 2 * MOST
+    assert len(msgspec.json.encode(body_of(deep))) < 2 * BODY_CHARACTERS
 
 
 def test_the_small_parts_of_a_large_body_are_kept() -> None:

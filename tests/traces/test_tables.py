@@ -100,7 +100,7 @@ def test_a_table_keeps_to_the_instance_and_the_cluster_of_the_failure():
 
 def test_peers_are_asked_for_an_old_instance_of_the_failure():
     feed = history_of("lab2_kvpaxos", started("paxos", "a"), Subject(instance=3)).feed
-    feed.hear(LastAnswer("a", {"class": "Max"}, {"seq": 90}))
+    feed.see_answer(LastAnswer("a", {"class": "Max"}, {"seq": 90}))
     assert Status(3) in feed.questions("a")
 
 
@@ -192,7 +192,7 @@ def test_only_a_clear_yes_shows_an_accepted_value(reply: Any, shown: list[str]) 
 def test_a_peer_whose_max_has_fallen_is_still_asked_about_its_forgotten_instances():
     history = follow(Header(world="sim", package="lab2_kvpaxos"), [Event(0, "start", "a", text="paxos")], COURSE)
     for question, seq in (("Max", -1), ("Min", 3)):
-        history.feed.hear(LastAnswer("a", {"class": question}, {"seq": seq}))
+        history.feed.see_answer(LastAnswer("a", {"class": question}, {"seq": seq}))
     assert list(history.feed.questions("a"))[2:] == [Status(0), Status(1), Status(2)]
 
 
