@@ -66,8 +66,8 @@ STAFF = {
 def lab(context: click.Context) -> None:
     """The distributed-systems labs: run, break and check your servers.
 
-    `lab COMMAND --help` explains a command. --edition and --course may also come after it. Exit status: 0 all passed,
-    1 some test failed, 2 bad usage or an error, 3 inconclusive.
+    `lab COMMAND --help` explains a command. If it uses a course, --edition and --course may also come after it. Exit
+    status: 0 all passed, 1 some test failed, 2 bad usage or an error, 3 inconclusive.
     """
     if context.invoked_subcommand is None:
         click.echo(context.get_help())
@@ -697,7 +697,7 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
     is_run = not files[0].is_file() and (files[0].is_dir() or (paths.runs_folder() / files[0]).is_dir())
     if is_run and len(files) == 1:
         if options["html"] or options["initial"] is not None or options["verdict_only"]:
-            raise BadUsage(f"--html, --initial and --verdict-only are for files. Name a history.jsonl in {files[0]}")
+            raise BadUsage("--html, --initial and --verdict-only are for files. Name a history.jsonl of this run")
         return judging.judge_run(chosen_course(), str(files[0]), options["json"], options["steps"])
     for file in files:
         if file.is_dir():

@@ -280,7 +280,7 @@ def _with_roles(events: Sequence[tuple[Event, list[Role]]]) -> dict[str, Any]:
 
 def _command_fields(command: LiveCommand) -> dict[str, Any]:
     """Return the facts about a command that the page needs."""
-    return {name: getattr(command, name) for name in ("usage", "does", "example", "topic", "recorded")}
+    return {name: getattr(command, name) for name in ("usage", "summary", "example", "topic", "recorded")}
 
 
 async def _send_text(socket: web.WebSocketResponse, text: str) -> None:

@@ -143,7 +143,7 @@ class MeasuredCase:
         return jobs
 
     def take(self, job: MeasuringJob, result: Sequence[NoticeCount] | str) -> list[MeasuringJob]:
-        """Add the outcome of a job, and return the next jobs. `came` has a count for each test, or is an error."""
+        """Add the outcome of a job, and return the next jobs. `result` has a count for each test, or is an error."""
         self.waiting -= 1
         if isinstance(result, str):
             self.error = result

@@ -25,7 +25,6 @@ from labs.support.paths import command, short
 from labs.support.text import counted
 from labs.support.usage import BadUsage
 
-_WORD: Final = r"[^\s()]+"
 _OPERATORS: Final = ("and", "or", "not", "(", ")")
 
 
@@ -230,7 +229,7 @@ def _in_folder(course: Course, folder: Path) -> list[Path]:
 
 
 def called(course: Course, items: Sequence[GradedItem], keyword: str) -> list[GradedItem]:
-    """Return the tests that the value of `-k` names. If it is more than one word, it may be a part of their titles."""
+    """Return the tests that the value of `-k` names. If it has several words, it may be a part of their titles."""
     keyword = keyword.strip()
     scope, _, word = keyword.partition("::")
     with suppress(BadUsage):
@@ -238,7 +237,7 @@ def called(course: Course, items: Sequence[GradedItem], keyword: str) -> list[Gr
             suites = course.find_suites(scope)
             return among(keyword, [item for item in items if item.suite in suites])
     exact = [item for item in items if item.is_called(keyword)]
-    if exact or re.fullmatch(_WORD, keyword):
+    if exact or " " not in keyword:
         return exact
     return _with_title(items, keyword)
 
@@ -265,7 +264,7 @@ def _with_word(course: Course, items: Sequence[GradedItem], word: str) -> list[G
 
 def _matching(course: Course, items: Sequence[GradedItem], expression: str) -> list[GradedItem]:
     """Return the tests for which an expression such as `basic and not lab1::A` is true. Raises `BadUsage`."""
-    tokens = re.findall(rf"[()]|{_WORD}", expression)
+    tokens = re.findall(r"[()]|[^\s()]+", expression)
     true_for = {word: _with_word(course, items, word) for word in tokens if word not in _OPERATORS}
 
     def as_python(item: GradedItem) -> str:
@@ -277,6 +276,8 @@ def _matching(course: Course, items: Sequence[GradedItem], expression: str) -> l
     if not has_call_or_tuple:
         with suppress(SyntaxError):
             return [item for item, code in zip(items, codes, strict=True) if eval(code)]
+    if by_title := _with_title(items, expression.strip()):  # such as `Put()s`
+        return by_title
     raise BadUsage(
         f"-k {expression!r} is no title of a test, and no expression such as 'basic and not unreliable'."
         f" `{command()} test --list` shows the titles"

@@ -8,7 +8,7 @@ from labs.grade.ledger import scale
 from labs.grade.ledger.facts import JournalHeader, Selection
 from labs.mistakes.planting import choose
 from labs.runner.course_tests import course_tests
-from labs.runner.selection import are_whole_labs, catalogue, select, select_one
+from labs.runner.selection import are_whole_labs, called, catalogue, select, select_one
 from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab
 
@@ -94,8 +94,14 @@ def test_a_word_that_is_in_no_name_may_be_in_a_title(keyword, titles):
     assert [item.grade.title for item in select(COURSE, ["lab1"], keyword, original=True)] == titles
 
 
+def test_without_a_keyword_no_test_is_called():
+    """Otherwise pytest would keep only these tests, and drop all that are not graded."""
+    assert called(COURSE, ALL, "") == []
+
+
 def test_titles_do_not_count_for_a_word_that_is_in_a_name():
     assert all("unreliable" in item.name for item in select(COURSE, ["pbservice"], "unreliable"))
+    assert select(COURSE, ["lab3"], "(unreliable)") == select(COURSE, ["lab3"], "unreliable")
     assert "unreliable" in select_one(COURSE, "pbservice::test_at_most_once").grade.title
 
 

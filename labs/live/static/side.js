@@ -215,7 +215,7 @@ export class Doing {
         el("input", {name: part.word, list: id, autocomplete: "off", spellcheck: "false", required: !part.optional, value: before.get(part.word) ?? ""}),
         el("datalist", {id, "data-word": part.word}));
     }));
-    this.says.textContent = `${command.does} For example: ${command.example}`;
+    this.says.textContent = `${command.summary} For example: ${command.example}`;
     this.update(this.choices);
   }
 
