@@ -14,7 +14,7 @@ from tests.commands import LIMIT, ROOT
 def test_the_commands_print_what_their_comments_say(tmp_path):
     script = "".join(re.findall(r"(?ms)^```sh\n(.*?)^```$", (ROOT / "docs/anyone/by-hand.md").read_text()))
     expected = re.findall(r"(?m)# (\[.*\])$", script)
-    assert len(expected) == 3
+    assert len(expected) == 2
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     environment = os.environ | {"PATH": path, "TMPDIR": str(tmp_path)}
     with (tmp_path / "output").open("w") as output:
