@@ -14,7 +14,7 @@ from labs.support.usage import BadUsage
 
 
 def show(ledger: Ledger, grades: Iterable[Grade]) -> None:
-    """Print each student with the extension, and with the hand-ins."""
+    """Print the hand-ins of the students with these grades, and their extensions."""
     for grade in grades:
         student = ledger.students[grade.id]
         details = []
@@ -33,9 +33,9 @@ def show(ledger: Ledger, grades: Iterable[Grade]) -> None:
 
 
 def choice(ledger: Ledger, students: Sequence[str], team: Sequence[str], number: int, out: Path) -> HandedIn:
-    """Return the fact that lets a hand-in count for `team`, which has `students` and their partners.
+    """Return the fact that lets hand-in `number` count for a whole team. Raises `BadUsage`.
 
-    Raises `BadUsage`.
+    `students` are the students whom staff have named. `team` has these students and their partners.
     """
     teams = {ledger.students[name].work.team for name in students}
     is_one_team = len(teams) == 1 and "" not in teams

@@ -12,12 +12,14 @@ from labs.support.text import shown_part
 
 
 def collected(
-    before: Ledger, after: Ledger, submissions: list[Submission], names_class_list: bool, time: float
+    before: Ledger, after: Ledger, submissions: list[Submission], has_roster_option: bool, time: float
 ) -> Collected:
-    """Return the new clues and extensions in the submissions of a call.
+    """Return the new clues and extensions in the submissions that one `lab grade` has found.
 
-    The ledger `after` has their hand-ins, and `before` does not. If the call names no class list, it uses the folder's
-    copy. The times in this copy say nothing about work that came later.
+    The ledger `after` has the hand-ins of these submissions, and `before` is the ledger from before this command.
+
+    `has_roster_option` says whether the command was given a class list. If not, it uses the folder's copy of an earlier
+    list, whose times say nothing about work that came later.
     """
     students_with_files = sum(bool(student.work.digest) for student in after.students.values())
     submissions_with_files = sum(bool(submission.digest) for submission in submissions)
@@ -29,14 +31,15 @@ def collected(
         extension = _extension(entry.listed_extension)
         if entry.has_row and extension != student.listed_extension:
             fact.extensions[entry.id] = extension
-        number = hand_ins.number_of(hand_ins.as_known(submission.work(), student.history), student.history)
+        work = hand_ins.as_known(submission.work(), student.history)
+        number = hand_ins.number_of(work, student.history)
         if not (number and submission.digest):
             continue
         old_clues = student.clues.get(number, Clues())
         clues = _with_submission(old_clues, submission, student, number)
-        is_from_release = _is_from_release(before.students.get(entry.id), number)
-        if entry.listed_time and not entry.upload.time and (names_class_list or is_from_release):
-            clues = _with_list(clues, entry.listed_time, student, number, may_count=not is_from_release)
+        is_from_earlier_release = _is_from_earlier_release(before.students.get(entry.id), number)
+        if entry.listed_time and not entry.upload.time and (has_roster_option or is_from_earlier_release):
+            clues = _with_list(clues, entry.listed_time, student, number, may_count=not is_from_earlier_release)
         if clues != old_clues:
             fact.clues[entry.id] = {number: clues}
     return fact
@@ -50,31 +53,38 @@ def _extension(text: str) -> ListedExtension:
     return ListedExtension(text, days, until) if days or until else ListedExtension()
 
 
-def _is_from_release(student: Student | None, number: int) -> bool:
+def _is_from_earlier_release(student: Student | None, number: int) -> bool:
     """Whether an earlier release has recorded this hand-in. Its grade must not change without a question."""
     if student is None or number > len(student.history):
         return False
-    return student.history[number - 1].other_labs is None
+    return student.history[number - 1].other_labs is None  # earlier releases did not record this field
 
 
 def _with_submission(clues: Clues, submission: Submission, student: Student, number: int) -> Clues:
-    """Add what the download and the repository say. The first commit that we saw stays, as it had the same files."""
+    """Return `clues` with what the download and the student's Git repository say about hand-in `number`.
+
+    If `clues` already has the time of a commit, that time stays: the hand-in had the same files then.
+    """
     upload = submission.entry.upload
     unreadable = f"its last commit ({submission.commit_error})" if submission.commit_error else ""
     if upload.unread_time:
         unreadable = f"the time {shown_part(upload.unread_time)!r} in the download"
-    in_download = "" if student.history[number - 1].time else upload.time
+    time_in_download = "" if student.history[number - 1].time else upload.time
     return replace(
         clues,
         commit=clues.commit or submission.commit,
-        in_download=clues.in_download or in_download,
+        in_download=clues.in_download or time_in_download,
         unreadable=unreadable,
         other_uploads=tuple(sorted({*clues.other_uploads, *upload.other_times})),
     )
 
 
 def _with_list(clues: Clues, written: str, student: Student, number: int, may_count: bool) -> Clues:
-    """Add the time in the class list. It is about the student's newest upload, which need not be this hand-in."""
+    """Return `clues` with the time that is `written` in the student's row of the class list.
+
+    The list shows the time of the student's newest upload, which need not be hand-in `number`. If `may_count` is false,
+    the time can raise a question, but does not become the time of the hand-in.
+    """
     try:
         time = dates.read(written).iso
     except dates.UnclearTime:
@@ -85,9 +95,11 @@ def _with_list(clues: Clues, written: str, student: Student, number: int, may_co
         return clues  # we have seen this list before
     if clues.listed:
         return replace(clues, relisted=time)
-    has_rival = any(_may_have_time(work, student.clues_of(work), time) for work in others)
+    may_be_of_other_hand_in = any(_may_have_time(work, student.clues_of(work), time) for work in others)
     is_from_moodle = student.history[number - 1].platform == "Moodle"
-    return replace(clues, listed=time, listed_counts=may_count and is_from_moodle and not has_rival)
+    # We rely on the listed time only for a hand-in from Moodle, and only if it cannot belong to another hand-in.
+    is_time_of_this_hand_in = may_count and is_from_moodle and not may_be_of_other_hand_in
+    return replace(clues, listed=time, listed_counts=is_time_of_this_hand_in)
 
 
 def _may_have_time(work: Work, clues: Clues, time: str) -> bool:

@@ -31,7 +31,7 @@ def amount(text: str, what: str = "a correction") -> tuple[float, bool]:
 
 
 def adjustment(grade: Grade, text: str, reason: str, team: str = "") -> Adjustment:
-    """Return a correction by an `amount`. Raises `BadUsage`."""
+    """Return a correction of this grade. `text` is its amount, such as "-2.5" or "-10%". Raises `BadUsage`."""
     number, is_percentage = amount(text)
     return Adjustment(grade.id, reason, number, 100 if is_percentage else grade.max_points, team)
 

@@ -38,7 +38,10 @@ def inspect(course: Course, entries: Iterable[StudentEntry]) -> list[Submission]
 
 
 def show(submissions: list[Submission], works: Iterable[Work], ledger: Ledger) -> int:
-    """Print a line for each student, and return the number of runs. Problems come last, so they stay on the screen."""
+    """Print a line for each student, and return how many students or teams have tests to run.
+
+    Problems are printed last, so that they stay on the screen.
+    """
     by_id = {each.entry.id: each for each in submissions}
     without_lab = {name for name, each in by_id.items() if each.digest and not each.packages}
     teams = set()

@@ -70,16 +70,16 @@ class GradeOptions:
     github: bool = False
     """Whether to grade a single submission for GitHub Actions, as a step of a workflow."""
     column: str | None = None
-    """The column of the class list that gets the points. None means the one of earlier calls, or else the lab's."""
+    """The column of the class list that gets the points. None means the one of earlier commands, or else the lab's."""
     dry_run: bool = False
     original: bool = False
     deadline: DeadlineOptions = field(default_factory=DeadlineOptions)
     handed_in: str | None = None
-    """The time at which the work in this call was handed in. It is only for work without a time."""
+    """The time at which the work in `sources` was handed in. It applies only to work that has no time of its own."""
 
     @property
     def commands(self) -> Commands:
-        """The commands that this call suggests."""
+        """The commands that this `lab grade` suggests."""
         return Commands(self.out, has_sandbox=self.plan.limits is not None)
 
 
@@ -132,8 +132,11 @@ def _journal(request: GradeOptions) -> Journal:
 
 @contextmanager
 def unless_refused(journal: Journal, out: Path) -> Iterator[None]:
-    """If the body raises `BadUsage` before any test has begun, leave the folder's facts and options as they were."""
-    size = (out / FILE).read_bytes().rfind(b"\n") + 1  # of the complete lines
+    """Undo the changes to the journal, the submissions and the class list if the `with` block raises `BadUsage`.
+
+    Nothing is undone once a test has begun.
+    """
+    complete_bytes = (out / FILE).read_bytes().rfind(b"\n") + 1  # a killed grader may have left half a line at the end
     runs = dict(journal.runs)
     class_list = out / result_files.ROSTER
     old_class_list = class_list.read_bytes() if class_list.is_file() else None
@@ -142,7 +145,7 @@ def unless_refused(journal: Journal, out: Path) -> Iterator[None]:
     except BadUsage:
         if journal.runs == runs:
             with shelf.switching(journal.ledger.works, journal.at_start.works, out):
-                os.truncate(out / FILE, size)
+                os.truncate(out / FILE, complete_bytes)
             if old_class_list is None:
                 class_list.unlink(missing_ok=True)
             else:
@@ -239,10 +242,10 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
 
 
 def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
-    """Find the submissions, and match them with the class list. Without `--roster`, use the list of earlier calls.
+    """Find the submissions, and match them with the class list. Without `--roster`, use the folder's copy of the list.
 
-    Also return whether the entries have the names and teams of the students. They lack these if the folder's list
-    cannot be used.
+    Also return `has_labels`: whether the entries have the names and teams of the students. They lack these if the
+    folder's copy cannot be used.
     """
     single = request.gradescope is not None or request.github
     journal = Journal(request.course, request.out)
@@ -278,7 +281,7 @@ def _lab_of(journal: Journal, out: Path) -> str:
 
 
 def _facts(ledger: rules.Ledger, request: GradeOptions, submissions: list[Submission], has_labels: bool) -> list[Fact]:
-    """Return what this call adds to the folder before any test runs. Raises `BadUsage`."""
+    """Return what this command adds to the folder before any test runs. Raises `BadUsage`."""
     deadline = request.deadline.applied_to(ledger)
     earlier_list = request.out / result_files.ROSTER if request.roster else None
     facts: list[Fact] = [deadline] if deadline != ledger.deadline else []
@@ -320,7 +323,7 @@ def _make_folder(out: Path, source_paths: list[Path]) -> None:
     _check_folder(out, source_paths)
     try:
         out.mkdir(parents=True, exist_ok=True)
-        (out / FILE).open("ab").close()  # the next call accepts a folder with this file
+        (out / FILE).open("ab").close()  # the next command accepts a folder with this file
         if not (out / ".gitignore").exists():
             (out / ".gitignore").write_text("*\n")  # grades must not get into a repository by mistake
     except OSError as error:
@@ -328,14 +331,17 @@ def _make_folder(out: Path, source_paths: list[Path]) -> None:
 
 
 def _with_place(entry: StudentEntry, sources: tuple[Path, ...]) -> StudentEntry:
-    """Record where a student's unclear work is. Otherwise it would count as missing when late work is graded."""
+    """Give an unmatched entry that has no source the first of the command's `sources`.
+
+    Without a source, the student's work would count as missing when staff grade late work in a later command.
+    """
     if entry.unmatched and not entry.source and sources:
         return replace(entry, source=sources[0].absolute())
     return entry
 
 
 def _remember_options(journal: Journal, request: GradeOptions, sources: list[Path]) -> None:
-    """Record what later calls need not repeat, and the places that servers must not read."""
+    """Record the options that later commands need not repeat, and the places that servers must not read."""
     if request.column and request.column != journal.column:
         journal.add(ColumnChosen(request.column, now()))
     limits = request.plan.or_as_before(journal).chosen
@@ -361,7 +367,7 @@ def _check_removed(ledger: rules.Ledger, journal: Journal, commands: Commands) -
 def _header(journal: Journal, request: GradeOptions, submissions: list[Submission]) -> JournalHeader:
     """Return the settings for grading this folder. Raises `BadUsage` if it was graded with other options before.
 
-    An option that is left out has the value of the folder's first call.
+    An option that is left out has the value that it had in the folder's first `lab grade`.
     """
     stored = journal.header
     selects_tests = request.lab or request.keyword is not None or request.tests or request.original
@@ -386,7 +392,10 @@ def _header(journal: Journal, request: GradeOptions, submissions: list[Submissio
 
 
 def _selection(stored: JournalHeader | None, request: GradeOptions, submissions: list[Submission]) -> Selection:
-    """Return the selection of tests in this call, completed by that of the folder's first call. Raises `BadUsage`."""
+    """Return the tests that this command selects. Raises `BadUsage`.
+
+    An option that is left out has the value that it had in the folder's first `lab grade`.
+    """
     if stored is None:
         first = Selection(())
     elif stored.selection is None:  # an earlier release did not record it
@@ -401,9 +410,10 @@ def _selection(stored: JournalHeader | None, request: GradeOptions, submissions:
 
 
 def _announce_column(journal: Journal, request: GradeOptions, header: JournalHeader) -> bool:
-    """Print the column that will get the points. Raises `BadUsage` if it is unclear.
+    """Print which column of the class list will get the points, and return True. Raises `BadUsage` if that is unclear.
 
-    A command that has graded in this folder before must still work for late work. In that case, return False instead.
+    If the folder was graded before and `--column` is not given, an unclear column only makes this return False. That
+    way, the command that graded the class still works for late work.
     """
     file = request.roster or request.out / result_files.ROSTER
     if not file.is_file():
@@ -430,7 +440,7 @@ def _announce_column(journal: Journal, request: GradeOptions, header: JournalHea
 
 
 def _column_doubt(journal: Journal, request: GradeOptions, header: JournalHeader | None) -> str:
-    """Return a warning if the call names a new `--column` that looks like another lab's, or else ""."""
+    """Return a warning if the command names a new `--column` that looks like another lab's, or else ""."""
     if not (header and request.column) or request.column == journal.column:
         return ""
     table = roster.read(request.roster or request.out / result_files.ROSTER)

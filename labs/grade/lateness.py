@@ -79,7 +79,7 @@ def _reading(text: str) -> Iterator[None]:
 def add(
     dated: Dated, ledger: Ledger, students: Iterable[str], team: str, extension: str | None, handed_in: str | None
 ) -> None:
-    """Add an extension for these students, and the time of the hand-in that counts for them. Raises `BadUsage`."""
+    """Add to `dated` an extension for these students, the time of their hand-in, or both. Raises `BadUsage`."""
     for name in students:
         if extension:
             if any(each.student == name for each in dated.extensions):

@@ -16,7 +16,10 @@ _FORMS: Final[tuple[Callable[[str], str], ...]] = (
     lambda name: roster.loose(name.strip().removesuffix(".0")),
     in_any_order,
 )
-"""The ways to compare two spellings, the strictest first. They are those of class lists and downloads."""
+"""Functions that simplify a name before it is compared, the strictest first.
+
+Class lists and downloads are matched with the same rules.
+"""
 
 
 class Names:
@@ -61,18 +64,21 @@ class Names:
         return tuple(dict.fromkeys(ids))
 
     def groups(self, students: Iterable[str], teams: Iterable[str]) -> Iterator[tuple[tuple[str, ...], str]]:
-        """Yield the members of each team with its name, and then the single students with ""."""
+        """Yield `(ids of the members, name of the team)` for each team, and then `(ids of the students, "")`."""
         for team in teams:
             members = self._members(team)
             yield members, self._grades[members[0]].team
         yield self.ids(students), ""
 
     def of_entry(self, entry: staff_table.Entry) -> tuple[tuple[str, ...], str]:
-        """Return the student, or else the team, that a row of a table names. The result is like an item of `groups`."""
+        """Return whom a row of a table names: `((id,), "")` for a student, or `(ids of the members, name)` for a team.
+
+        A summary row, such as an average, names nobody.
+        """
         spellings = [*entry.ids, *entry.others]
-        if len(spellings) == 1 and roster.is_summary(spellings[0]) and not self._called(spellings[0]):
+        if len(spellings) == 1 and roster.is_summary(spellings[0]) and not self._students_called(spellings[0]):
             return (), ""
-        if entry.ids and not any(self._called(spelling) for spelling in entry.ids):
+        if entry.ids and not any(self._students_called(spelling) for spelling in entry.ids):
             spellings = entry.ids  # another student may have the same name
         if spellings:
             return (self._id(spellings),), ""
@@ -82,7 +88,7 @@ class Names:
 
     def _id(self, spellings: list[str]) -> str:
         """Return the only student who fits all these ids and names. Unknown ones are ignored. Raises `BadUsage`."""
-        called = [self._called(spelling) for spelling in spellings]
+        called = [self._students_called(spelling) for spelling in spellings]
         fitting = [students for students in called if students]
         common = set.intersection(*fitting) if fitting else set()
         if len(common) == 1:
@@ -100,7 +106,7 @@ class Names:
         labels = [self._grades[name].label for name in sorted(choices)]
         raise BadUsage(f"{problem}. Choose one of {', '.join(labels)}")
 
-    def _called(self, spelling: str) -> set[str]:
+    def _students_called(self, spelling: str) -> set[str]:
         """Return the ids of the students whom this spelling may mean."""
         called = self._students.find(spelling)
         if called & self._listed:  # prefer the class list, because anybody can choose any name for a folder
@@ -119,7 +125,7 @@ class Names:
 
 
 class _Spellings:
-    """Finds what a spelling stands for. A looser form of it counts only if no stricter one fits."""
+    """Finds the students or teams that a spelling may mean. It tries the `_FORMS` in order, until one gives a match."""
 
     def __init__(self, meanings: Iterable[tuple[str, str]]) -> None:
         self._meanings: dict[tuple[int, str], set[str]] = defaultdict(set)

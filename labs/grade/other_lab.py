@@ -2,7 +2,8 @@
 
 For the next lab, staff may reuse their last command, and forget to change `--out`, `--lab` or `--column`. A single
 submission of another lab is weak evidence, because a late student may have begun the next lab. So it is refused only
-if the call also moves the due date, or if it has nothing of this lab and would become the work that counts.
+if the command also moves the due date, or if the submission has nothing of this lab and would become
+the work that counts.
 """
 
 from collections import Counter
@@ -17,10 +18,10 @@ from labs.grade.ledger.rules import Ledger
 from labs.support.usage import BadUsage
 
 
-def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, names_lab: bool) -> None:
-    """Raise `BadUsage` if the work that a call has found is for another lab.
+def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, has_lab_option: bool) -> None:
+    """Raise `BadUsage` if the work that a `lab grade` has found is for another lab.
 
-    `deadline` is the one that the call would set. `names_lab` says whether the call has `--lab`.
+    `deadline` is the one that the command would set. `has_lab_option` says whether the command has `--lab`.
     """
     works = _with_files(found)
     new = [work for work in works if not ledger.number_of(work)]
@@ -42,17 +43,17 @@ def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, name
         )
     # Work that has this lab may still be meant for a later one: students may hand in all their labs together, and
     # lab 3 contains lab 2.
-    further = [package for package in other_labs if _most_lack(earlier, package)]
+    new_packages = [package for package in other_labs if _most_lack(earlier, package)]
     is_whole_class = len(new) > 1 and len(new) > len(earlier) / 2
-    if further and (moves_due_date or is_whole_class) and not names_lab:
+    if new_packages and (moves_due_date or is_whole_class) and not has_lab_option:
         raise BadUsage(
-            f"these submissions have {further[0]}, which most work in {out} lacks. No grade has changed. "
+            f"these submissions have {new_packages[0]}, which most work in {out} lacks. No grade has changed. "
             "For another lab, use a new --out. If they are meant for this folder, name its lab with --lab"
         )
 
 
 def of_column(course: Course, header: JournalHeader, table: Roster, wanted: str) -> str:
-    """Return the other lab of the course that has this column by default, or ""."""
+    """Return the lab that column `wanted` belongs to by default, if this folder does not grade it. Otherwise ""."""
     graded = {test.lab for test in header.catalogue}
     for lab in course.labs:
         with suppress(BadUsage):
@@ -81,6 +82,6 @@ def _most_lack(works: list[Work], package: str) -> bool:
 
 
 def _may_have(work: Work, package: str) -> bool:
-    if work.other_labs is None:  # an earlier release has recorded less
+    if work.other_labs is None:  # an earlier release recorded at most whether the work has any other lab
         return work.has_other_lab or work.platform is None
     return package in work.other_labs

@@ -28,9 +28,11 @@ def facts(
     earlier_list: Path | None,
     handed_in: str,
 ) -> list[Fact]:
-    """Return the new facts. If this call has a class list, `earlier_list` is the folder's copy of the last one.
+    """Return the facts that the `received` submissions add to the ledger.
 
-    `has_labels` is as in `submissions.current`. `handed_in` is the time of `--handed-in`, or "".
+    If the command was given a class list, `earlier_list` is the folder's copy of the previous list. Otherwise it is
+    None. `has_labels` is false if the submissions lack the students' names and teams, because the class list could not
+    be used. `handed_in` is the time of `--handed-in`, or "".
     """
     attempts = _attempts(received, graded_packages(course, ledger), ledger)
     found = submissions.with_platform_teams({name: _newest(works) for name, works in attempts.items()}, ledger)
@@ -67,7 +69,7 @@ def facts(
 
 
 def _attempts(received: list[Submission], graded: set[str], ledger: Ledger) -> dict[str, list[Work]]:
-    """Return all attempts of each student in the submissions of this call."""
+    """Return all attempts of each student in the submissions of this command."""
     attempts = {}
     for submission in received:
         history = ledger.history(submission.entry.id)
@@ -85,7 +87,10 @@ def _other_new_attempts(found: Works, attempts: dict[str, list[Work]], ledger: L
 
 
 def _without_dropped(found: Works, dropped: set[str], ledger: Ledger) -> dict[str, Work]:
-    """Leave out the work of students who have left the class. New work under such a name may be that of their team."""
+    """Return `found` without the work of the students who have left the class.
+
+    New, unmatched work under the name of such a student may belong to the former team. So it stays, with another id.
+    """
     their_files: set[str] = set()
     for name in dropped:
         their_files.update(_file(work) for work in ledger.students[name].history)
@@ -113,11 +118,11 @@ def graded_packages(course: Course, ledger: Ledger) -> set[str]:
 
 
 def to_date(before: Ledger, after: Ledger, received: list[Submission], time: str) -> list[str]:
-    """Return the students whose known work gets the `time` of `--handed-in`. Raises `BadUsage` if that is unclear.
+    """Return the students whose already recorded work gets the `time` of `--handed-in`. Raises `BadUsage`.
 
-    New work has got this time already. A folder of mailed work may also have the work of other days. So known work gets
-    the time only if the call has no new work, and does not repeat an earlier call. If no work lacks a time, the call
-    corrects the time that staff have named before.
+    New work has got this time already, in `facts`. Recorded work gets it only if the command has found no new work,
+    because a folder of mailed work may also hold the hand-ins of other days. It also does not get a time that was used
+    for it before. If all the work has a time already, `time` corrects the one that staff have named before.
     """
     works = [submission.work() for submission in received]
     works = [work for work in works if _needs_time(work) and work.id in after.students]
@@ -127,7 +132,7 @@ def to_date(before: Ledger, after: Ledger, received: list[Submission], time: str
     if is_repeated:
         print(f"No work is new, and --handed-in {time} was used before. So no time changes")
         return []
-    if not works and any(each.refused for each in received):  # the call reports that instead
+    if not works and any(each.refused for each in received):  # the command reports the refusal instead
         return []
     counting = [work for work in works if hand_ins.are_same(work, after.students[work.id].work)]
     if without_time := [work.id for work in counting if _lacks_time(after, after.students[work.id])]:
@@ -142,7 +147,7 @@ def _lacks_time(ledger: Ledger, student: Student) -> bool:
 def _to_correct(ledger: Ledger, works: list[Work], time: str) -> list[str]:
     """Return the students for whom `time` replaces the one that staff have named. Raises `BadUsage` if it is unclear.
 
-    If the same files first came from another source, a later time does not replace theirs.
+    A student who first handed in the same files through another source keeps the old time, if that is earlier.
     """
     dated = {}
     for work in works:
@@ -208,6 +213,7 @@ def _dropped(received: list[Submission], ledger: Ledger, dropped_before: set[str
 
 
 def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Ledger) -> SetAside:
+    """Print why each of these hand-ins does not count, and return the fact that records them."""
     fact = SetAside([], now())
     for new, objection in objections:
         student = ledger.students[new.id]
@@ -222,7 +228,10 @@ def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Le
 
 
 def _announce(found: Works, works: Works, ledger: Ledger, sources: Sequence[Path]) -> None:
-    """Print each work that replaces earlier work, or is gone. A file may have the name of the wrong student."""
+    """Print a line for each student whose graded work is replaced or gone.
+
+    So staff can notice if a file has the name of the wrong student.
+    """
     for name, old in rules.grades(ledger).items():
         new = works.get(name)
         if new is None or not old.digest:

@@ -64,17 +64,17 @@ class RegradeOptions:
 
     @property
     def commands(self) -> Commands:
-        """The commands that this call suggests."""
+        """The commands that this `lab regrade` suggests."""
         return Commands(self.out, has_sandbox=self.plan.limits is not None)
 
     @property
     def corrects(self) -> bool:
-        """Whether it corrects grades by hand."""
+        """Whether the command corrects grades by hand."""
         return self.add is not None or self.reason is not None or self.corrections is not None
 
     @property
     def dates(self) -> bool:
-        """Whether it names extensions or times of hand-ins."""
+        """Whether the command names extensions or times of hand-ins."""
         return self.extension is not None or self.handed_in is not None or self.extensions is not None
 
 
@@ -191,6 +191,7 @@ def _with_table(table: staff_table.StaffTable | None, status: int) -> int:
 
 
 def _mention_partners(heading: str, students: list[str], grades: Mapping[str, Grade]) -> None:
+    """Print the partners of these students who are not among `students`, after `heading`."""
     if partners := [name for name in with_partners(students, grades) if name not in students]:
         print(printable(f"{heading}, although in the same team: {', '.join(partners)}. For whole teams, use --team"))
 
@@ -322,7 +323,7 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
 
 
 def _load_error(old: Grade, new: Results) -> str:
-    """Return why a submission, or one of its labs, no longer loads. Return "" if it loads, or never earned a point."""
+    """Return why a submission, or one of its labs, no longer loads. Return "" if it loads, or passed no test before."""
     passed_suites = {test.suite for test in old.tests if test.status == "passed"}
     if passed_suites and new.outcome in ("refused", "not built"):
         return new.note
@@ -356,7 +357,7 @@ def _wanted(
 def _check_copies(works: list[Work], out: Path) -> None:
     """Raise `BadUsage` if staff have corrected the files of only some members of a team."""
     for team in by_team(works, lambda work: work):
-        first, *others = (files_of(work, out) for work in team)
+        first, *others = [files_of(work, out) for work in team]
         for folder in others:
             if unpacking.digest(first) != unpacking.digest(folder):
                 raise BadUsage(f"{first} and {folder} belong to one team, but differ. Make the same correction in both")

@@ -19,16 +19,16 @@ class Evidence(NamedTuple):
     """The time that staff have named, or ""."""
     clues: Clues
     found_at: float
-    """When a command first saw it, in seconds since 1970. 0 if an earlier release did not record that."""
+    """When a command first saw the hand-in, in seconds since 1970. 0 if an earlier release did not record that."""
     came_first: bool
     """Whether it came with the folder's first `lab grade`."""
 
 
 class Arrival(NamedTuple):
-    """What follows from the evidence."""
+    """When a hand-in arrived and how late it is, as far as its `Evidence` shows."""
 
     time: str = ""
-    """When it was handed in, or "". With a due date, this is what a clock in its zone shows."""
+    """When it was handed in, or "". If there is a due date, the time is in the zone of the due date."""
     source: str = ""
     """Where the time comes from, or why work without a time is in time."""
     days_late: int | None = None
@@ -37,7 +37,7 @@ class Arrival(NamedTuple):
     doubt: str = ""
     """Why staff have to name the time, or ""."""
     likely: str = ""
-    """The time that this doubt points to, or ""."""
+    """If there is a `doubt`: the time at which the work was probably handed in, or ""."""
 
 
 def arrival(evidence: Evidence, deadline: Deadline, extension: Extension | None) -> Arrival:
@@ -69,7 +69,7 @@ def _listed_time(clues: Clues, deadline: Deadline) -> str:
 
 
 def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
-    """Return the time that counts, and its source."""
+    """Return the time of the hand-in from the most reliable source, and that source in words. Both may be ""."""
     work, clues = evidence.work, evidence.clues
     if evidence.named:
         return evidence.named, "named by staff"
@@ -84,11 +84,11 @@ def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
 
 
 def _from_list(arrived: Arrival, evidence: Evidence, deadline: Deadline, extension: Extension | None) -> Arrival:
-    """Check a time from Moodle's worksheet against the rest of the evidence."""
+    """Check an arrival whose time comes from the class list (Moodle's grading worksheet) against other evidence."""
     if relisted := evidence.clues.relisted:
         # The same files may have been uploaded again, or the first list may have been that of another lab.
-        matters = deadlines.days_late(relisted, deadline, extension) != arrived.days_late
-        if matters and not _was_here(evidence, deadline, extension):
+        changes_days_late = deadlines.days_late(relisted, deadline, extension) != arrived.days_late
+        if changes_days_late and not _was_here(evidence, deadline, extension):
             other = deadlines.shown(relisted, deadline)
             doubt = f"has the time {arrived.time} in one class list, and {other} in a later one"
             return arrived._replace(doubt=doubt, likely=other)
@@ -106,7 +106,7 @@ def _was_here(evidence: Evidence, deadline: Deadline, extension: Extension | Non
 
 
 def _is_marked(work: Work, deadline: Deadline, extension: Extension | None) -> bool:
-    """Whether the work has a late mark that no extension explains."""
+    """Whether the work is marked as late, and the student has no extension that could explain the mark."""
     return work.late and deadlines.own_due(deadline, extension) == deadlines.own_due(deadline, None)
 
 

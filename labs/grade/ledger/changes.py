@@ -19,7 +19,7 @@ class GradeChange(NamedTuple):
     old: Grade
     new: Grade
     is_from_other_team: bool
-    """Whether the student has both other partners and other work."""
+    """Whether the student's partners have changed, and the graded files have changed, too."""
 
     @property
     def is_lower(self) -> bool:
@@ -41,7 +41,10 @@ class GradeChange(NamedTuple):
 
 
 def earlier_grades(ledger: Ledger) -> dict[str, Grade]:
-    """Return the grades that staff have seen. If new work is still waiting for its tests, that is the last grade."""
+    """Return the grades that staff have seen.
+
+    If a student's new work is still waiting for its tests, the grade of the previous work is returned.
+    """
     grades = {name: rules.grade(ledger, name) or student.last_grade for name, student in ledger.students.items()}
     return {name: grade for name, grade in grades.items() if grade}
 
@@ -68,7 +71,10 @@ def _partners(grades: dict[str, Grade]) -> dict[str, set[str]]:
 
 
 def is_same(old: Grade, new: Grade) -> bool:
-    """Whether a gradebook would get the same from both grades. With slip days, it also gets the days late."""
+    """Whether both grades give the same entries in a gradebook.
+
+    The days late are compared, too, because a course that allows some free late days records them.
+    """
     if old.is_pending or new.is_pending:
         return old.is_pending == new.is_pending
     if (old.days_late or 0) != (new.days_late or 0):
@@ -111,7 +117,7 @@ def _first_and_count(titles: list[str]) -> str:
 
 
 def _about_corrections(old: Grade, new: Grade) -> Iterator[str]:
-    if old.max_points == new.max_points:  # otherwise, the corrections have only kept their share
+    if old.max_points == new.max_points:  # a new maximum rescales every correction, which is not worth listing
         yield from (str(each) for each in new.corrections if each not in old.corrections)
     reasons = {each.reason for each in new.corrections}
     yield from (f"the correction {each.reason!r} is removed" for each in old.corrections if each.reason not in reasons)

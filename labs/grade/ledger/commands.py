@@ -8,11 +8,14 @@ from labs.support import paths
 
 
 class Commands(NamedTuple):
-    """Makes the commands for one output folder. Print nothing after a command on the same line."""
+    """Makes the commands for one output folder. Print each at the end of a line, so that it is easy to copy."""
 
     out: Path
     has_sandbox: bool = True
-    """If this call runs without the sandbox, the machine may have none. So the next call must do without, too."""
+    """False if the current command runs without the sandbox.
+
+    This machine may have none, so the suggested commands get `--no-sandbox`, too.
+    """
 
     def regrade(self, options: str = "") -> str:
         """Return a `lab regrade` with these options."""

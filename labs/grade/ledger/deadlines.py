@@ -16,7 +16,7 @@ from labs.support.text import counted
 
 MINUTES_PER_DAY: Final = 24 * 60
 EARLIEST: Final = timedelta(days=300)
-"""A hand-in that is this long before the due date has a wrong year."""
+"""If the time of a hand-in is more than this long before the due date, we assume that its year is wrong."""
 LONG_BEFORE: Final = timedelta(days=10)
 """Hardly anybody hands in earlier than this before the due date."""
 
@@ -73,29 +73,36 @@ def days_late(time: str, deadline: Deadline, extension: Extension | None) -> int
 
 
 def has_wrong_year(time: str, deadline: Deadline) -> bool:
-    """Whether this time is too early for a hand-in."""
+    """Whether the time of a hand-in is so long before the due date that its year must be wrong."""
     return local(time, deadline) < own_due(deadline, None) - EARLIEST
 
 
 def is_early(time: str, deadline: Deadline) -> bool:
-    """Whether this time is more likely that of a hand-in for an earlier lab."""
+    """Whether the time of a hand-in is suspiciously long before the due date. It may belong to an earlier lab."""
     return local(time, deadline) < own_due(deadline, None) - LONG_BEFORE
 
 
 def gives_nothing(days: int | None, deadline: Deadline, maximum: Points) -> bool:
-    """Whether even perfect work with this many days late gets no points."""
-    lost = penalty(days, deadline, maximum, maximum)
-    return lost is not None and -lost.points >= maximum
+    """Whether even perfect work gets no points if it is this many days late."""
+    correction = penalty(days, deadline, earned=maximum, maximum=maximum)
+    if correction is None:
+        return False
+    points_lost = -correction.points  # the points of a penalty are negative
+    return points_lost >= maximum
 
 
 def penalty(days: int | None, deadline: Deadline, earned: Points, maximum: Points) -> Correction | None:
-    """Return what these days cost. It is never more than the tests have earned."""
+    """Return the penalty for work that is `days` late, as a correction with negative points, or None if there is none.
+
+    The penalty never takes more than the points that the work has `earned` in the tests.
+    """
     if not days:
         return None
     late = f"{counted(days, 'day')} late"
     if deadline.most_days is not None and days > deadline.most_days:
         return Correction(-earned, f"{late}, and the limit is {deadline.most_days}")
-    cost = days * deadline.points if deadline.points else days * deadline.penalty * maximum
+    points_per_day, share_per_day = deadline.points, deadline.penalty
+    cost = days * points_per_day if points_per_day else days * share_per_day * maximum
     lost = min(earned, rounded(cost))
     return Correction(-lost, late) if lost else None
 

@@ -1,6 +1,7 @@
 """The decisions of staff: the facts that record them, and the options of `lab regrade` that make them.
 
-The commands and the advice about them share these functions, so advice can be tried on a ledger before it is printed.
+`lab regrade` makes its facts with these functions, and so does the code that suggests a `lab regrade` to staff. So a
+suggested command can be tried on a ledger before it is printed.
 This module has no clock and no IO.
 """
 
@@ -16,15 +17,22 @@ from labs.scoring.results import Points
 
 
 def correction(ledger: Ledger, new: list[Adjustment], time: float) -> Corrected:
-    """Return these corrections. They remove other spellings of their reasons, and those of former team members."""
-    exact = {(each.student, each.reason) for each in new}
-    students = {(each.student, reason_key(each.reason)) for each in new}
-    teams = {(each.team, reason_key(each.reason)) for each in new if each.team}
+    """Return the fact that records the `new` corrections.
+
+    The fact also sets an old correction to 0 points if a new one supersedes it. This happens if the student has it with
+    another spelling of the same reason, or got it as a member of a team that is now corrected for this reason again.
+    """
+    exact_reasons = {(each.student, each.reason) for each in new}
+    student_reasons = {(each.student, reason_key(each.reason)) for each in new}
+    team_reasons = {(each.team, reason_key(each.reason)) for each in new if each.team}
     removed = []
     for name, student in ledger.students.items():
         for reason, old in student.adjustments.items():
-            is_outdated = (name, reason_key(reason)) in students or (old.team, reason_key(reason)) in teams
-            if old.points and is_outdated and (name, reason) not in exact:
+            is_outdated = (name, reason_key(reason)) in student_reasons or (
+                old.team,
+                reason_key(reason),
+            ) in team_reasons
+            if old.points and is_outdated and (name, reason) not in exact_reasons:
                 removed.append(replace(old, points=0))
     return Corrected([*removed, *new], time)
 
@@ -54,7 +62,7 @@ def option(name: str, value: object) -> str:
 
 
 def correction_options(adjustment: Adjustment, maximum: Points) -> str:
-    """Return the options that make this correction in a folder with this maximum."""
+    """Return the options that make this correction in a folder whose tests give `maximum` points in all."""
     in_points = adjustment.out_of == maximum or not adjustment.points
     reason = " ".join(adjustment.reason.split())  # a line break cannot be typed, and `reason_key` ignores it
     amount = f"{adjustment.points:.10g}" if in_points else adjustment.amount

@@ -33,7 +33,7 @@ class Settings(msgspec.Struct, frozen=True):
 
 
 class Selection(msgspec.Struct, frozen=True):
-    """How staff chose the tests. It can mean other tests later, when tests have been added or removed."""
+    """How staff chose the tests. The same selection can mean other tests later, after tests were added or removed."""
 
     labs: tuple[str, ...]
     keyword: str | None = None
@@ -45,7 +45,7 @@ class Selection(msgspec.Struct, frozen=True):
 
 
 class Work(msgspec.Struct, frozen=True):
-    """What one student has handed in, which may be nothing. See `Grade` for the fields that both have."""
+    """What one student has handed in, which may be nothing. `Grade` describes the fields that have no text here."""
 
     id: str
     name: str
@@ -64,22 +64,22 @@ class Work(msgspec.Struct, frozen=True):
     by: str = ""
     """In a team, the id of the member who handed it in. "" if this is not known."""
     platform: str | None = None
-    """The platform whose download had it, or "". None if an earlier release has recorded it."""
+    """The platform from which it was downloaded, such as "Canvas", or "". None in journals of earlier releases."""
     attempt: int = 0
-    """The platform's number, which is greater for a later attempt. 0 if there is none."""
+    """The number that the platform gave this upload. A later attempt has a greater one. 0 if there is none."""
     time: str = ""
     """When the platform received it, in ISO format, or ""."""
     part: str = ""
     """Its name in the download, or ""."""
     labs: tuple[str, ...] | None = None
-    """The graded packages in which it has more than the skeleton. None if this is not known."""
+    """The graded packages in which the student has gone beyond the skeleton. None if this is not known."""
     has_other_lab: bool = False
     dated: str = ""
-    """The time that staff named when they first graded it, or ""."""
+    """The time that staff gave with `--handed-in` when they first graded this work, or ""."""
     other_labs: tuple[str, ...] | None = None
-    """The ungraded packages in which it has more than the skeleton. None if an earlier release has recorded it."""
+    """Like `labs`, for the packages that are not graded in this folder. None in journals of earlier releases."""
     team_from: str = ""
-    """The platform that has named the team, if this work came another way, as by mail. Otherwise ""."""
+    """The platform that named the student's team, if this work came another way, such as by mail. Otherwise ""."""
 
     @property
     def label(self) -> str:
@@ -90,7 +90,7 @@ class Work(msgspec.Struct, frozen=True):
 
     @property
     def team_platform(self) -> str:
-        """The platform whose download has named the team, as Gradescope's does. "" for a team of the class list."""
+        """The platform whose download has named the team, such as Gradescope. "" if the team is from the class list."""
         is_named_after_hand_in = bool(self.team) and self.team == self.part
         if is_named_after_hand_in:
             return self.platform or ""
@@ -103,7 +103,7 @@ class Work(msgspec.Struct, frozen=True):
 
     @property
     def content(self) -> tuple[str, str]:
-        """A value that is equal for the same files, and for the same reason to refuse them."""
+        """A key for comparing hand-ins: the hash of the files, and the reason why they are refused, if any."""
         return self.digest, self.refused
 
     @property
@@ -123,10 +123,10 @@ def by_team(students: Iterable[T], work_of: Callable[[T], Work | Grade]) -> list
 
 
 class Clues(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What else is known about the time of a hand-in. Times are in ISO format, and "" means that there is none."""
+    """Hints about the time of a hand-in, besides `Work.time`. Times are in ISO format, and "" means none."""
 
     listed: str = ""
-    """The first time that a class list showed."""
+    """The time of the hand-in according to the first class list that showed one."""
     listed_counts: bool = False
     """Whether `listed` is surely the time of this hand-in."""
     relisted: str = ""
@@ -134,13 +134,13 @@ class Clues(msgspec.Struct, frozen=True, omit_defaults=True):
     commit: str = ""
     """The time of the last commit."""
     in_download: str = ""
-    """The time in the download, if an earlier release could not read it."""
+    """The time in the download, if the hand-in was recorded without it because an earlier release could not read it."""
     unreadable: str = ""
     """Describes a source of the time that we cannot read, such as the last commit."""
     unreadable_in_list: str = ""
     """The time in the class list as it is written, if it cannot be read."""
     other_uploads: tuple[str, ...] = ()
-    """The times of uploads that the platform lists without their files. One that cannot be read is ""."""
+    """The times of uploads that the platform lists without their files. An unreadable time is stored as ""."""
 
 
 class ListedExtension(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -179,7 +179,7 @@ class Adjustment(msgspec.Struct, frozen=True):
     team: str | None = None
     """The team for which staff have made it, or "". None in earlier releases."""
     members: tuple[str, ...] = ()
-    """The members of this team at that time. The ledger fills them in."""
+    """The members of this team when the correction was made. The ledger fills them in."""
 
     @property
     def amount(self) -> str:
@@ -235,7 +235,7 @@ class SetAside(msgspec.Struct, tag="set aside", tag_field="event"):
 
 
 class Dropped(msgspec.Struct, tag="dropped", tag_field="event"):
-    """Exactly these students have left the class list. They keep their grades, but are not exported."""
+    """The complete list of the students who have left the class. They keep their grades, but are not exported."""
 
     students: list[str]
     time: float
@@ -247,10 +247,11 @@ class Deadline(msgspec.Struct, frozen=True, tag="deadline", tag_field="event"):
     due: str = ""
     zone: str = ""
     penalty: float = 0.0
-    """The share of the maximum that each day costs."""
+    """The share of the maximum that each day late costs, such as 0.1 for 10%."""
     most_days: int | None = None
     points: float = 0.0
-    """The points that each day costs, if staff have named no share. Earlier releases stored only `penalty`."""
+    """The points that each day late costs, if staff gave the penalty in points. Earlier releases stored only `penalty`.
+    """
 
     @property
     def due_with_zone(self) -> str:
@@ -263,10 +264,10 @@ class Dated(msgspec.Struct, tag="dated", tag_field="event"):
 
     extensions: list[Extension]
     times: dict[str, str]
-    """The time "" removes the one that staff had named."""
+    """By student, the time of the hand-in that counts. "" removes the time that staff had named before."""
     time: float
     due: str = ""
-    """The due date, if they have named it in the same `lab regrade`."""
+    """The due date, if staff have named it in the same `lab regrade`."""
 
 
 class Collected(msgspec.Struct, tag="collected", tag_field="event"):
@@ -274,14 +275,17 @@ class Collected(msgspec.Struct, tag="collected", tag_field="event"):
 
     time: float
     is_whole_class: bool
-    """Whether it had the work of most students. A folder of mailed work does not show who has handed in nothing."""
+    """Whether the command found the work of most students.
+
+    Only then can we conclude that the others have handed in nothing. A few mailed hand-ins do not show that.
+    """
     clues: dict[str, dict[int, Clues]] = {}
     """By student, and by the number of the hand-in."""
     extensions: dict[str, ListedExtension] = {}
 
 
 class Withdrawn(msgspec.Struct, tag="withdrawn", tag_field="event"):
-    """Work that matched no student is gone, or has found its student. It no longer counts."""
+    """Work that matched no student has since been removed, or matched to a student. Its own entry is deleted."""
 
     id: str
     time: float
@@ -296,7 +300,10 @@ class Tested(msgspec.Struct, tag="tested", tag_field="event"):
 
 
 class Regraded(msgspec.Struct, tag="regraded", tag_field="event"):
-    """Tests have run again, or the folder has a new scale. This is one line, so all grades change or none."""
+    """Tests have run again, or the folder has a new scale (its tests and their points).
+
+    A whole regrade is one line of the journal, so either all grades change or none.
+    """
 
     results: dict[str, Results]
     time: float

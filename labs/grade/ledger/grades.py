@@ -54,7 +54,11 @@ class TestGrade(TestResult, kw_only=True):
 
     @property
     def limits_suite(self) -> bool:
-        """Whether this result limits its suite. Otherwise, a timeout before an essential test could gain points."""
+        """Whether this result caps the points of its suite, as a failed essential test does.
+
+        An essential test that did not run counts, too. Otherwise a submission could gain points by running out of time
+        before this test.
+        """
         return super().limits_suite or (self.essential and not self.ran)
 
     def for_student(self) -> "TestGrade":
@@ -142,7 +146,7 @@ class Question(msgspec.Struct):
 
     text: str
     answer: str
-    """The options of the first answer."""
+    """The options of `lab regrade` that give the first of the `answers`."""
     answers: list[Answer] = []
 
 
@@ -163,7 +167,7 @@ class Grade(msgspec.Struct, kw_only=True):
     note: str = ""
     """An explanation, if the outcome alone does not say everything."""
     remark: str = ""
-    """The end of the note that is about what was handed in, and not about a run. It stays after a regrade."""
+    """The last part of `note`, which is about what was handed in, and not about a run. It stays after a regrade."""
     late: bool = False
     """Whether it was handed in late, according to the download or the class list."""
     team: str = ""
@@ -275,7 +279,7 @@ class Grade(msgspec.Struct, kw_only=True):
 
 
 class Effort(msgspec.Struct):
-    """How long one call of the command took, and why."""
+    """How long one `lab grade` or `lab regrade` took, and why."""
 
     began: float
     seconds: float
@@ -303,7 +307,7 @@ class ClassResult(msgspec.Struct):
     max_points: Points
     policy: Policy
     efforts: list[Effort]
-    """The duration of each call of the command, except calls that graded nothing."""
+    """The duration of each `lab grade` and `lab regrade`, except those that graded nothing."""
     submissions: list[Grade]
     """All grades, sorted by id."""
     original: bool = False
@@ -315,7 +319,7 @@ class ClassResult(msgspec.Struct):
 
     @property
     def seconds(self) -> float:
-        """The total time of all calls of the command."""
+        """The total time of all `efforts`."""
         return sum(effort.seconds for effort in self.efforts)
 
     @property

@@ -1,10 +1,11 @@
 """Which hand-in counts. This module has no clock and no IO.
 
-A hand-in is known by its content and by what the platform says of it. Invariants:
+A hand-in is identified by its files, and by the attempt number and time that the platform gave it. Invariants:
 
 * A hand-in that is known already replaces nothing, unless the student has put it back in place of other work.
-* A hand-in never replaces a later one. Nor does it replace one that has a lab which the new one lacks.
-* If we cannot tell a repeated download from a student who goes back, nothing changes, and staff are asked.
+* A hand-in never replaces a later one. Nor does it replace one that contains a graded lab that it lacks itself.
+* Old files may turn up again because staff repeat a download, or because the student has gone back to them. If we
+  cannot tell which, nothing changes, and staff are asked.
 """
 
 from collections.abc import Mapping, Sequence
@@ -21,6 +22,7 @@ class Objection(NamedTuple):
 
     reason: str
     is_certain: bool = True
+    """If this is False, staff are asked whether the hand-in should count after all."""
 
 
 def are_same(one: Work, other: Work) -> bool:
@@ -41,7 +43,11 @@ def number_of(work: Work, history: Sequence[Work]) -> int:
 
 
 def as_known(work: Work, history: Sequence[Work]) -> Work:
-    """Return a hand-in as the history has it. An earlier release may have been unable to read the time in its name."""
+    """Return `work` without its time and attempt number if the history has it in that form, and otherwise unchanged.
+
+    An earlier release may have been unable to read the time in the name of a hand-in, and recorded it without one. The
+    same hand-in must not look new only because we can read its time now.
+    """
     timeless = replace(work, attempt=0, time="")
     is_known = work.part and any(each.part == work.part and are_same(each, timeless) for each in history)
     return timeless if is_known else work
@@ -50,7 +56,7 @@ def as_known(work: Work, history: Sequence[Work]) -> Work:
 def objection(new: Work, current: Work, history: Sequence[Work], places: Mapping[str, Work]) -> Objection | None:
     """Return why `new` does not replace `current`, or None if it does.
 
-    `places` has the last hand-in from each source.
+    `history` has all hand-ins of the student. `places` has the last one from each source (a folder or an archive).
     """
     if are_same(new, current):
         return None
@@ -90,8 +96,10 @@ def _lacks(new: Work, current: Work) -> Objection | None:
 
 def _is_earlier(one: Work, other: Work) -> bool:
     """Whether a platform has received `one` before `other`, from the same student or team."""
-    is_regrouped = one.team != other.team and not (one.team_platform or other.team_platform)
-    if not one.platform or one.platform != other.platform or (is_regrouped and one.by != other.by):
+    if not one.platform or one.platform != other.platform:
+        return False
+    class_list_has_changed_team = one.team != other.team and not (one.team_platform or other.team_platform)
+    if class_list_has_changed_team and one.by != other.by:
         return False
     return (one.attempt, one.time) < (other.attempt, other.time)
 

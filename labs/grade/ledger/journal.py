@@ -1,7 +1,7 @@
-"""The journal of an output folder: its facts, and a few notes about the calls of the command.
+"""The journal of an output folder: its facts, and a few notes about each `lab grade` and `lab regrade`.
 
-All other files are made from it. Lines are only added, and each is on the disk before the grader continues. So after a
-grader was killed, the next one continues after the last complete line, and no finished result is lost.
+All other files are made from the journal. Lines are only added, and each is on the disk before the grader continues. So
+after a grader was killed, the next one continues after the last complete line, and no finished result is lost.
 """
 
 import fcntl
@@ -35,14 +35,14 @@ class ColumnChosen(msgspec.Struct, tag="column", tag_field="event"):
 
 
 class LimitsChosen(msgspec.Struct, tag="limits", tag_field="event"):
-    """The newest `--limits` and the newest `--seconds` that staff have given. Later calls use them, too."""
+    """The newest `--limits` and the newest `--seconds` that staff have given. Later commands use them, too."""
 
     limits: str | None
     seconds: float | None
 
 
 class SourcesFound(msgspec.Struct, tag="found", tag_field="event"):
-    """Submissions or a roster were found at these paths. Servers must not read them, also in later calls."""
+    """Submissions or a roster were found at these paths. Servers must not read them, also in later commands."""
 
     paths: list[bytes]
     """The paths are bytes, because a file name need not be valid text."""
@@ -62,20 +62,23 @@ class GradingStarted(msgspec.Struct, tag="began", tag_field="event"):
 
 
 class RunsDiscarded(msgspec.Struct, tag="discarded", tag_field="event"):
-    """The runs of a regrade have not changed any grade. The next one must not continue them."""
+    """A regrade has thrown away the results of its runs for these students. A later one must not continue them."""
 
     ids: list[str]
 
 
 class GradingTime(msgspec.Struct, tag="worked", tag_field="event"):
-    """A call of the command has ended. `effort` says how long it took and why."""
+    """A `lab grade` or `lab regrade` has ended. `effort` says how long it took and why."""
 
     effort: Effort
     time: float
 
 
 class ChangesListed(msgspec.Struct, tag="listed", tag_field="event"):
-    """A command has listed the grades that changed up to here. If it is killed before, the next one lists them."""
+    """Staff have been shown all changes of grades up to this line of the journal.
+
+    If a command is killed before it writes this mark, the next command lists those changes.
+    """
 
 
 Note = (
@@ -85,7 +88,7 @@ Event = Fact | Note
 
 
 class Journal:
-    """All events in an output folder, from this and earlier calls of the command."""
+    """All events in an output folder, from the current command and all earlier ones."""
 
     def __init__(self, course: Course, folder: Path, hidden: Path | None = None) -> None:
         """`hidden` is the new place of the folder's hidden tests, if staff have named one."""
@@ -113,12 +116,15 @@ class Journal:
         last_mark = max(marks, default=len(events))
         self._replay(events[:last_mark])
         self.last_listed = self.ledger.after()
-        """A copy of the ledger with the facts whose grades staff have seen."""
-        if last_mark == len(events) and any(work.other_labs is None for work in self.ledger.works.values()):
-            self.last_listed.last_collected = 0.0  # an earlier release did not wait for anybody's work
+        """The ledger as it was when staff last saw the grades."""
+        has_no_mark = last_mark == len(events)
+        # Only earlier releases recorded work without `other_labs`. They never held back a grade to wait for a student's
+        # work. With `last_collected` at 0, nobody is awaited, so we get the grades that staff saw then.
+        if has_no_mark and any(work.other_labs is None for work in self.ledger.works.values()):
+            self.last_listed.last_collected = 0.0
         self._replay(events[last_mark:])
         self.at_start = self.ledger.after()
-        """A copy of the ledger with the facts before this call."""
+        """The ledger as it was before the current command."""
 
     def _replay(self, events: list[Event]) -> None:
         try:
@@ -172,7 +178,7 @@ class Journal:
         return test
 
     def add_places(self) -> None:
-        """Record where the course and the hidden tests are now, so that later calls find them."""
+        """Record where the course and the hidden tests are now, so that later commands find them."""
         assert self.header
         places = Places(str(self._file.parent.resolve()), os.environ.get(VARIABLE, ""), _hidden_of(self.header))
         if (places.course or places.hidden) and places != self._places:
@@ -249,7 +255,7 @@ def resume_course(folder: Path) -> Course | None:
 
 
 def _todays_edition(file: Path) -> str:
-    """If this was the file of an edition in another installation, return its place in this one, or else ""."""
+    """If `file` is an edition's course file in another installation, return its path in ours. Otherwise return ""."""
     for edition in paths.editions():
         if edition.parts[-3:] == file.parts[-3:]:
             return str(edition)

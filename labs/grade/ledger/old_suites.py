@@ -1,5 +1,6 @@
 """The suites of earlier releases, whose grading folders must still open."""
 
+# Each entry is `suite: {number of tests: their points}`, with one pair for each size that the suite has had.
 RELEASED_SIZES = {
     "viewservice": {21: 30, 24: 30},
     "pbservice": {43: 70, 56: 70},
@@ -12,4 +13,4 @@ RELEASED_SIZES = {
     "sharddurability": {12: 24},
     "counter": {7: 100},
 }
-"""For each suite, `{number of tests: points}` in the two releases whose grading folders have no `Selection`."""
+"""The sizes of the suites in the two releases that did not record which tests staff had selected."""

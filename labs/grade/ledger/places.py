@@ -7,7 +7,10 @@ import msgspec
 
 
 class Places(msgspec.Struct, frozen=True, tag="places", tag_field="event"):
-    """Absolute paths. "" means that there is no such thing, or that an earlier release did not record it."""
+    """The absolute paths of an output folder, of its course file, and of its folder of hidden tests.
+
+    "" means that there is no such path, or that an earlier release did not record it.
+    """
 
     out: str = ""
     course: str = ""

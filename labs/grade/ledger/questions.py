@@ -1,7 +1,7 @@
 """What only staff can decide. This module has no clock and no IO.
 
-A question changes no grade. It needs attention until a fact answers it. Each of its answers has the options of a
-`lab regrade` that adds such a fact, and can be typed as it is.
+A question changes no grade. It stays open until staff answer it with a `lab regrade`, which adds a fact to the journal.
+For each possible answer, the question has the options of that command, ready to be typed.
 """
 
 import re
@@ -59,7 +59,10 @@ def about_hand_ins(ledger: Ledger, student: Student) -> Iterator[Question]:
 
 
 def _alternatives(ledger: Ledger, student: Student) -> list[int]:
-    """Return the other hand-ins that could count. That of a former team must not count for today's partners."""
+    """Return the numbers of the student's other hand-ins that could count.
+
+    A hand-in of a former team is left out, unless all of today's partners have it, too.
+    """
     partners = [ledger.students[name] for name in ledger.members(student.work.team)]
     numbers = []
     for number, work in enumerate(student.history, 1):
@@ -71,6 +74,7 @@ def _alternatives(ledger: Ledger, student: Student) -> list[int]:
 
 
 def _choice(text: str, student: Student, numbers: list[int]) -> Question:
+    """Return a question whose answers are to keep the current hand-in, or to choose one with these `numbers`."""
     answers = [_answer(f"to keep hand-in {student.number}", student, f"--choose {student.number}")]
     for number in numbers:
         work = student.history[number - 1]
@@ -189,6 +193,8 @@ def _about_listed_extension(student: Student, deadline: Deadline) -> Iterator[Qu
 
 
 def _about_reasons(student: Student, grade: Grade) -> Iterator[Question]:
+    """Ask about corrections that may count twice: two with the same reason, or one for lateness beside a penalty."""
+
     def answer(label: str, adjustment: Adjustment) -> Answer:
         return _answer(label, student, decisions.correction_options(adjustment, grade.max_points))
 
@@ -207,7 +213,7 @@ def _about_reasons(student: Student, grade: Grade) -> Iterator[Question]:
 
 
 def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: Points) -> Iterator[Question]:
-    """Ask about each decision for a team that this student has left or joined since."""
+    """Ask about each correction or extension that was made for a team which this student has since left or joined."""
 
     def options(decision: Adjustment | Extension) -> str:
         if isinstance(decision, Adjustment):
@@ -264,7 +270,7 @@ def _has_effect(decision: Adjustment | Extension) -> bool:
 
 
 def _about_identical_work(ledger: Ledger, grades: Mapping[str, Grade]) -> Iterator[tuple[str, Question]]:
-    """Ask if the tests gave the same files different points, unless corrections have evened that out."""
+    """Ask if the same files got different points from the tests, unless a correction makes up for the difference."""
     groups: dict[str, list[Grade]] = {}
     for name, grade in grades.items():
         results = ledger.students[name].results

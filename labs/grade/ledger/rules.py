@@ -10,7 +10,7 @@ A `Ledger` is the sum of the facts so far. Commands only add facts, and run what
 * Results belong to the files that were handed in. If the files change, the tests run again. Otherwise the results stay.
 * A result that is missing never adds points. A test that did not run gives none, and if it is essential, it limits its
   suite. A student whose tests are still to run has no grade.
-* A correction keeps its share of the maximum.
+* If the maximum changes, corrections are scaled with it: 5 points out of 50 become 10 out of 100.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -75,9 +75,9 @@ class Ledger:
         self.confirmed_due = ""
         """The last due date that staff have named in `lab regrade`."""
         self.collected = 0.0
-        """When the first work was found."""
+        """When the folder's first work was found, in seconds since 1970."""
         self.last_collected = 0.0
-        """When we last saw the work of the whole class."""
+        """When we last saw the work of the whole class, in seconds since 1970. 0 if we never have."""
 
     @property
     def maximum(self) -> Points:
@@ -90,7 +90,7 @@ class Ledger:
         return {name: student.work for name, student in self.students.items()}
 
     def after(self, *facts: Fact) -> "Ledger":
-        """Return a copy with more facts."""
+        """Return a copy of this ledger, with these facts added. Without arguments, it is a plain copy."""
         other = copy(self)
         other.students = {name: copy(student) for name, student in self.students.items()}
         for fact in facts:
@@ -98,13 +98,16 @@ class Ledger:
         return other
 
     def of(self, students: Iterable[str]) -> "Ledger":
-        """Return a view of some students."""
+        """Return a ledger with only these students. It shares their `Student` objects with this ledger."""
         other = copy(self)
         other.students = {name: self.students[name] for name in students}
         return other
 
     def for_regrade(self, header: JournalHeader, wanted: Mapping[str, Collection[str]]) -> "Ledger":
-        """Return a ledger in which these students lack the results of these tests. It has no other students."""
+        """Return a new ledger, without any results, in which only the tests of a regrade have to run.
+
+        `wanted` has the ids of these tests for each student. Other students are left out.
+        """
         other = Ledger(header)
         for name, tests in wanted.items():
             old = self.students[name]
@@ -161,7 +164,7 @@ class Ledger:
 
     def _set_deadline(self, deadline: Deadline) -> None:
         affected = self.students if deadline != self.deadline else ()
-        with self._remembering(affected):
+        with self._saving_old_points(affected):
             self.deadline = deadline
         self.first_due = self.first_due or deadline.due
         for student in self.students.values():
@@ -190,8 +193,8 @@ class Ledger:
             self.students[name].question = question
 
     @contextmanager
-    def _remembering(self, names: Iterable[str]) -> Iterator[None]:
-        """If the body changes the points of one of these students, keep the old ones for the student's page."""
+    def _saving_old_points(self, names: Iterable[str]) -> Iterator[None]:
+        """If the `with` block changes the points of one of these students, save the old points in `Student.before`."""
         old_grades = {name: grade(self, name) for name in names}
         yield
         for name, old in old_grades.items():
@@ -200,15 +203,16 @@ class Ledger:
                 self.students[name].before = old.points
 
     def _date(self, fact: Dated) -> None:
+        """Apply the extensions and the times of hand-ins that staff have named."""
         self.confirmed_due = fact.due or self.confirmed_due
         teams = {each.team for each in fact.extensions} - {""}
-        # A team's new extension also replaces that of former members.
+        # If a team gets a new extension, its former members lose the one that they had from this team.
         extensions: dict[str, Extension | None] = {
             name: None for name, each in self.students.items() if each.extension and each.extension.team in teams
         }
         extensions |= {each.student: replace(each, members=self.members(each.team)) for each in fact.extensions}
         times = self._for_whole_teams(fact.times)
-        with self._remembering({*extensions, *times}):
+        with self._saving_old_points({*extensions, *times}):
             for name, extension in extensions.items():
                 self._extend(self.students[name], extension)
             for name, time in times.items():
@@ -239,7 +243,7 @@ class Ledger:
     def _collect(self, fact: Collected) -> None:
         if fact.is_whole_class:
             self.last_collected = fact.time
-        with self._remembering(fact.clues):
+        with self._saving_old_points(fact.clues):
             for name, clues in fact.clues.items():
                 self.students[name].clues = {**self.students[name].clues, **clues}
         for name, extension in fact.extensions.items():
@@ -248,8 +252,10 @@ class Ledger:
 
     def _hand_in(self, fact: HandedIn) -> None:
         self.collected = self.collected or fact.time
-        if not fact.is_chosen and any(work.digest and work.other_labs is None for work in fact.works):
-            self.last_collected = fact.time  # earlier releases recorded no `Collected`
+        # Earlier releases recorded neither `other_labs` nor `Collected`. So their `HandedIn` stands for a `Collected`.
+        is_from_earlier_release = any(work.digest and work.other_labs is None for work in fact.works)
+        if is_from_earlier_release and not fact.is_chosen:
+            self.last_collected = fact.time
         for work in fact.works:
             self._take(work, fact.time, fact.is_chosen)
         for team in _teams(self.students.values()):
@@ -326,7 +332,10 @@ class Ledger:
 
 
 def _share_results(team: list[Student]) -> None:
-    """Give all members the results of the first member who has judged ones. So a new member needs no run."""
+    """Give all members of a team the first results that one of them has, so that a new member needs no run.
+
+    Results of a run that failed through no fault of the work (`UNJUDGED`) are not shared.
+    """
     judged = [member.results for member in team if member.results and member.results.outcome not in UNJUDGED]
     if judged:
         for member in team:
@@ -371,7 +380,7 @@ class PlannedRun(NamedTuple):
 
 
 def to_run(ledger: Ledger, stage: GradingStage) -> list[PlannedRun]:
-    """Return the runs of a stage whose results are missing. Work that could not be judged begins again."""
+    """Return the runs of a stage whose results are missing. Work that could not be judged is graded from the start."""
     runs = []
     for team in _teams(ledger.students.values()):
         student = team[0]
@@ -398,7 +407,10 @@ def _tests_to_run(ledger: Ledger, student: Student, stage: GradingStage) -> list
 
 
 def lacking(ledger: Ledger, student: Student) -> list[Attempt]:
-    """Return the tests that still have to run. After a run that ended early, the others count as not run."""
+    """Return the tests that still have to run for a student.
+
+    There are none if a run has ended early, as by a timeout. Its unfinished tests then count as not run.
+    """
     if not student.work.digest or (student.results and student.results.outcome != "graded"):
         return []
     known = {test.id for test in student.tests}
@@ -472,7 +484,7 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
 
 
 def _scaled(adjustment: Adjustment, maximum: Points) -> Correction:
-    """Return the correction that has the same share of this maximum as the adjustment has of its own."""
+    """Return a correction for a lab with `maximum` points. For example, 5 points out of 50 become 10 out of 100."""
     if not adjustment.out_of:
         return Correction(adjustment.points, adjustment.reason)
     return Correction(rounded(adjustment.points * maximum / adjustment.out_of), adjustment.reason)
@@ -547,7 +559,10 @@ def _note_about(work: Work) -> str:
 
 
 def finished(ledger: Ledger, student: Student) -> Results:
-    """Return a result for each chosen test, once no test has to run. For a test that did not run, it says why."""
+    """Return the student's results, with an entry added for each chosen test that did not run, which says why.
+
+    Call this only when no test is left to run.
+    """
     if student.results:
         results = student.results
     elif student.work.refused:
@@ -556,7 +571,7 @@ def finished(ledger: Ledger, student: Student) -> Results:
         results = Results("missing", "nothing was handed in", [])
     known = {test.id for test in results.tests}
     rest = [test for test in _chosen(ledger, student) if test.test not in known]
-    why = "it did not run" if results.outcome == "broken" else results.note  # that note is only for staff
+    why = "it did not run" if results.outcome == "broken" else results.note  # a broken run's note is for staff
     return replace(results, tests=[*results.tests, *test_grades(rest, [], {}, why)])
 
 
@@ -588,6 +603,8 @@ def _regraded(old: Results, new: Results, best: bool, old_grade: Grade) -> Resul
 
     If a regrade ends early, its unfinished tests give no points, as in the first grading. Otherwise a submission that
     fails a corrected test could keep its old points, for example by wasting time.
+
+    With `best`, each test keeps the better of its two results.
     """
     unfinished_tests_count = new.outcome != "graded" and not best
     new_tests = {test.id: test for test in new.tests if test.ran or unfinished_tests_count}
@@ -601,8 +618,8 @@ def _regraded(old: Results, new: Results, best: bool, old_grade: Grade) -> Resul
             keeps_old = best and old_test.points > new_test.points
             tests.append(replace(old_test if keeps_old else new_test, before=points_before.get(old_test.id)))
     chosen_ids = {test.id for test in new.tests}
-    is_whole = all(test.ran or test.id in chosen_ids for test in tests)
-    outcome_from = new if new.outcome != "graded" or is_whole else old
+    covers_all_unrun_tests = all(test.ran or test.id in chosen_ids for test in tests)
+    outcome_from = new if new.outcome != "graded" or covers_all_unrun_tests else old
     version = new.version if all(test.id in chosen_ids for test in tests) else _versions(old, new)
     return replace(
         new, outcome=outcome_from.outcome, note=outcome_from.note, tests=tests, version=version, repeated=True

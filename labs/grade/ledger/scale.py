@@ -44,7 +44,10 @@ def today(course: Course, stored: JournalHeader, hidden: Path | None = None) -> 
 
 
 def _inferred(tests: list[Attempt]) -> Selection:
-    """Infer the selection, which earlier releases did not record: the whole suites, and the tests of the others."""
+    """Infer the selection from the tests of a folder, because earlier releases did not record it.
+
+    A suite that has the size of a released one was selected as a whole. Of any other suite, only these tests were.
+    """
     whole_suites = []
     for suite, points_by_size in RELEASED_SIZES.items():
         public = [test for test in tests if test.suite == suite and not is_hidden(test.test)]
@@ -62,7 +65,10 @@ def _name(test: Attempt) -> str:
 
 
 def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, commands: Commands) -> None:
-    """Raise `BadUsage` unless a call asks for the tests and options of this folder. Mention changed tests."""
+    """Raise `BadUsage` unless the header that a command has `asked` for has the tests and options of the `stored` one.
+
+    If the selection is the same, but its tests or points have changed since, only print a note.
+    """
     settings, out = asked.settings, commands.out
     if _selects_the_same(course, stored, asked):
         settings = replace(settings, tests=stored.settings.tests)
@@ -106,7 +112,7 @@ def described(header: JournalHeader) -> str:
 
 
 def kept(stored: JournalHeader, commands: Commands) -> str:
-    """Explain that a folder keeps its scale."""
+    """Return the message that the tests have changed, but that the folder keeps its old scale."""
     return (
         f"The tests or their points have changed, but this folder keeps its {described(stored)}. "
         f"To bring the whole class to today's (with --points, no test runs again): {commands.regrade()}"
@@ -116,7 +122,8 @@ def kept(stored: JournalHeader, commands: Commands) -> str:
 def name(course: Course, header: JournalHeader) -> str:
     """Return the names of the graded labs, checkpoints, parts or rules, or else of the graded suites.
 
-    The name chooses the column of the class list. So a part of a lab must never have the name of the lab.
+    This name decides which column of the class list gets the points. So if only a part of a lab was graded, the name
+    must differ from that of the whole lab.
     """
     selection, tests = header.selection or Selection(()), header.catalogue
     targets = selection.labs
@@ -128,7 +135,7 @@ def name(course: Course, header: JournalHeader) -> str:
 
 
 def _selects_part_or_rule(targets: Iterable[str], tests: list[Attempt]) -> bool:
-    """Whether a target has something after its `::` that is neither the title nor the name of a test."""
+    """Whether a target like `suite::X` selects a part or a rule, which means that X is no test's title or name."""
     titles = {test.title.lower() for test in tests}
     names = {test.test.rpartition("::")[2].lower() for test in tests}
     endings = {target.partition("::")[2].lower() for target in targets}

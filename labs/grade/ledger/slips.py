@@ -21,11 +21,14 @@ class Sign(NamedTuple):
 
     text: str
     answer: str = ""
-    """The options of `lab regrade` that dismiss the sign. If it has none, only the command that causes it shows it."""
+    """The options of `lab regrade` with which staff confirm that all is right.
+
+    If this is "", the sign is shown only once, by the command that causes it.
+    """
 
 
 def signs(before: Ledger, after: Ledger, changed: list[GradeChange]) -> Iterator[Sign]:
-    """Yield the signs after a command."""
+    """Yield the signs of a slip in a command that has turned the ledger `before` into `after`."""
     awaited = [change.new.id for change in changed if change.new.is_awaited]
     if awaited and not before.last_collected:
         yield Sign(f"An earlier release has exported a grade for {', '.join(awaited)}, whose work may still come.")
@@ -45,21 +48,27 @@ def _about_due_date(ledger: Ledger) -> Iterator[str]:
     """Compare the due date with the times that platforms and class lists give."""
     deadline = ledger.deadline
     times = []
-    teams = 0  # those that have a hand-in with a time
+    teams_with_time = 0
     for members in by_team(ledger.students.values(), lambda student: student.work):
         student = members[0]
         team_times = [work.time or student.clues_of(work).listed for work in student.history]
         times += [deadlines.shown(time, deadline) for time in team_times if time]
         if any(team_times):
-            teams += 1
-    if teams < 2:
+            teams_with_time += 1
+    if teams_with_time < 2:
         return
     first, last = min(times), max(times)
-    days = deadlines.days_late(first, deadline, None)
-    if (days and teams > FEW) or deadlines.gives_nothing(days, deadline, ledger.maximum):
+    fewest_days_late = deadlines.days_late(first, deadline, None)
+    is_more_than_few = teams_with_time > FEW
+    if (fewest_days_late and is_more_than_few) or deadlines.gives_nothing(fewest_days_late, deadline, ledger.maximum):
         yield f"Every hand-in with a time is late, and the first is from {first}. Is the due date right?"
-    is_over = deadlines.days_late(deadlines.at(ledger.last_collected), deadline, None)
-    if deadline.due == ledger.first_due and is_over and teams > FEW and deadlines.is_early(last, deadline):
+    was_collected_after_due_date = deadlines.days_late(deadlines.at(ledger.last_collected), deadline, None)
+    if (
+        deadline.due == ledger.first_due
+        and was_collected_after_due_date
+        and is_more_than_few
+        and deadlines.is_early(last, deadline)
+    ):
         yield f"The last hand-in with a time is from {last}. Do the due date and the class list fit this lab?"
 
 

@@ -24,15 +24,15 @@ class Student:
     history: tuple[Work, ...] = ()
     """All hand-ins, in the order in which they were found. They are numbered from 1."""
     places: Mapping[str, Work] = field(default_factory=dict)
-    """The last hand-in from each source."""
+    """The last hand-in from each source, by the path of that folder or archive."""
     found_at: Mapping[int, float] = field(default_factory=dict)
-    """When each hand-in was first found."""
+    """When each hand-in was first found, in seconds since 1970, by the number of the hand-in."""
     times: Mapping[int, str] = field(default_factory=dict)
-    """The times that staff have named for hand-ins."""
+    """The times that staff have named with `--handed-in`, by the number of the hand-in."""
     used_times: frozenset[str] = frozenset()
     """All times that staff have ever named for this student."""
     confirmed: frozenset[int] = frozenset()
-    """The hand-ins whose time staff have named after they were recorded, and not only in the call that found them."""
+    """The numbers of the hand-ins whose time staff have named in a later command than the one that found them."""
     clues: Mapping[int, Clues] = field(default_factory=dict)
     """What else is known about the time of each hand-in."""
     shelved: Mapping[str, Results] = field(default_factory=dict)
@@ -46,14 +46,14 @@ class Student:
     extension: Extension | None = None
     listed_extension: ListedExtension = field(default_factory=ListedExtension)
     has_decided_extension: bool = False
-    """Whether staff have named an extension, perhaps of 0 days, since the class list showed its own."""
+    """Whether staff have set an extension, perhaps of 0 days, since `listed_extension` was read from the class list."""
     deliberate: frozenset[str] = frozenset()
     """The reasons of the corrections that staff made while the work had a penalty for days late."""
     dropped: bool = False
     wanted: Collection[str] | None = None
     """In a regrade, the ids of the chosen tests. None means all tests."""
     must_prove: bool = False
-    """Whether the chosen tests all had no verdict, and so must pass several times."""
+    """In a regrade: whether all chosen tests had no verdict before, and so must now pass several times."""
 
     @property
     def number(self) -> int:
@@ -101,7 +101,10 @@ class Student:
         self.remember(work, time)
 
     def _question_about_going_back(self, work: Work) -> str:
-        """Return a question if an earlier release let this known hand-in count again, from a new source, or else ""."""
+        """Return a question for staff if an earlier release let an old hand-in replace a later one, or else "".
+
+        That could happen when the old files were found again in another folder or archive.
+        """
         if work.platform is not None or work.source in self.places or work.team != self.work.team:
             return ""
         number = hand_ins.number_of(work, self.history)
@@ -110,7 +113,11 @@ class Student:
         return ""
 
     def _switch_results(self, work: Work, is_chosen: bool) -> None:
-        """Shelve the current results. Chosen work gets its own back, unless the tests have another version now."""
+        """Put the current results into `shelved`, because `work` is about to count instead.
+
+        If staff have chosen `work`, it gets its shelved results back, unless they are from another version of the
+        tests.
+        """
         if self.results:
             self.shelved = {**self.shelved, self.work.digest: self.results}
         kept = self.shelved.get(work.digest) if is_chosen else None
@@ -119,8 +126,8 @@ class Student:
 
     def check_old_choice(self) -> None:
         """Ask staff if an earlier release has let work without this lab replace work that had points."""
-        is_from_release = self.work.platform is None
+        is_from_earlier_release = self.work.platform is None  # only earlier releases recorded no platform
         lacks_lab = self.work.digest and not any(test.ran for test in self.tests)
         had_points = self.last_grade and self.last_grade.points
-        if is_from_release and lacks_lab and had_points and not self.is_chosen:
+        if is_from_earlier_release and lacks_lab and had_points and not self.is_chosen:
             self.question = "an earlier release let work without this lab replace work that had points"

@@ -1,7 +1,7 @@
 """The commands that bring back the grades from before a command. This module has no clock and no IO.
 
 Invariant: each command is tried on a copy of the ledger. The commands for a team are offered only if every member then
-has exactly the earlier grade. So there is no list of the cases in which an undo is safe.
+has exactly the earlier grade. So this module needs no rules about when an undo is safe.
 """
 
 from collections.abc import Iterator
@@ -71,7 +71,10 @@ def undo(before: Ledger, after: Ledger, old: dict[str, Grade], new: dict[str, Gr
 
 
 def _take_back(tester: _CommandTester, before: Ledger, earlier: dict[str, Grade], grades: list[Grade]) -> None:
-    """Try to give the members with these grades their earlier hand-in, decisions and points."""
+    """Try to give some members of a team their earlier hand-in, extension, time, corrections and points.
+
+    `grades` are the current grades of these members. `earlier` has the grades to go back to.
+    """
     first = earlier[grades[0].id]
     # A choice is for the whole team, so all members must have had this work.
     all_had_it = all(name in earlier and earlier[name].digest == first.digest for name in tester.ledger.students)
@@ -120,7 +123,10 @@ def _earlier_times(before: Ledger, after: Ledger, name: str) -> Iterator[tuple[s
 
 
 def _earlier_corrections(before: Ledger, after: Ledger, name: str) -> list[Adjustment]:
-    """Return the corrections that replace those which have changed. One of 0 points removes a new one."""
+    """Return the corrections that turn a student's corrections in `after` back into those in `before`.
+
+    A correction that is new in `after` is removed by one of 0 points.
+    """
     old, new = _corrections_by_reason(before, name), _corrections_by_reason(after, name)
     removals = {key: replace(each, points=0) for key, each in new.items()}
     wanted = removals | old

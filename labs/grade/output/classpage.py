@@ -17,7 +17,7 @@ def page(result: ClassResult, students: str) -> str:
     """Return the page. `students` is the folder with the pages of the students."""
     count = len(result.submissions)
     teams = by_team(result.submissions, lambda grade: grade)
-    works = [members[0] for members in teams]
+    team_grades = [members[0] for members in teams]  # one for each team, as its members share their results
     has_teams = any(grade.team for grade in result.submissions)
     noun = "student" if has_teams else "submission"
     if count != 1:
@@ -29,21 +29,21 @@ def page(result: ClassResult, students: str) -> str:
         students=students,
         tiles=_tiles(result),
         steps=_distribution(result),
-        failing=_failing(works),
+        failing=_failing(team_grades),
         limited=_limited_suites(teams),
         has_teams=has_teams,
         essential_rule=ESSENTIAL_RULE,
         named=any(grade.name != grade.id for grade in result.submissions),
         regraded=any(grade.before is not None for grade in result.submissions),
         graded=[members for members in teams if any(test.ran for test in members[0].tests)],
-        efforts=[(effort, _graded_in(effort, works)) for effort in result.efforts if effort.seconds],
+        efforts=[(effort, _graded_in(effort, team_grades)) for effort in result.efforts if effort.seconds],
         marks=MARKS,
         clock=clock,
     )
 
 
 def _limited_suites(teams: list[list[Grade]]) -> list[tuple[list[Grade], SuiteScore]]:
-    """Return each suite that an essential test limits, together with the team whose suite it is."""
+    """Return `(grades of a team, score of a suite)` wherever an essential test caps the team's points in a suite."""
     limited = []
     for members in teams:
         limited += [(members, score) for score in by_suite(members[0].tests) if _is_limited(score)]
@@ -98,10 +98,10 @@ class _FailingTest(NamedTuple):
     runs: int
 
 
-def _failing(works: list[Grade]) -> list[_FailingTest]:
+def _failing(grades: list[Grade]) -> list[_FailingTest]:
     """Return the failed tests, worst first."""
     runs: dict[str, list[TestGrade]] = {}
-    for grade in works:
+    for grade in grades:
         for test in grade.tests:
             if test.ran:
                 runs.setdefault(test.id, []).append(test)
@@ -113,7 +113,7 @@ def _failing(works: list[Grade]) -> list[_FailingTest]:
     return sorted(failing, key=lambda each: each.failures / each.runs, reverse=True)
 
 
-def _graded_in(effort: Effort, works: list[Grade]) -> list[Grade]:
-    """Return the submissions that were graded in one call of the command."""
+def _graded_in(effort: Effort, grades: list[Grade]) -> list[Grade]:
+    """Return the grades whose tests began during the `lab grade` or `lab regrade` that `effort` describes."""
     end = effort.began + effort.seconds
-    return [grade for grade in works if effort.began <= grade.began <= end and grade.seconds]
+    return [grade for grade in grades if effort.began <= grade.began <= end and grade.seconds]

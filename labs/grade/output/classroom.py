@@ -1,4 +1,4 @@
-"""Write a grade in GitHub Actions: the step's outputs and summary, and the `result.json` of Classroom 50."""
+"""Write a grade in GitHub Actions: the step's outputs and summary, and a `result.json` for Classroom 50."""
 
 import base64
 import json
@@ -47,9 +47,10 @@ def write(grade: Grade, environment: Mapping[str, str] = os.environ) -> None:
 
 
 def classroom50(grade: Grade, environment: Mapping[str, str]) -> dict[str, Any]:
-    """Return the result for Classroom 50. Its runner adds the repository's owner.
+    """Return the result for Classroom 50, whose runner later adds the owner of the repository.
 
-    It takes only whole points, and the score must be the sum of the rows. So each suite is one row, and is rounded up.
+    Classroom 50 takes only whole points, and the score must be the sum of the rows. So each suite is one row, and its
+    points are rounded up.
     """
     rows = [_classroom50_row(score) for score in by_suite(grade.tests)]
     return {

@@ -41,7 +41,7 @@ def publish(
     efforts: Sequence[Effort] = (),
     gradescope: Path | None = None,
 ) -> int:
-    """Write all files, and print a summary. Return the exit status. `efforts` are those of this call."""
+    """Write all files, and print a summary. Return the exit status. `efforts` has this command's timing."""
     out, result = commands.out, class_result(journal)
     for grade in result.submissions:
         result_files.write_student(out, grade, gradescope)

@@ -68,10 +68,11 @@ def remove_student(out: Path, folder: str) -> None:
 
 
 def write_gradescope(out: Path, grade: Grade, also: Path | None = None) -> None:
-    """Write the results of one submission for Gradescope. Some tests may not have run yet."""
+    """Write a submission's results for Gradescope, with a copy in the file `also`. Some tests may not have run yet."""
     content = _json(gradescope.results(grade.for_student()))
     _write(out / GRADESCOPE / f"{grade.folder}.json", content)
-    if also is not None:  # it contains the seed, and is not in the output folder, which is closed to the servers
+    if also is not None:
+        # The results contain the seed. Servers cannot read the output folder, but this file lies outside of it.
         _write(also, content, mode=0o600)
 
 

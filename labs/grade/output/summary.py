@@ -32,7 +32,7 @@ def show(
     efforts: list[Effort],
     export: Plan | None,
 ) -> None:
-    """Print a summary in a few lines. `efforts` is empty if this call of the command has run no tests."""
+    """Print a summary in a few lines. `efforts` is empty if this command has run no tests."""
     out = commands.out
     count = len(result.submissions)
     if all_points := sorted(result.handed_in_points):
@@ -112,8 +112,9 @@ def show_decisions(
 ) -> bool:
     """Print what staff have to decide, and then the grades that change. Return whether anything needs attention.
 
-    Every command ends with these lines. `new` has the grades of `after`, with their questions. A dry run has no
-    `commands`, because the suggested commands would only work after its facts were saved.
+    Every command ends with these lines. `before` and `after` are the ledgers before and after the command. `new` has
+    the grades of `after`, with their questions. In a dry run, `commands` is None: its facts are not saved, so the
+    suggested commands would not work.
     """
 
     def say(text: str, style: str = "") -> None:

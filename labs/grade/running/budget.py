@@ -11,7 +11,10 @@ SUBMISSIONS_PER_CORE: Final = 6
 BUSY: Final = 0.85
 """If the processors were busy for at least this share of the time, they were the bottleneck."""
 IDLE_SLOTS: Final = 0.7
-"""If a smaller share of the slots was in use on average, grading had to wait for the last submissions."""
+"""If on average less than this share of the slots was in use, grading had to wait for the last submissions.
+
+Each slot grades one submission at a time.
+"""
 
 
 class Parallelism(NamedTuple):

@@ -207,7 +207,7 @@ def _place_hidden(job: GradingJob, files: dict[str, bytes], folder: Path) -> dic
 
 
 def _is_wanted() -> Callable[[], bool]:
-    """Return a function that checks whether this task is still needed. If the grader was interrupted, it is not."""
+    """Return a function that says whether this task is still needed. It says False once the grader is interrupted."""
     worker = get_worker()
     key = worker.get_current_task()
 

@@ -35,7 +35,7 @@ class JobSource(Protocol):
 
 
 class Pace:
-    """Decides when one more job may start. Here a job can wait without using up its time limit."""
+    """Decides when one more job may start. A job that has not started yet does not use up its time limit."""
 
     def __init__(self) -> None:
         self._next_look = 0.0

@@ -1,7 +1,9 @@
 """The files of all hand-ins. The one that counts is in `submissions/ID`, and the others are in `hand-ins/ID`.
 
-Folders move between the two places, so an edit by staff stays with its hand-in. The old files leave before the journal
-changes, and the new ones come afterwards. So `submissions` never has the wrong files, even if the grader is killed.
+We call `hand-ins` the shelf. Folders are moved between the two places, so an edit by staff stays with its hand-in.
+
+When another hand-in begins to count, the old files go to the shelf before the journal records the change, and the new
+files come into place afterwards. So `submissions` never has the wrong files, even if the grader is killed.
 """
 
 import shutil
@@ -34,7 +36,8 @@ def switching(old: Mapping[str, Work], new: Mapping[str, Work], out: Path) -> It
             move(files_of(work, out), shelved(work, out))
     yield
     works = [work for work in new.values() if work.digest]
-    # A team gets the files of its first member here. So unchanged work comes first, and then work that is on the shelf.
+    # `_restore` gives a member without files a copy from the first partner in this list who has some. So unchanged work
+    # comes first, and then work that is on the shelf.
     works.sort(key=lambda work: (work.id not in unchanged, not shelved(work, out).is_dir()))
     _restore(works, out)
 

@@ -45,7 +45,7 @@ class Submission:
     packages: tuple[str, ...] = ()
     """The packages of its labs."""
     begun: tuple[str, ...] = ()
-    """Those of them that are more than a skeleton."""
+    """The `packages` in which the student has gone beyond the skeleton."""
     commit: str = ""
     """The time of its last commit, or "". It is only looked for if the download has no time."""
     commit_error: str = ""
@@ -126,7 +126,11 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
 
 
 def with_platform_teams(found: Works, ledger: Ledger) -> dict[str, Work]:
-    """Keep the teams that a platform has named, unless this is its download. Mailed work says nothing about teams."""
+    """Return `found`, with the teams that a platform has named in an earlier download.
+
+    Work that comes another way, such as by mail, says nothing about teams, so the student stays in the team. If `found`
+    has work from the same platform, its teams are left as they are.
+    """
     platforms = {work.platform for work in found.values()}
     works = dict(found)
     for members in by_team(ledger.works.values(), lambda work: work):
@@ -143,11 +147,13 @@ def with_platform_teams(found: Works, ledger: Ledger) -> dict[str, Work]:
 
 
 def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: bool = True) -> dict[str, Work]:
-    """Return the work of the students in `found`, given what the folder knows from earlier calls.
+    """Return the work that counts from now on for each student in `found`, given what the ledger knows.
 
-    A call may name only some of the submissions, such as the late ones. So nobody loses work by being absent from it.
-    And it may name them a second time, so `hand_ins` decides whether work replaces other work.
-    `has_labels` is false if the names and teams of the folder come from a class list that this call could not use.
+    A command may name only some of the submissions, such as the late ones. So a student who has no work in `found`
+    keeps the earlier work. A command may also name the same submissions again, so `hand_ins` decides whether work
+    replaces other work.
+
+    `has_labels` is false if `found` lacks the students' names and teams, because the class list could not be used.
     """
     teams = {name: work.team for name, work in found.items()} if has_labels else {}
     known = ledger.works
@@ -193,14 +199,20 @@ def staying(new: Work, ledger: Ledger, teams: Teams) -> tuple[Work, hand_ins.Obj
 
 
 def _names_team(counting: Work, new: Work) -> bool:
-    """Whether each of these hand-ins names its own students. An old download then says nothing about today's team."""
+    """Whether both hand-ins are from a platform that names the team of each hand-in itself.
+
+    In that case, the team in an old download must not replace the team of the work that counts.
+    """
     if not counting.team_platform or new.platform != counting.team_platform:
         return False
     return bool(new.team_platform or not new.team)
 
 
 def _by_time(new: Work, student: Student, ledger: Ledger) -> hand_ins.Objection | None:
-    """Compare a new hand-in with the one that counts, if no platform has received both."""
+    """Object if `new` is, or may be, older than the hand-in that counts.
+
+    Two hand-ins from the same platform are not compared here, because `hand_ins.objection` does that.
+    """
     counting, deadline = student.work, ledger.deadline
     if not new.digest or not counting.is_usable or new.content == counting.content:
         return None
@@ -240,7 +252,10 @@ def set_aside(
 
 
 def _is_absent(work: Work) -> bool:
-    """Whether a student has no work. In a team whose name may be misspelt, such a student is also unmatched."""
+    """Whether a student has no work.
+
+    This includes a student without files who is marked as unmatched because the team's name may be misspelt.
+    """
     return work.is_missing or (work.unmatched and bool(work.team) and not work.digest)
 
 
@@ -266,7 +281,10 @@ def _is_parted(work: Work, known: Works, teams: Teams) -> bool:
 
 
 def _is_reassigned(old: Work, found: Works, known: Works, sources: Sequence[Path]) -> bool:
-    """Whether staff have cleared up the work of a student, or given it to somebody else."""
+    """Whether a student loses the `old` work, now that staff grade its source again.
+
+    This is so if the work was unmatched, or if its files are now found for somebody else.
+    """
     if not is_from(old, sources):
         return False
     if old.unmatched:
@@ -280,7 +298,10 @@ def _is_reassigned(old: Work, found: Works, known: Works, sources: Sequence[Path
 
 
 def _without(new: Work, ledger: Ledger) -> Work:
-    """Return the work of a student who has lost the newest one. Earlier work must be named again, to get its files."""
+    """Return the `Work` to record for a student whose newest work has been taken away.
+
+    If the student has earlier work from another source, the result asks staff to grade that source again.
+    """
     student = ledger.students[new.id]
     for earlier in reversed(student.history):
         may_be_own = not earlier.team or earlier.by in ("", new.id)
@@ -307,7 +328,10 @@ def _kept(old: Work, new: Work, known: Works, teams: Teams) -> Work:
 
 
 def _with_team(work: Work, everybody: Works, known: Works) -> Work:
-    """Give a student without work that of the team, which may be from an earlier call. A team has only one work."""
+    """Return the work of a member of a team. A member who has handed in nothing gets the work of a partner.
+
+    A team can have only one work. If its members have different ones, staff are asked, or the members are graded alone.
+    """
     members = [each for each in everybody.values() if _were_team(work, each)]
     partners = [each for each in members if not _is_absent(each) and not each.doubt]
     if len({each.content for each in partners}) <= 1:
