@@ -14,9 +14,9 @@ from labs.traces.wording import NamedMessage, content
 LATE: Final = 0.05
 """A request or a reply that takes more seconds than this is late."""
 PAUSE: Final = 0.3
-"""An answered request that comes again after more seconds than this gets its own line, unless it comes often."""
+"""If an answered request is sent again after more seconds than this, it gets its own line. But see `RARE`."""
 RARE: Final = 3
-"""A request comes often if it is answered more than this many times."""
+"""`PAUSE` applies only to a request that is answered at most this many times in the run."""
 TOGETHER: Final = 0.003
 """Events within this many seconds may share a line, such as equal requests to several servers."""
 
@@ -33,24 +33,28 @@ class Call:
     is_held: bool
     """Whether the link was holding requests back when this one was sent."""
     arrived: list[float] = field(default_factory=list)
+    """The times at which the request arrived. There are several if the network has copied it."""
     last_arrival: int = -1
     """The index of the event at which the last copy of the request has arrived."""
     overtaken: bool = False
-    """Whether a later request from the same server to the same server arrived before this one."""
+    """Whether a later request on the same link arrived before this one."""
     reply_overtaken: bool = False
     """Whether the reply to a later request arrived before the reply to this one."""
     reply: Event | None = None
     other_reply: Event | None = None
-    """The reply to the last copy of the request, if it differs from the first one."""
+    """If the request arrived several times: the reply to its last copy, if that differs from the first reply."""
     returned: float = 0.0
     """When the reply arrived. 0 if it did not."""
     lost: Literal["request", "reply", ""] = ""
     failure: Event | None = None
     """The event at which the caller gave up."""
     asked_again: float = math.inf
-    """When the caller sent the same request once more. Real processes do not show that a caller gives up."""
+    """When the caller sent the same request once more.
+
+    A trace of real processes does not show when a caller gives up, so this time is used instead.
+    """
     stopped: Kind | None = None
-    """If an episode of a sweep begins at this call: "request" or "reply"."""
+    """The message of this call that the trap of a sweep has stopped: "request", "reply", or None for neither."""
     copies: int = 1
     """How often the caller has sent the same request to this server in the whole run, with any result."""
     repeats: list[float] = field(default_factory=list)
@@ -58,7 +62,7 @@ class Call:
 
     @property
     def is_stopped(self) -> bool:
-        """Whether an episode of a sweep begins at this call."""
+        """Whether the trap of a sweep has stopped the request or the reply."""
         return self.stopped is not None
 
     @property
@@ -78,7 +82,7 @@ class Call:
 
     @property
     def is_late(self) -> bool:
-        """Whether the request or its reply has arrived late, or the request more than once."""
+        """Whether the request or its reply has arrived late, or the request has arrived more than once."""
         return self.arrives_late or self.returns_late or len(self.arrived) > 1
 
     @property
@@ -108,7 +112,7 @@ class Exchange:
 
     @property
     def index(self) -> int:
-        """Where that request is in the trace."""
+        """The index of the first request in the trace."""
         return self.calls[0].indexes["request"]
 
     @property
@@ -123,14 +127,14 @@ class Exchange:
 
     @property
     def is_a_change(self) -> bool:
-        """Whether the test has asked for a change, such as Join or Start, and not for a state."""
+        """Whether the test has sent the request to change something, as with Join or Start, and not to read."""
         replies = [content(reply) for reply in self.replies]
         is_done = all(isinstance(reply, NamedMessage) and reply.name == Done.__name__ for reply in replies)
         return self.request.src == HARNESS and is_done
 
     @property
     def is_a_look(self) -> bool:
-        """Whether the test only asks for a state, and names no server, key or value."""
+        """Whether the test has sent the request only to read a state, and the request names no server, key or value."""
         if self.request.src != HARNESS or self.is_a_change:
             return False
         return not any(isinstance(value, str) for value in parts_of(content(self.request)).values())
@@ -157,13 +161,14 @@ def exchanges_of(calls: Sequence[Call]) -> list[Exchange]:
     latest: dict[tuple[str, ...], Exchange] = {}
     for call in _without_repeats(calls):
         request = call.request
-        # A server may interleave several broadcasts. But the steps of the test have an order, which lines must keep.
-        sender = (HARNESS,) if request.src == HARNESS else (request.src, request.method, repr(request.body))
-        if sender in latest and _belongs_to(latest[sender], request):
-            latest[sender].calls.append(call)
+        # A server may interleave several broadcasts, so each distinct request has its own latest exchange. A request of
+        # the test may only join the test's very last exchange, so that the lines keep the order of the test's steps.
+        key = (HARNESS,) if request.src == HARNESS else (request.src, request.method, repr(request.body))
+        if key in latest and _belongs_to(latest[key], request):
+            latest[key].calls.append(call)
         else:
-            latest[sender] = Exchange([call])
-            exchanges.append(latest[sender])
+            latest[key] = Exchange([call])
+            exchanges.append(latest[key])
     return exchanges
 
 
@@ -179,22 +184,22 @@ def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
     `shows_timeouts` is true if the trace shows when a server gives up a call. Only the simulation records that.
     """
     calls: dict[int, Call] = {}
-    highest_id: dict[tuple[str, str, str], int] = {}
-    lives: Counter[str] = Counter()
+    highest_id: dict[tuple[str, str, str], int] = {}  # the newest call so far, for each kind of event on each link
+    starts: Counter[str] = Counter()
     holds: dict[tuple[str, str], bool] = {}
     last_sent: Event | None = None
     for index, event in enumerate(events):
         if event.kind in ("request", "reply") and event.src != HARNESS:
             last_sent = event
         if event.kind == "start":
-            lives[event.src] += 1
+            starts[event.src] += 1
         elif event.kind in ("hold", "release"):
             holds[event.src, event.dst] = event.kind == "hold"
         elif event.kind == "note" and event.text.startswith(EPISODE_BEGINS) and last_sent and last_sent.id in calls:
             calls[last_sent.id].stopped = last_sent.kind
         elif event.kind == "request":
             is_held = holds.get((event.src, event.dst), False)
-            calls[event.id] = Call(event, (lives[event.src], lives[event.dst]), {"request": index}, is_held)
+            calls[event.id] = Call(event, (starts[event.src], starts[event.dst]), {"request": index}, is_held)
         elif event.id in calls and event.dst:
             key = event.kind, event.src, event.dst
             highest_id[key] = max(event.id, highest_id.get(key, 0))
@@ -207,6 +212,7 @@ def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
 
 
 def _count_copies(calls: Collection[Call]) -> None:
+    """Set `copies` in each call."""
     times_sent = Counter(_identity(call.request) for call in calls)
     for call in calls:
         if _is_whole(call.request) and call.request.src != HARNESS:
@@ -214,10 +220,12 @@ def _count_copies(calls: Collection[Call]) -> None:
 
 
 def _identity(request: Event) -> tuple[str, str, str, str]:
+    """Return a value that is the same for equal requests on the same link."""
     return request.src, request.dst, request.method, repr(request.body)
 
 
 def _add_event(call: Call, event: Event, index: int, is_overtaken: bool) -> None:
+    """Record in a call what an event says about it. `index` is the position of the event in the trace."""
     call.indexes.setdefault(event.kind, index)
     match event.kind:
         case "arrive":
@@ -240,7 +248,7 @@ def _add_event(call: Call, event: Event, index: int, is_overtaken: bool) -> None
 
 
 def _note_retries(calls: Iterable[Call]) -> None:
-    """Note when each request was sent again. Equal requests to several servers at once are no retries."""
+    """Set `asked_again` in each call that was retried. Equal requests to several servers at once are no retries."""
     waiting: dict[tuple[str, str, str], list[Call]] = {}
     for call in calls:
         request = call.request
@@ -253,11 +261,13 @@ def _note_retries(calls: Iterable[Call]) -> None:
 
 
 def _without_repeats(calls: Sequence[Call]) -> list[Call]:
-    """Count a call as a repeat of an earlier one if everything that a line says is true of both.
+    """Leave out each call that repeats an earlier one, and add its time to the `repeats` of the earlier call.
 
-    If an answered request comes again after another request with the same method, it is no repeat, because their order
-    may matter. The order does not matter if the test has sent the requests, and their replies contain data: the test
-    may alternate between several questions, or between several servers that it plays.
+    A repeat has the same request and the same result, so that one line can describe both calls.
+
+    If a caller sends A, B and A again with one method and gets replies, the second A is no repeat, because the order
+    may matter. There is one exception: the caller is the test, and the replies contain data. The test may alternate
+    between several questions, or between several servers whose part it plays.
     """
     kept: list[Call] = []
     first_of_series: dict[tuple[object, ...], Call] = {}
@@ -267,6 +277,7 @@ def _without_repeats(calls: Sequence[Call]) -> list[Call]:
         body = repr(request.body)
         route = request.src, request.dst, request.method, call.lives
         order_matters = reply is not None and (request.src != HARNESS or not parts_of(content(reply)))
+        # If the order matters, all bodies share one series, so a request with another body ends that series.
         series = (route, "") if order_matters else (route, body)
         is_rare = reply is not None and answered[request.src, request.dst, body] <= RARE
         longest_pause = PAUSE if is_rare else math.inf

@@ -13,7 +13,10 @@ from labs.traces.naming import named_run
 
 
 def explain(failure: Failure, course: Course | None, width: int) -> Failure:
-    """Return the failure with the story and the table of its trace, if it has one. `width` limits the table."""
+    """Return the failure with its story and its state table, or unchanged if its trace cannot be read.
+
+    The table is at most `width` characters wide.
+    """
     try:
         header, trace = events.read(Path(failure.folder) / events.FILE)
     except (OSError, events.Unreadable):

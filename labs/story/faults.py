@@ -15,15 +15,21 @@ from labs.traces.events import Event
 SHORT: Final = 0.1
 """A pause of fewer seconds than this is left out."""
 FEW_LATE_LOCKS: Final = 3
-"""A run of servers in Go has hundreds of late Locks. A story shows them only if there are at most this many."""
+"""A story shows delayed calls of `Lock` only if the run has at most this many.
+
+The simulation delays such calls in servers that are written in Go, often hundreds of times in a run.
+"""
 MOST_CUTS: Final = 3
-"""A story shows only this many of the last states of the links. Earlier messages still say that they found no link."""
+"""A story shows at most this many changes of the cut links, the last ones. The same holds for held links.
+
+If a message ran into an earlier cut, its own line still says that there was no link.
+"""
 MOST_LISTED: Final = 2
 """A list of links is shortened if it has more parts than this. Semicolons separate the parts."""
 NO_FAULTS: Final = "no faults"
-"""The text of a tap that only watches, and of a disk that is sound again."""
+"""The text of the event for a tap that causes no faults, or for a disk that works correctly again."""
 _REPLIES: Final = re.compile(r"(?P<replies>the replies of (?P<server>\S+) to \S+) are (?P<state>held back|released)")
-"""The note of `Cluster.hold_replies`."""
+"""Matches the notes that `Cluster.hold_replies` writes into the trace."""
 
 Link = tuple[str, str]
 
@@ -33,6 +39,7 @@ class Fault(NamedTuple):
 
     lines: list[Line]
     is_in_force: bool
+    """Whether the fault still lasts when the test fails."""
 
 
 def server_faults(events: Sequence[Event], servers: Collection[str]) -> list[Fault]:
@@ -65,18 +72,20 @@ def _line(events: Sequence[Event], index: int, label: str, kind: LineKind = "fau
 
 
 def _are_together(one: Fault, other: Fault) -> bool:
+    """Whether two faults have the same labels at nearly the same times, so that they can share their lines."""
     if [line.label for line in one.lines] != [line.label for line in other.lines] or not one.lines[0].label:
         return False
     return all(abs(a.time - b.time) <= TOGETHER for a, b in zip(one.lines, other.lines, strict=True))
 
 
 def _joined(one: Line, other: Line) -> Line:
+    """Merge two lines with the same label into one that names the servers of both."""
     names = tuple(sorted({*one.dst, *other.dst}))
     return other._replace(text=f"{listed(names)}: {other.label}", dst=names)
 
 
 def _deaths(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault]:
-    dead: dict[str, int] = {}
+    dead: dict[str, int] = {}  # for each server that is dead now, the index of the event at which it died
     for index, event in enumerate(events[:-1]):  # a crash at the very end is the failure itself
         if event.kind in ("kill", "crash") and event.src in servers:
             dead.setdefault(event.src, index)
@@ -138,6 +147,7 @@ def _held_replies(events: Sequence[Event], servers: Collection[str]) -> Iterator
 
 
 def _late_locks(events: Sequence[Event]) -> Iterator[Fault]:
+    """Yield a fault for each call of `Lock` that the simulation has delayed in a Go server, unless there are many."""
     notes = [(index, event) for index, event in enumerate(events) if event.kind == "note" and event.src]
     if len(notes) > FEW_LATE_LOCKS:
         return
@@ -146,7 +156,7 @@ def _late_locks(events: Sequence[Event]) -> Iterator[Fault]:
 
 
 class _FaultsInForce(NamedTuple):
-    """The faults of links from one event on. A fault is "cut", "hold", or the text of a tap."""
+    """A state of the links: their faults from one event on. A fault is "cut", "hold", or the text of a tap."""
 
     event: int
     faults: dict[Link, str]
@@ -155,13 +165,17 @@ class _FaultsInForce(NamedTuple):
 
 
 class LinkFaults:
-    """The faults of some links through the time of a run.
+    """The history of the faults on the links of a cluster, and the lines that describe it.
 
     Each line names all links that have a fault from then on, so it can be understood without the earlier lines.
     """
 
     def __init__(self, events: Sequence[Event], servers: frozenset[str], client: str, asked: int | None) -> None:
-        """Follow the cuts between `servers`. Cuts of the `client` count only from the event with index `asked` on."""
+        """Collect the faults of the links to `servers`.
+
+        `client` has the failing operation, which begins at the event with index `asked`. Cuts of the client's links are
+        left out in the states that end before that event.
+        """
         used = {(event.src, event.dst) for event in events if event.kind == "request" and event.dst in servers}
         self._events = events
         possible = {(src, dst) for src in (*servers, client) for dst in servers}
@@ -175,7 +189,10 @@ class LinkFaults:
                     del state.faults[link]
 
     def lines(self, moments: Sequence[int], cast: frozenset[str]) -> Iterator[Line]:
-        """Yield the faults that are in force at these events. Only the links from or to the `cast` count."""
+        """Yield lines for the faults that are in force at the events with the indexes `moments`.
+
+        `cast` has the servers and clerks of the story. Only the links from or to them count.
+        """
         yield from self._cut_lines(_seen_by(cast, self._cuts), moments)
         yield from self._hold_lines(_seen_by(cast, self._holds), moments)
         yield from self._tap_lines(_seen_by(cast, self._taps), moments)
@@ -208,10 +225,10 @@ class LinkFaults:
 
 
 def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[str]) -> list[_FaultsInForce]:
-    """Return the states through which the links go.
+    """Return the successive states of these links. Only events of these `kinds` change the state.
 
-    Real links change one after the other. So changes in quick succession count as one, unless a changed link is used
-    between them.
+    With real processes, the harness changes links one after the other. So changes in quick succession count as one,
+    unless a changed link is used between them.
     """
     states = [_FaultsInForce(-1, {}, set())]
     may_merge = False
@@ -225,6 +242,7 @@ def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[
         if event.kind not in kinds or link not in links:
             continue
         fault = event.kind if event.kind in ("cut", "hold") else event.text.removeprefix(NO_FAULTS)
+        # An empty `fault` means that the link works again.
         if fault == states[-1].faults.get(link, ""):
             continue
         if not may_merge or event.t > changed_at + TOGETHER:
@@ -240,7 +258,10 @@ def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[
 
 
 def _seen_by(cast: frozenset[str], states: Sequence[_FaultsInForce]) -> list[_FaultsInForce]:
-    """Keep only the links from or to the `cast`, unless it is empty. Merge successive states that are then equal."""
+    """Reduce each state to the links from or to the names in `cast`, and merge successive states that are then equal.
+
+    If `cast` is empty, keep all links.
+    """
     merged: list[_FaultsInForce] = []
     for state in states:
         faults = {link: fault for link, fault in state.faults.items() if not cast or not cast.isdisjoint(link)}
@@ -252,13 +273,13 @@ def _seen_by(cast: frozenset[str], states: Sequence[_FaultsInForce]) -> list[_Fa
 
 
 def _in_force(states: Sequence[_FaultsInForce], moments: Iterable[int]) -> list[int]:
-    """Return the indexes of the first state, and of the states that are in force at these events."""
+    """Return indexes into `states`: 0, and the index of the state that is in force at each event in `moments`."""
     beginnings = [state.event for state in states]
     return sorted({0, *(bisect_right(beginnings, moment) - 1 for moment in moments)})
 
 
 def _cuts(state: _FaultsInForce) -> str:
-    """List the cut links. If that takes many words, list only those that somebody has tried."""
+    """List the cut links. If that would be a long list, name only those on which a request was sent."""
     text = _pairs(list(state.faults))
     tried = [link for link in state.faults if link in state.tried]
     if text.count(";") >= MOST_LISTED and 0 < len(tried) < len(state.faults):
@@ -267,6 +288,7 @@ def _cuts(state: _FaultsInForce) -> str:
 
 
 def _random_faults(faults: dict[Link, str]) -> str:
+    """Describe the faults of taps. Links with the same fault are listed together."""
     links_by_fault: dict[str, list[Link]] = {}
     for link, fault in sorted(faults.items()):
         links_by_fault.setdefault(fault, []).append(link)
@@ -283,7 +305,7 @@ def _ends(links: Sequence[Link]) -> str:
 
 
 def _pairs(links: Sequence[Link]) -> str:
-    """List links, and put those with the same ends together. A link in both directions is listed once."""
+    """List links in a short form, such as `a and b → c; d ↔ e`. A link in both directions is listed once, with ↔."""
     two_way = {(src, dst) for src, dst in links if (dst, src) in links and src != dst}
     one_way = set(links) - two_way
     parts = []
@@ -305,7 +327,7 @@ def _largest_block(links: set[Link]) -> tuple[list[str], list[str]]:
     for src, dst in sorted(links):
         targets.setdefault(src, set()).add(dst)
     blocks = []
-    for wanted in targets.values():
-        sources = [src for src in targets if targets[src].issuperset(wanted)]
-        blocks.append((sources, sorted(wanted)))
+    for block_targets in targets.values():
+        sources = [src for src in targets if targets[src].issuperset(block_targets)]
+        blocks.append((sources, sorted(block_targets)))
     return max(blocks, key=lambda block: len(block[0]) * len(block[1]))

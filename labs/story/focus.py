@@ -18,19 +18,20 @@ from labs.traces.wording import content, is_below
 ROUNDING: Final = 1e-6
 """A trace has times in whole microseconds."""
 RESULT_PREFIX: Final = 40
-"""A reply has the result of an operation if it has this many characters from the beginning of the result."""
+"""To decide whether a reply contains an operation's result, look only for this many of its first characters."""
 
 
 class Focus(NamedTuple):
     """A failure, with the indexes of its events."""
 
     subject: Subject
-    """The subject, with all that the trace adds. If it has a key, its values are whole values that were written."""
+    """The subject, completed from the trace. If it has a key, each of its values is what one operation wrote."""
     end: int
     """The event that shows the failure: a wrong answer, the end of a server, or else the verdict."""
     asked: int | None = None
     """The beginning of the failing operation: the `call` of a clerk, or a `request` of the test."""
     is_hang: bool = False
+    """Whether the test has failed because an answer, or something else that it waited for, did not come."""
     turning: int = 0
     """The id of the call whose delay or fault decides whether the run fails, if that is known."""
 
@@ -60,7 +61,10 @@ def focus_of(events: Sequence[Event]) -> Focus:
 
 
 def _is_an_old_change(events: Sequence[Event], subject: Subject, asked: int | None) -> bool:
-    """Whether the failure is about an earlier change, such as a Join, with a right reply but a wrong effect."""
+    """Whether the failure is about an earlier request, such as a Join, whose reply was right but whose effect was not.
+
+    The reply to such a request contains no data, so it cannot show the failure.
+    """
     if subject.sent is None or asked is None:
         return False
     replies = (each for each in events[asked:] if (each.kind, each.id) == ("reply", events[asked].id))
@@ -75,24 +79,32 @@ def _verdict(event: Event) -> RunVerdict:
 
 
 def _crash(events: Sequence[Event], subject: Subject) -> int | None:
+    """Return the index of the last crash of a server that the subject names, or None."""
     crashes = [at for at, event in enumerate(events) if event.kind == "crash" and event.src in subject.servers]
     return crashes[-1] if crashes else None
 
 
 def _operation(events: Sequence[Event], verdict: RunVerdict, subject: Subject) -> int | None:
-    """Return the index at which the failing operation begins. A hang without a subject is about the oldest open one."""
+    """Return the index at which the failing operation begins, or None if that is not known.
+
+    If a hang has no subject, the failing operation is the oldest one that still waits.
+    """
     calls = {event.id: at for at, event in enumerate(events) if event.kind == "call"}
     if verdict.proof and verdict.proof[0] in calls:
         return calls[verdict.proof[0]]
     if subject.asked:
         return _asked(events, subject, verdict.symptom)
     if verdict.symptom == "hang" and subject == Subject():
-        return next(_open(events), None)
+        return next(_still_waiting(events), None)
     return None
 
 
 def _asked(events: Sequence[Event], subject: Subject, symptom: Symptom) -> int | None:
-    """Return the operation that a subject names: the one that was answered last, or in a hang the one that waits."""
+    """Return the index of the operation or request that a subject names, or None if there is none.
+
+    If several fit, choose the newest that still waits, unless the failure is a wrong answer. Otherwise choose the one
+    that was answered last.
+    """
     candidates = [at for at, event in enumerate(events) if _is_asked(event, subject)]
     if subject.sent is not None:
         since_sent = [at for at in candidates if events[at].t >= subject.sent - ROUNDING]
@@ -100,7 +112,7 @@ def _asked(events: Sequence[Event], subject: Subject, symptom: Symptom) -> int |
     if subject.request:
         with_disputed_value = [at for at in candidates if carried(events[at], subject)]
         candidates = with_disputed_value or candidates
-    unanswered = set(_open(events))
+    unanswered = set(_still_waiting(events))
     waiting = [at for at in candidates if at in unanswered and events[at].t < events[-1].t - LATE]
     if waiting and symptom != "wrong":
         return waiting[-1]
@@ -110,7 +122,9 @@ def _asked(events: Sequence[Event], subject: Subject, symptom: Symptom) -> int |
 
 
 def _is_asked(event: Event, subject: Subject) -> bool:
+    """Whether an event begins an operation of a clerk, or a request of the test, that fits the subject."""
     if event.kind == "call":
+        # The empty string lets a subject without a key fit every operation.
         keys = "", event.body["key"], *event.body.get("reads", ()), *event.body.get("writes", ())
         return not subject.request and event.src == subject.asked and subject.key in keys
     if (event.kind, event.src, event.dst, event.method) != ("request", HARNESS, subject.asked, subject.request):
@@ -120,13 +134,16 @@ def _is_asked(event: Event, subject: Subject) -> bool:
 
 
 def _answers(events: Sequence[Event]) -> dict[tuple[str, int], int]:
-    """Return where each operation and request has got its answer, by the kind and the id of its beginning."""
+    """Return the index of each answer. The key is the kind and the id of the event that is answered."""
     beginnings = {"answer": "call", "return": "request"}
     return {(beginnings[event.kind], event.id): at for at, event in enumerate(events) if event.kind in beginnings}
 
 
-def _open(events: Sequence[Event]) -> Iterator[int]:
-    """Yield the operations and the test's requests that still wait, oldest first. Those of dead clerks do not."""
+def _still_waiting(events: Sequence[Event]) -> Iterator[int]:
+    """Yield the indexes of the clerks' operations and the test's requests that have not ended, oldest first.
+
+    Leave out those whose clerk or server was killed afterwards.
+    """
     ended = _answers(events).keys() | {("request", event.id) for event in events if event.kind == "fail"}
     killed = {event.src: at for at, event in enumerate(events) if event.kind == "kill"}
     for at, event in enumerate(events):
@@ -155,10 +172,11 @@ def _with_operation(subject: Subject, asked: Event) -> Subject:
 
 
 def _disputed(events: Sequence[Event], subject: Subject, asked: int | None, is_hang: bool) -> tuple[str, ...]:
-    """Return the values in dispute, among those that were written to the key.
+    """Return the values that the failure is about, among those that were written to the subject's key.
 
-    If the failure names none, or only the old value that a Get has returned, the last write before it counts, too.
-    In a hang, the value of the waiting operation counts instead of that last write.
+    These are the values that the failure names. If it names none, or only the stale value that a Get has returned, add
+    the last value that was written up to the failing operation. In a hang, add the value that the waiting operation
+    writes instead.
     """
     writes: dict[int, str] = {}
     for at, event in enumerate(events):
@@ -189,7 +207,10 @@ def written_by(event: Event, key: str) -> str | None:
 
 
 def _differences(one: str, other: str, written: Sequence[str]) -> list[str]:
-    """Return the written values at the first place where two texts differ. Prefer one that is extra or missing."""
+    """Return the written values at the first place where two texts differ.
+
+    If one of these values is extra or missing in a text, and not just at another place, return only such values.
+    """
     place = first_difference(one, other)
     at_place = _value_at(one, place, written), _value_at(other, place, written)
     values = [value for value in at_place if value]
@@ -198,7 +219,7 @@ def _differences(one: str, other: str, written: Sequence[str]) -> list[str]:
 
 
 def _value_at(text: str, place: int, written: Sequence[str]) -> str:
-    """Return the written value that is at this place of a longer text, or an empty string."""
+    """Return the written value that covers position `place` of a text of appended values, or "" if none does."""
     if text in written:
         return text if place < len(text) else ""
     for start in range(place, -1, -1):
@@ -209,7 +230,7 @@ def _value_at(text: str, place: int, written: Sequence[str]) -> str:
 
 
 def _shard(events: Sequence[Event], key: str) -> int | None:
-    """Return the shard of a key, if the test has received a configuration."""
+    """Return the shard of a key, or None if the test has received no configuration that shows the number of shards."""
     for event in events:
         if event.kind == "reply" and event.src == HARNESS:
             for _, owners in configurations(content(event)):
@@ -218,10 +239,11 @@ def _shard(events: Sequence[Event], key: str) -> int | None:
 
 
 def answering_server(events: Sequence[Event], focus: Focus) -> str:
-    """Return the server whose reply has ended the failing operation. Empty unless the trace leaves no doubt.
+    """Return the server whose reply has ended the failing operation, or "" if the trace leaves any doubt.
 
-    That is the last server that has replied to the clerk's request about the key, if its reply has the result. A later
-    reply about something else, such as a configuration, does not count. The trace must have all messages.
+    Look at the last reply that the clerk got to a request about the key. If this reply contains the operation's result,
+    return its sender. A later reply about something else, such as a configuration, does not count. The trace must have
+    all messages.
     """
     if focus.asked is None or focus.is_hang or focus.end == len(events) - 1:
         return ""

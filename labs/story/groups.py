@@ -17,11 +17,12 @@ class Groups:
         requests = [event for event in events if event.kind == "request" and event.src != HARNESS]
         self._links = {(event.src, event.dst) for event in requests}
         self._replicas = self.with_their_groups({event.src for event in requests if is_below(event)})
+        """The servers that send requests of the layer below the lab, such as those of Paxos, and their groups."""
         self.talk = any(src in self.servers for src, _ in self._links)
         """Whether any server has called another one."""
 
     def group(self, name: str) -> frozenset[str]:
-        """Return the group of a server. A clerk is alone."""
+        """Return the group of a server. The group of a clerk contains only that clerk."""
         if name not in self.servers:
             return frozenset([name])
         role_and_stem = self._roles[name], stem(name)
@@ -38,7 +39,7 @@ class Groups:
     def cluster(self, names: Iterable[str]) -> frozenset[str]:
         """Return all clerks, and the servers that are connected with these names by messages or groups.
 
-        If no server is connected, return everybody, because the trace may lack the messages.
+        If no server is connected, return all servers and clerks, because the trace may lack the messages.
         """
         connected: frozenset[str] = frozenset()
         reached = self.with_their_groups(names)

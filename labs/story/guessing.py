@@ -46,7 +46,10 @@ def _number(pattern: re.Pattern[str], message: str) -> int | None:
 
 
 def _in_double_quotes(message: str) -> str:
-    """Replace all other quotes around values, such as those of `repr`. An apostrophe in a word is no quote."""
+    """Put all quoted values into double quotes, also those that `repr` has put into single quotes.
+
+    An apostrophe in a word is no quote.
+    """
 
     def requoted(match: re.Match[str]) -> str:
         if match.lastindex is None:  # the value already has double quotes
@@ -57,7 +60,10 @@ def _in_double_quotes(message: str) -> str:
 
 
 def _quoted(message: str) -> tuple[str, ...]:
-    """Return the values in quotes. If the message compares many, leave out those that are on both sides."""
+    """Return the values that are in double quotes in a message.
+
+    If there are more than two, leave out those that stand both before and after ", expected" or ", but".
+    """
     values = tuple(dict.fromkeys(re.findall(r'"([^"]*)"', message)))
     sides = re.split(r", (?:expected|but) ", message, maxsplit=1)
     if len(values) <= 2 or len(sides) < 2:
@@ -71,17 +77,17 @@ def _operation(message: str, events: Sequence[Event], end: float) -> Event | Non
     It must have been answered just before the end, or not at all.
     """
     calls = [event for event in events if event.kind == "call"]
-    answered = {event.id: event.t for event in events if event.kind == "answer"}
+    answered_at = {event.id: event.t for event in events if event.kind == "answer"}
     words = set(_words(message))
     named = [call for call in calls if f'{call.method.capitalize()}("{call.body["key"]}"' in message]
     of_named_clerks = [call for call in named if call.src in words]
     if of_named_clerks:
         named = of_named_clerks
     if not named:
-        named = [call for call in calls if call.id not in answered and call.method.capitalize() in words]
+        named = [call for call in calls if call.id not in answered_at and call.method.capitalize() in words]
     if not named:
         quoted = _quoted(message)
         with_quoted_result = {event.id for event in events if event.kind == "answer" and event.body in quoted}
         named = [call for call in calls if call.id in with_quoted_result]
-    late = [call for call in named if answered.get(call.id, end) >= end - LAST_MOMENT]
-    return max(late, key=lambda call: (call.id in answered, answered.get(call.id, 0.0)), default=None)
+    recent = [call for call in named if answered_at.get(call.id, end) >= end - LAST_MOMENT]
+    return max(recent, key=lambda call: (call.id in answered_at, answered_at.get(call.id, 0.0)), default=None)

@@ -14,9 +14,13 @@ MOST_ROWS: Final = 4
 MOST_ROWS_WITHOUT_CALLS: Final = 2
 
 LineKind = Literal["message", "operation", "fault", "death", "note", "failure"]
-"""A `message` has an arrow, and so has an `operation` or the `failure` if the trace shows who answered."""
+"""The kinds of line.
+
+The diagram draws a `message` as an arrow. An `operation` or the `failure` gets an arrow only if the trace shows who
+answered.
+"""
 Fate = Literal["", "lost", "held", "late", "reply lost"]
-"""What became of a message. `held` is the sending of one that arrives later, and `late` is this arrival."""
+"""What became of a message. A delayed message can have two lines: `held` where it is sent, `late` where it arrives."""
 
 
 class Line(NamedTuple):
@@ -28,7 +32,7 @@ class Line(NamedTuple):
     """The ids of the calls that the line describes."""
     kind: LineKind = "note"
     event: int = -1
-    """The index of the event in the trace that the line repeats."""
+    """The index in the trace of the event that the line describes."""
     src: str = ""
     """Where the arrow begins: a server, a clerk or `HARNESS`. Empty if the line has no arrow."""
     dst: tuple[str, ...] = ()
@@ -42,7 +46,7 @@ class Line(NamedTuple):
         return _wrapped(self.text, MOST_ROWS if self.calls else MOST_ROWS_WITHOUT_CALLS)
 
 
-@lru_cache(maxsize=1024)  # a story is worded again for each line that it tries to add
+@lru_cache(maxsize=1024)  # `telling` writes the whole story again for each part that it tries to add
 def _wrapped(text: str, most_rows: int) -> list[str]:
     wrapper = textwrap.TextWrapper(WIDTH, subsequent_indent="    ", break_on_hyphens=False, placeholder=" …")
     wrapper.max_lines = most_rows

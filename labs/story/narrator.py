@@ -21,23 +21,28 @@ class Size(NamedTuple):
     request: int
     reply: int
     is_bare: bool = False
-    """Whether a short record loses the names of its fields, if an earlier line has shown them."""
+    """Whether to leave out the field names of a short record, if an earlier line has a record of the same class."""
 
 
 ROOMY: Final = (Size(170, 90), Size(108, 56), Size(90, 50), Size(68, 44), Size(68, 44, is_bare=True))
+"""The sizes for a line if the story has rows to spare, largest first."""
 TIGHT: Final = (*ROOMY, Size(56, 30), Size(48, 24))
-"""A line has the first of these sizes with which it needs the fewest rows."""
+"""The sizes for all other lines. A line is written in the first size with which it needs the fewest rows."""
 MOST_BARE_FIELDS: Final = 3
+"""A record with more fields than this always keeps its field names."""
 CLEARLY_MORE: Final = 1.5
-"""A line says how often a request was sent in all, if that is more than this many times as often as the story shows."""
+"""If the run has more than this many times as many copies of a request as the story shows, a line gives the total."""
 FEWEST_CARRIERS: Final = 3
-"""A field is a rider if at least this many classes of messages have it. See `_riders`."""
+"""A *rider* is a field with a list of numbers that is in at least this many classes of messages.
+
+Such a field rides along with the real content, as the Done() values of Paxos do. A line may leave it out.
+"""
 NO_REASONS: Final = (LOST, "the request or its reply was lost", "the connection was closed")
-"""The errors of a call that the test has made fail. A story leaves them out, and shows what became of the message."""
+"""Error texts that only say that a call got no reply. A story shows what became of the message instead."""
 
 
 class _Delivery(NamedTuple):
-    """A message of a call has arrived late."""
+    """The late arrival of a request, of a copy of it, or of a reply."""
 
     call: Call
     what: Literal["request", "copy", "reply"]
@@ -49,7 +54,7 @@ class Narrator:
     """Describes exchanges. The wording of each depends on the other lines of the story."""
 
     def __init__(self, subject: Subject, exchanges: Sequence[Exchange], others: Sequence[Line]) -> None:
-        """`exchanges` are those of the story in their order, and `others` are its other lines."""
+        """`exchanges` are the story's exchanges in their order. `others` are the story's lines about anything else."""
         self._subject = subject
         self._exchanges = exchanges
         riders = _riders([message for each in exchanges for message in (each.request, *each.replies)])
@@ -63,7 +68,10 @@ class Narrator:
             self._late[exchange] = [delivery for call in exchange.calls for delivery in _late_deliveries(call)]
 
     def lines(self, exchange: Exchange, setback: Setback | None, sizes: Sequence[Size]) -> Iterator[Line]:
-        """Yield the line of an exchange. A late message gets a second one, if other lines come before it arrives."""
+        """Yield the line of an exchange.
+
+        If a message is so late that other lines come before its arrival, yield a separate line for that arrival.
+        """
         yield _shortest(self._sending(exchange, setback, size) for size in sizes)
         groups: list[list[_Delivery]] = []
         for delivery in sorted(self._apart(exchange), key=lambda each: each.event):
@@ -90,6 +98,7 @@ class Narrator:
         return [delivery for delivery in self._late[exchange] if comes_after_another_line(delivery)]
 
     def _are_alike(self, exchange: Exchange, one: _Delivery, first: _Delivery) -> bool:
+        """Whether two late requests arrive at nearly the same time with the same result, and can share a line."""
         labels = {self._arriving(exchange, [each], ROOMY[0]).label for each in (one, first)}
         return len(labels) == 1 and one.what != "reply" and one.time <= first.time + TOGETHER
 
@@ -108,10 +117,10 @@ class Narrator:
             how_often = f"{exchange.times} times" if equally_often else "repeated"
             sent += f", {how_often} until {exchange.until:.4f} s"
         copies = self._copies(exchange)
-        among = f"; {exchange.times} of {copies} such requests" if copies else ""
+        out_of_total = f"; {exchange.times} of {copies} such requests" if copies else ""
         if len(calls_by_outcome) == 1:
             (outcome,) = calls_by_outcome
-            label = f"{sent} → {outcome}{among}"
+            label = f"{sent} → {outcome}{out_of_total}"
             text = f"{name_of(request.src)} → {_callees(exchange.calls)}: {label}"
         else:
             outcomes = "; ".join(f"{_callees(calls)}: {outcome}" for outcome, calls in calls_by_outcome.items())
@@ -121,7 +130,10 @@ class Narrator:
         return Line(request.t, text, _ids(exchange.calls), "message", index, request.src, exchange.callees, label, fate)
 
     def _copies(self, exchange: Exchange) -> int | None:
-        """Return how often a request was sent to its one server, if the story shows clearly fewer."""
+        """Return how often the request was sent in the whole run, if that is clearly more often than the story shows.
+
+        Return None otherwise, and also if the exchange has several receivers.
+        """
         if len(exchange.calls) != 1:
             return None
         request = exchange.request
@@ -156,17 +168,17 @@ class Narrator:
 
     def _arriving(self, exchange: Exchange, deliveries: Sequence[_Delivery], size: Size) -> Line:
         """Return the line at which late requests or their copies arrive, or a late reply does."""
-        call, arrived, time, index = deliveries[0]
+        call, message_kind, time, index = deliveries[0]
         calls = [each.call for each in deliveries]
         request = exchange.request
         caller = name_of(request.src)
         request_name = f"{request.method} of {request.t:.4f} s"
         result = self._result(exchange, call, size)
-        if arrived == "reply":
+        if message_kind == "reply":
             text = f"{caller} gets {result} from {_callees(calls)} for its {request_name}"
             label = f"the reply to the {request_name} arrives: {result}"
             return Line(time, text, _ids(calls), "message", index, call.request.dst, (request.src,), label, "late")
-        if arrived == "copy":
+        if message_kind == "copy":
             ending = f" again{self._second_reply(exchange, call, size)}"
         else:
             ending = f" → {result}" if call.reply else ""
@@ -181,6 +193,7 @@ class Narrator:
         return f" → then {self._brief(exchange, call.other_reply, size)}" if call.other_reply else ""
 
     def _result(self, exchange: Exchange, call: Call, size: Size) -> str:
+        """Describe the reply of a call and whether it reached the caller, or say why there is no reply."""
         if call.reply is None:
             return _without_reply(call, self._is_recent(call.request))
         answer = f"refused: {call.reply.text}" if call.reply.text else self._brief(exchange, call.reply, size)
@@ -204,7 +217,7 @@ class Narrator:
         return message.t > self._end_time - LATE
 
     def _brief(self, exchange: Exchange, message: Event, size: Size, setback: Setback | None = None) -> str:
-        """Write a request or a reply. Keep the values in dispute, and the parts in which similar messages differ."""
+        """Return a short text for a request or reply. Keep disputed values, and differences from similar messages."""
         value = self._without_riders(message, size)
         is_request = message.kind == "request"
         most = size.request if is_request else size.reply
@@ -230,7 +243,7 @@ class Narrator:
         return wanted
 
     def _without_riders(self, message: Event, size: Size) -> Any:
-        """Leave out the riders (see `_riders`), if there is little room or they say nothing about the subject."""
+        """Return the content of a message, with "…" for the riders that are left out (see `FEWEST_CARRIERS`)."""
         value = _value(message)
         has_room = size in ROOMY[:-1]
         omitted = self._omitted if has_room else self._riders
@@ -256,7 +269,7 @@ class Narrator:
 
 
 def _beginning(value: str) -> str:
-    """Return the beginning of a value without its quotes, as far as even a shortened message shows it."""
+    """Return the first characters of a value, without quotes. A shortened message still shows that many."""
     unquoted = format_value(value)[1:-1]
     return unquoted[: LONGEST_TEXT // 2 - 1]
 
@@ -266,7 +279,7 @@ def _are_all_equal(values: list[Any]) -> bool:
 
 
 def _shortest(versions: Iterable[Line]) -> Line:
-    """Return the first version of a line that has the fewest rows."""
+    """Return the version of a line that needs the fewest rows. If several do, return the first of them."""
     too_wide = []
     for line in versions:
         if len(line.text) <= WIDTH:
@@ -276,10 +289,7 @@ def _shortest(versions: Iterable[Line]) -> Line:
 
 
 def _riders(messages: Sequence[Event]) -> dict[str, list[Any]]:
-    """Return the fields that have a list of numbers in messages of several classes, each with all its values.
-
-    They ride along with the real content, as the Done() values of Paxos do.
-    """
+    """Return the riders of these messages (see `FEWEST_CARRIERS`): the name of each field, with all its values."""
     values: dict[str, list[Any]] = {}
     classes: dict[str, set[str]] = {}
     for message in messages:
@@ -315,6 +325,7 @@ def _is_struct_of_go(value: Any) -> bool:
 
 
 def _without_reply(call: Call, is_recent: bool) -> str:
+    """Say what became of a request that got no reply. `is_recent` means that it was sent just before the failure."""
     if call.lost == "request":
         return "lost"
     if call.failure and call.failure.text not in NO_REASONS and call.request.src != HARNESS:
@@ -329,6 +340,7 @@ def _without_reply(call: Call, is_recent: bool) -> str:
 
 
 def _gave_up_first(call: Call) -> bool:
+    """Whether the caller gave up before its request arrived."""
     return call.failure is not None and call.failure.t <= call.arrived[0]
 
 
@@ -340,6 +352,7 @@ def _late_reply(call: Call) -> str:
 
 
 def _overdue(call: Call) -> str:
+    """Say how long the server took to reply, and when the caller had given up or asked again."""
     assert call.reply
     caller, sent = name_of(call.request.src), call.request.t
     if call.failure:

@@ -19,12 +19,12 @@ from labs.traces.wording import NamedMessage, content, format_value, is_below, s
 SILENCE: Final = 5.0
 """If the servers send nothing for this many seconds before the end, the story says so."""
 SAME_SILENCE: Final = 1
-"""Methods that have stopped more than this many seconds before the last one have stopped for other reasons."""
+"""If servers stop sending several methods, a line names only those that stop within this many seconds of the last."""
 LONGEST_RESULT: Final = 60
 
 
 def last_line(events: Sequence[Event], focus: Focus, server: str) -> Line:
-    """Describe the event that shows the failure. `server` has given the wrong answer, if that is known."""
+    """Describe the event that shows the failure. `server` gave the wrong answer; it is empty if that is not known."""
     end, client = events[focus.end], focus.subject.asked
     line = Line(end.t, "the test fails", kind="failure", event=focus.end)
     if end.kind == "crash":
@@ -47,6 +47,7 @@ def last_line(events: Sequence[Event], focus: Focus, server: str) -> Line:
 
 
 def _waiting(events: Sequence[Event], index: int, operation: str) -> str:
+    """Return the last line's text if the verdict ends the story. The failing operation begins at `index`."""
     asked = events[index]
     if asked.kind == "call":
         if any((each.kind, each.id) == ("answer", asked.id) for each in events[index:]):
@@ -58,6 +59,7 @@ def _waiting(events: Sequence[Event], index: int, operation: str) -> str:
 
 
 def _result(events: Sequence[Event], asked: int, end: int, key: str = "") -> str:
+    """Describe the answer to the operation or request at index `asked`. Look no further than index `end`."""
     if events[end].kind == "answer":
         return (
             "an answer" if events[end].body is None else shortened(events[end].body, LONGEST_TEXT, [format_value(key)])
@@ -83,7 +85,7 @@ def operation_text(asked: Event) -> str:
 
 
 def writes(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
-    """Yield the operations that wrote a value in dispute. They are for traces that lack the clerks' messages."""
+    """Yield a line for each operation that wrote a value in dispute, for traces that lack a clerk's messages."""
     answers = {event.id: event.t for event in events if event.kind == "answer"}
     for index, event in enumerate(events):
         if written_by(event, subject.key) in subject.values:
@@ -93,7 +95,10 @@ def writes(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
 
 
 def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
-    """Return a line for each label that the lab's table gives to servers. Equal ones at one time share a line."""
+    """Return a line for each role that a server has taken according to the lab's state table, such as primary.
+
+    Servers that take the same role at the same time share a line.
+    """
     lines: list[Line] = []
     for role in taken:
         time = events[role.event].t
@@ -101,27 +106,31 @@ def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
         if lines and lines[-1].label == role.text and time <= lines[-1].time + TOGETHER:
             names = (*lines.pop().dst, role.server)
         elif lines and lines[-1].dst == names and time == lines[-1].time:
-            lines.pop()  # the server has lost that label in the instant in which it got it
+            lines.pop()  # the server has lost its previous role in the instant in which it took it
         lines.append(Line(time, f"{listed(names)}: {role.text}", event=role.event, dst=names, label=role.text))
     return lines
 
 
 def owners(events: Sequence[Event], shard: int, servers: Collection[str]) -> list[Line]:
-    """Return a line for each configuration that gives this shard to another group, where a message first shows it.
+    """Return a line for each configuration that gives this shard to another group.
 
-    If these servers are stuck in an old configuration, the later changes have not concerned them. Of these changes,
-    only the last one gets a line.
+    The line stands at the first message that contains the configuration.
+
+    `servers` may be stuck in an old configuration. Then the later changes have not concerned them, and only the last of
+    these changes gets a line.
     """
     first_seen: dict[int, tuple[int, int]] = {}
-    in_body: dict[int, list[tuple[int, list[int]]]] = {}
+    configurations_by_body: dict[int, list[tuple[int, list[int]]]] = {}
     newest_at_servers = 0
     for index, event in enumerate(events):
         if event.kind not in ("request", "reply"):
             continue
         body = content(event)
-        if id(body) not in in_body:  # equal bodies are one object
-            in_body[id(body)] = [(number, groups) for number, groups in configurations(body) if shard < len(groups)]
-        for number, groups in in_body[id(body)]:
+        if id(body) not in configurations_by_body:  # equal bodies are one object, so search each only once
+            configurations_by_body[id(body)] = [
+                (number, groups) for number, groups in configurations(body) if shard < len(groups)
+            ]
+        for number, groups in configurations_by_body[id(body)]:
             first_seen.setdefault(number, (index, groups[shard]))
             if event.src in servers or event.dst in servers:
                 newest_at_servers = max(newest_at_servers, number)
@@ -153,7 +162,10 @@ def _changes_of_owner(events: Sequence[Event], shard: int, first_seen: dict[int,
 
 
 def logs(events: Sequence[Event], servers: Collection[str]) -> Iterator[Line]:
-    """Yield what these servers wrote. The failure's message already has the error of a server that has crashed."""
+    """Yield a line for each log entry of these servers.
+
+    Leave out the error of a server that has crashed, because the failure's message already contains it.
+    """
     crashes = {event.src: event.t for event in events if event.kind == "crash"}
     error_begins = dict(crashes)
     for event in events:
@@ -170,15 +182,15 @@ def topic_of_log(text: str, subject: Subject) -> Topic:
     for value in (subject.key, *subject.values):
         if value and (f'"{value}"' in text or f"'{value}'" in text):
             return "value"
-    for words, wanted in (("shard", subject.shard), ("instance|seq|slot", subject.instance)):
-        numbers = re.findall(rf"\b(?:{words})[ =:]+(\d+)", text, re.IGNORECASE)
+    for words_pattern, wanted in (("shard", subject.shard), ("instance|seq|slot", subject.instance)):
+        numbers = re.findall(rf"\b(?:{words_pattern})[ =:]+(\d+)", text, re.IGNORECASE)
         if numbers and wanted is not None:
             return "number" if str(wanted) in numbers else "other"
     return "neither"
 
 
 def notes(events: Sequence[Event]) -> Iterator[Line]:
-    """Yield the end of an episode's fault, and the gap in a trace that is too long."""
+    """Yield the notes that mark the end of an episode's fault, or the gap where a long trace lacks events."""
     for index, event in enumerate(events):
         if event.kind == "note" and (event.text == MESSAGES_GO_ON or LEFT_OUT in event.text):
             yield Line(event.t, event.text, kind="fault" if event.text == MESSAGES_GO_ON else "note", event=index)
@@ -235,7 +247,11 @@ def missing(events: Sequence[Event], focus: Focus, server: str) -> Iterator[Line
 
 
 def _may_have(body: Any, value: str, key: str, names: set[str]) -> bool:
-    """Whether a value may be in a message: in a text that is not just the key or a longer name, or in encoded data."""
+    """Whether the body of a message may contain this value, which was written to `key`.
+
+    The value may be in encoded data, in the name of a field, or in a text. It does not count if it is only a part of
+    the key, or of one of the `names` of servers and clerks.
+    """
     texts = [(field, text) for field, text in scalars(body) if isinstance(text, str)]
     if any(value.encode().hex() in text for field, text in texts if field == "hex"):
         return True

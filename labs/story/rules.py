@@ -1,10 +1,11 @@
 """The rules that choose the events of a story. `RULES` at the end has their order.
 
-A story ends with the failing operation, and has the links that are cut at each of its lines. It has nothing of another
-cluster. A message that names only another key, shard or instance is left out, unless a rule says why it is a cause.
+Whatever the rules choose, a story ends with the failing operation, and shows which links are cut at each of its lines.
+It leaves out other clusters. It also leaves out messages that name only another key, shard or instance, unless a rule
+has a special reason to show one.
 
-Each rule offers events, the most important first. First each rule gets its share of the story. Then they take turns,
-until the story is full.
+Each rule is a function that offers parts for the story, the most important first. In the first round, each rule adds
+as many parts as its `share` in `RULES` allows. Then the rules add one part each in turn, until the story is full.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -34,7 +35,11 @@ Part = Exchange | list[Line]
 
 
 def the_episode(run: Slice) -> Sequence[Part]:
-    """The message that a sweep has stopped, and the one whose delay or loss decides whether the run fails."""
+    """The message that a sweep has stopped, and the message whose delay or loss decides whether the run fails.
+
+    Also the notes about a gap in the trace and about the end of the episode's fault. The second is not needed if the
+    stopped message arrives late, because that arrival shows the end of the fault.
+    """
     stopped: list[Exchange] = []
     turning: list[Exchange] = []
     shows_end_of_fault = False
@@ -61,13 +66,19 @@ def earlier_faults(run: Slice) -> Sequence[Part]:
 
 
 def _faults(run: Slice) -> list[faults.Fault]:
-    """Return the faults of servers, newest first. In a hang, the others may wait for any server of the cluster."""
+    """Return the faults of the story's servers, newest first.
+
+    In a hang, include all servers of the cluster, because the story's servers may be waiting for any of them.
+    """
     servers = run.servers if run.focus.is_hang else run.cast
     return faults.server_faults(run.events, servers | run.named)[::-1]
 
 
 def roles(run: Slice) -> Sequence[Part]:
-    """The owners of the shard. Or else the last role of the server that answered, and the changes of view or leader."""
+    """The groups that have owned the subject's shard.
+
+    If there are none: the changes of view or leader, and the last role of the server that gave the wrong answer.
+    """
     if run.owners:
         # Each line also names the previous owner, so the first line is only needed if there is no other.
         owners = run.owners[1:] or run.owners
@@ -76,16 +87,19 @@ def roles(run: Slice) -> Sequence[Part]:
         return []
     labels = [role for role in run.roles if role.text and role.server in run.servers]
     labels = [role for role in labels if role.event < len(run.before_the_answer)]
-    own = [role for role in labels if role.server == run.answerer][-1:]
-    of_arbiters = [role for role in labels if len(run.groups.group(role.server)) == 1]  # such as a view service
+    last_of_answerer = [role for role in labels if role.server == run.answerer][-1:]
+    of_single_servers = [role for role in labels if len(run.groups.group(role.server)) == 1]  # such as a view service
     of_leaders = [role for role in labels if role.kind == "leads"]
-    changes = of_arbiters or of_leaders
-    lines = remarks.roles(run.events, sorted(set(changes + own)))
+    changes = of_single_servers or of_leaders
+    lines = remarks.roles(run.events, sorted(set(changes + last_of_answerer)))
     return [[line] for line in reversed(lines)]
 
 
 def the_failing_operation(run: Slice) -> Sequence[Part]:
-    """What the client has sent for the operation, and what the servers did for it. In a crash, the last message."""
+    """The requests that the client and the servers have sent for the failing operation.
+
+    If a server has crashed: the last message that reached it.
+    """
     if run.events[-1].kind == "crash":
         return _last_heard(run, run.events[-1].src)
     hasty = [each for each in run.related if _is_hasty(each) and each.request.src in run.named][:1]
@@ -114,7 +128,7 @@ def _is_hasty(exchange: Exchange) -> bool:
 
 
 def _overdue(run: Slice) -> list[Exchange]:
-    """Return the last reply that came after its clerk had given up. Prefer one for the failing operation."""
+    """Return the last exchange whose reply came after its clerk had given up. Prefer one of the failing operation."""
     of_clerks = [each for each in run.exchanges if run.is_of_a_clerk(each)]
     overdue = [each for each in of_clerks if any(call.is_overdue for call in each.calls)]
     attempts = set(run.attempts)
@@ -123,14 +137,17 @@ def _overdue(run: Slice) -> list[Exchange]:
 
 
 def _tries(run: Slice) -> list[Exchange]:
-    """Return one request of each kind that the client has sent. Those with a topic come first, then frequent ones."""
+    """Return one request of each kind that the client has sent for the failing operation.
+
+    Those that name a key, shard or the like come first. Apart from that, the most frequent come first.
+    """
     return sorted(kinds(run, run.attempts), key=lambda each: (run.topics[each] == "neither", -each.times))
 
 
 def _going_on(run: Slice) -> list[Exchange]:
     """Return the requests that servers still repeat at the end, or that still have no reply.
 
-    A poll that gets its replies counts only if the failing client waits for that server.
+    An answered request without a topic, such as a Ping, counts only if the failing client waits for its sender.
     """
     waited_for = set(run.named)
     for attempt in run.attempts:
@@ -153,7 +170,8 @@ def _going_on(run: Slice) -> list[Exchange]:
 def _for_the_answer(run: Slice) -> list[Exchange]:
     """Return the last request that the answering server has sent while it prepared the wrong answer.
 
-    A poll counts only if it was sent at once. Otherwise it falls into that time only by chance.
+    A periodic request, such as a Ping, counts only if it was sent right after the client's request arrived. A later one
+    has nothing to do with the client's request.
     """
     if run.answered_call is None:
         return []
@@ -164,9 +182,9 @@ def _for_the_answer(run: Slice) -> list[Exchange]:
 
 
 def disputed_values(run: Slice) -> Iterable[Part]:
-    """The proposals or the clients' requests with a value in dispute, and then all other messages with these values."""
+    """The messages that contain a value in dispute. Proposals and the clients' requests come first."""
     with_value = varied(run, run.about("value"))
-    if run.focus.is_hang and run.attempts:  # the tries have shown the request, but not whether it was agreed on
+    if run.focus.is_hang and run.attempts:  # other rules show the client's request, but not the agreement on it
         tried = {each.request.method for each in run.attempts}
         with_other_method = [each for each in with_value if each.request.method not in tried]
         yield from with_other_method[:2]
@@ -191,7 +209,8 @@ def disputed_values(run: Slice) -> Iterable[Part]:
 def _proposals(run: Slice) -> Iterator[Exchange]:
     """For each disputed value of an instance, yield the last answered request that proposes it. Prefer a late one.
 
-    The first requests with a value propose it. The proposals end when a request with another method has the value.
+    Solutions name their methods freely. So the method of the first request with the value is taken to be the one that
+    proposes, such as Accept. The proposals end when another method carries the value, such as Decided.
     """
     if run.subject.instance is None:
         return
@@ -209,9 +228,9 @@ def _proposals(run: Slice) -> Iterator[Exchange]:
 
 
 def _between_retries(run: Slice, requests: Sequence[Exchange]) -> list[Exchange]:
-    """Return the last message about another shard that names a client, between two tries of its disputed request.
+    """Return the last move of another shard that happened between two tries of a client's request, and has its id.
 
-    Such a message carries a table of executed requests, which decides what becomes of the retry.
+    Such a move carries a table of executed requests, which decides whether the retry is executed again.
     """
     with_lost_reply = [each for each in requests if any(call.lost == "reply" for call in each.calls)]
     if not with_lost_reply:
@@ -229,7 +248,11 @@ def _between_retries(run: Slice, requests: Sequence[Exchange]) -> list[Exchange]
 
 
 def _earlier_round(run: Slice, exchange: Exchange) -> list[Exchange]:
-    """Return the sender's previous request of another kind, if it has the same number: the phase 1 of a ballot."""
+    """Return the request that has prepared this one, such as the Prepare before an Accept, if there is one.
+
+    That is the sender's previous request with another method. It must have a reply, and share a number with this
+    request, such as the ballot.
+    """
     request = exchange.request
     if request.src not in run.groups.servers or is_below(request) or run.subject.key:
         return []
@@ -249,7 +272,10 @@ def _numbers(message: Event) -> set[tuple[str, int]]:
 
 
 def copies_of_the_data(run: Slice) -> Sequence[Part]:
-    """The messages between servers that move the key's data without a value in dispute, or to another group."""
+    """The messages between servers that copy the key's data but lack the values in dispute.
+
+    Also the messages that hand a value in dispute to another group.
+    """
     copies = [each for each in run.worth_a_line(run.about("data")) if each.request.src in run.groups.servers]
     if run.subject.shard is not None:
         copies += [each for each in run.worth_a_line(run.about("value")) if _is_a_handover(run, each)]
@@ -259,7 +285,8 @@ def copies_of_the_data(run: Slice) -> Sequence[Part]:
 def the_subject(run: Slice) -> Sequence[Part]:
     """The messages that name the shard, instance or view, and one or two that have the key with another value.
 
-    Those without a reply come last. For a shard, so do a Move and the messages inside a group.
+    Among the former, messages without a reply come last. If the subject has a shard, only requests from a server to
+    another group come early. A Move, or a message inside a group, comes last.
     """
 
     def comes_last(exchange: Exchange) -> bool:
@@ -298,8 +325,8 @@ def more_tries(run: Slice) -> Sequence[Part]:
 def other_messages(run: Slice) -> Sequence[Part]:
     """A few messages without a topic between the story's servers, such as a transfer that lacks the key.
 
-    Routine ones count only if they are unusual, or the first of a server that has restarted. If no server calls another
-    one, the test's own requests are all there is.
+    A routine message, such as a heartbeat, counts only if it is unusual, or if it is the first of a server that has
+    restarted. If no server calls another one, offer the test's own requests, because there is nothing else to show.
     """
     candidates = run.worth_a_line(run.about("neither"))
     if not run.groups.talk:
@@ -319,12 +346,13 @@ def other_messages(run: Slice) -> Sequence[Part]:
 
 
 def _starts_of_sender(exchange: Exchange) -> int:
+    """Return how often the sender had been started when it sent the request. More than 1 means a restart."""
     starts, _ = exchange.calls[0].lives
     return starts
 
 
 def _slow_change(run: Slice) -> list[Exchange]:
-    """Return the last change of the test that took long, such as a Join, and what its clerk has tried for it."""
+    """Return the test's last slow request for a change, such as a Join, and the requests that its clerk sent for it."""
     slow = [each for each in run.related if each.is_a_change and each.calls[0].returns_late]
     through_a_clerk = [each for each in slow if each.request.dst not in run.groups.servers]
     if not through_a_clerk:
@@ -337,9 +365,9 @@ def _slow_change(run: Slice) -> list[Exchange]:
 
 
 def logs(run: Slice) -> Sequence[Part]:
-    """What the servers wrote about the subject, and then the last lines of those that the failure names.
+    """The log entries about the subject, and then the last entries of the servers that the failure names.
 
-    If the trace lacks messages, the logs of all servers stand in for them.
+    If the trace lacks messages, use the logs of all servers instead of the missing messages.
     """
     roles_at = {(role.server, run.events[role.event].t) for role in run.roles}
     servers = run.cast if run.has_all_messages else run.servers

@@ -9,11 +9,11 @@ from labs.traces.events import HARNESS
 from labs.traces.wording import NamedMessage, content, is_below
 
 MOST_FALLS: Final = 3
-"""A number that falls more often than this is no counter."""
+"""A number that falls back more often than this is taken to be no counter, so its falls are not reported."""
 
 
 class Setback(NamedTuple):
-    """A field has a lower value than in an earlier request of this kind to the same server."""
+    """A request has a lower `value` in this `field` than an earlier one of its kind to the same server (`before`)."""
 
     field: str
     value: int
@@ -21,6 +21,8 @@ class Setback(NamedTuple):
 
 
 class _SeenRecord(NamedTuple):
+    """A record in a request that has arrived at this `time`. `field` is the name of the record's first number."""
+
     time: float
     field: str
     record: dict[Any, Any]
@@ -28,21 +30,23 @@ class _SeenRecord(NamedTuple):
 
 
 def setbacks(exchanges: Sequence[Exchange]) -> dict[Exchange, Setback]:
-    """Return the exchanges that bring an old record again. The first number of a record stands for its age."""
+    """Return the exchanges that bring an old record again. The first number of a record is taken as its version."""
     rare_falls: list[tuple[Exchange, Setback]] = []
     for arrivals in _series(exchanges):
         falls = list(_falls(sorted(arrivals, key=lambda arrival: arrival.time)))
         if len(falls) <= MOST_FALLS:
             rare_falls += falls
     rare_falls.sort(key=lambda fall: fall[0].until)
-    last = {setback: exchange for exchange, setback in rare_falls}  # several phases may carry the same record
+    # Several phases of a protocol may carry the same old record. Keep only the last exchange for each setback.
+    last = {setback: exchange for exchange, setback in rare_falls}
     return {exchange: setback for setback, exchange in last.items()}
 
 
 def _series(exchanges: Sequence[Exchange]) -> list[list[_SeenRecord]]:
     """Group the records that have arrived by their receiver, their method, and their place in the request.
 
-    In the layer below, only the payload of new instances counts, because old ones are repeated for slow servers.
+    In the layer below the lab, such as Paxos, only the values of the newest instance count. Old instances are sent
+    again to help slow servers, so their old records are no surprise.
     """
     series: dict[tuple[object, ...], list[_SeenRecord]] = {}
     newest: dict[tuple[str, str], list[int]] = {}
@@ -52,7 +56,7 @@ def _series(exchanges: Sequence[Exchange]) -> list[list[_SeenRecord]]:
             continue
         records = list(_numbered(content(request), ()))
         numbers = [value for value in parts_of(content(request)).values() if is_count(value)]
-        instance = numbers[:2]
+        instance = numbers[:2]  # in the layer below, the first two numbers are taken to identify the instance
         for call in exchange.calls:
             if not call.arrived:
                 continue
@@ -88,9 +92,10 @@ def _falls(arrivals: Sequence[_SeenRecord]) -> Iterator[tuple[Exchange, Setback]
 
 
 def _numbered(value: Any, path: tuple[object, ...]) -> Iterator[tuple[tuple[object, ...], str, dict[Any, Any]]]:
-    """Yield each record that has a number and a list or table: its path, the field of its first number, and its parts.
+    """Yield each record inside `value` that has both a number and a list or table, such as a configuration.
 
-    The path includes the ids in the records, so that each client has a series of its own.
+    Each result is the path to the record, the name of the field with its first number, and all its fields. The path
+    includes the ids in the records, so that the records of different clients are not compared with each other.
     """
     parts = parts_of(value)
     children = list(parts.values())

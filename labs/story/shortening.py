@@ -9,13 +9,15 @@ from labs.support.text import first_difference
 from labs.traces.wording import NamedMessage, format_value
 
 LONGEST_TEXT: Final = 44
-"""A longer text loses its middle."""
+"""If a text has more characters than this, its middle is left out."""
 LONGEST_WORD: Final = 16
+"""A longer string is not taken for a status such as "ErrWrongGroup"."""
 OMITTED: Final = {"hex": ""}
-"""A value that is written as "…", like all encoded data."""
+"""Put this in place of a value to show it as "…". It has the form of encoded data, which is shown that way."""
 FEW: Final = 2
-"""If two messages differ in at most this many fields, all of them are kept. Otherwise at least one is."""
+"""If two messages differ in at most this many fields, all these fields are kept. Otherwise at least one is."""
 SMALLEST_ID: Final = 10**11
+"""A number of this size or more is taken to be a random id, and not a counter."""
 
 _ENCODED_DATA: Final = re.compile(r'\{"hex":"[^"]*"\}')
 _STRING_OR_TIGHT_COMMA: Final = re.compile(r'("(?:[^"\\]|\\.)*")|,(?! )')
@@ -41,10 +43,11 @@ def parts_of(value: Any) -> dict[Any, Any]:
 def shortened(
     value: Any, most: int, wanted: Sequence[str] = (), others: Sequence[Any] = (), known: str | None = None
 ) -> str:
-    """Write a value in about `most` characters.
+    """Format a value in about `most` characters.
 
-    Parts with a `wanted` text are always kept, and so are parts in which the `others` differ. The rest follows as far
-    as it fits, single values first. A field whose value is `known`, such as the sender's name, comes last.
+    A part is always kept if it contains one of the `wanted` texts, or if it differs from the same part of the similar
+    values in `others`. The remaining parts are added while they fit, single values first. A field that equals `known`,
+    such as the sender's name, is added last.
     """
     text, parts = _compact(value), parts_of(value)
     if len(text) <= most:
@@ -79,9 +82,13 @@ def _label(value: Any, key: Any) -> str:
 
 
 def _with_gaps(parts: dict[Any, Any], kept: dict[Any, str]) -> list[str]:
-    """Return the kept parts in their order. Numbered parts get a "…" for each gap, and named ones get it at the end."""
+    """Return the texts of the kept parts in their order, with "…" for the parts that are left out.
+
+    In a list, each gap gets a "…". If the parts have names, there is one "…" at the end.
+    """
     if all(isinstance(key, int) for key in parts):
-        return [kept.get(at, "…") for at in parts if at in kept or at == 0 or at - 1 in kept]
+        gap_starts = {at for at in parts if at not in kept and (at == 0 or at - 1 in kept)}
+        return [kept.get(at, "…") for at in parts if at in kept or at in gap_starts]
     shown = [kept[key] for key in parts if key in kept]
     if len(kept) < len(parts):
         shown.append("…")
@@ -89,31 +96,32 @@ def _with_gaps(parts: dict[Any, Any], kept: dict[Any, str]) -> list[str]:
 
 
 def _needed(value: Any, wanted: Sequence[str], others: Sequence[Any]) -> dict[Any, list[Any]]:
-    """Return the parts that must be shown. Each comes with the different values that the `others` have there."""
+    """Return the keys of the parts that must be shown. For each key, list the differing values of the `others`."""
     parts = parts_of(value)
     is_record = isinstance(value, NamedMessage)
     needed: dict[Any, list[Any]] = {}
     if is_record or all(_is_field_of_go(str(key)) for key in parts):
-        needed = {key: [] for key, part in parts.items() if is_telling(part)}
+        needed = {key: [] for key, part in parts.items() if is_status(part)}
     for key in _keys_with(wanted, parts)[:FEW]:
         needed[key] = []
     first = next(iter(parts))
     for other in others:
         if type(other) is not type(value) or (is_record and other.name != value.name):
             continue
-        theirs = parts_of(other)
-        different = [key for key in parts if key not in theirs or theirs[key] != parts[key]]
+        other_parts = parts_of(other)
+        different = [key for key in parts if key not in other_parts or other_parts[key] != parts[key]]
         if is_record and first in different and is_count(parts[first]):
             different = [first]  # in another term or instance, it is no surprise that more differs
         if len(different) > FEW or isinstance(value, list):
             already_needed = [key for key in different if key in needed]
             different = (already_needed or different)[:1]
         for key in different:
-            needed.setdefault(key, []).append(theirs.get(key))
+            needed.setdefault(key, []).append(other_parts.get(key))
     return needed
 
 
 def _is_field_of_go(name: str) -> bool:
+    """Whether a name looks like an exported field of a Go struct, which begins with a capital letter."""
     return len(name) > 1 and name[0].isupper()
 
 
@@ -134,9 +142,9 @@ def _excerpt(text: str, others: Sequence[str]) -> str:
     if len(text) <= LONGEST_TEXT:
         return text
     half = LONGEST_TEXT // 2
-    common = max((first_difference(text, other) for other in others if other != text), default=0)
-    if half <= common < len(text) - half:
-        return f"{text[:half]}…{text[common : common + half]}…"
+    common_length = max((first_difference(text, other) for other in others if other != text), default=0)
+    if half <= common_length < len(text) - half:
+        return f"{text[:half]}…{text[common_length : common_length + half]}…"
     return f"{text[:half]}…{text[-half:]}"
 
 
@@ -155,7 +163,7 @@ def _compact(value: Any) -> str:
     return _compact_text(format_value(value))
 
 
-@lru_cache(maxsize=1024)  # a story is worded again for each line that it tries to add
+@lru_cache(maxsize=1024)  # `telling` writes the whole story again for each part that it tries to add
 def _compact_text(text: str) -> str:
     text = _ENCODED_DATA.sub("…", text)
     text = _STRING_OR_TIGHT_COMMA.sub(lambda match: match[1] or ", ", text)  # so that rows can break after a comma
@@ -168,7 +176,7 @@ def _with_count(repeated: re.Match[str]) -> str:
     return f"{repeated[1]} ({times} times)"
 
 
-def is_telling(value: Any) -> bool:
-    """Whether a field may mean yes or no, such as `false` or "ErrWrongGroup", or is an empty table."""
+def is_status(value: Any) -> bool:
+    """Whether a value may mean yes or no, such as `false` or "ErrWrongGroup", or is an empty table."""
     is_word = isinstance(value, str) and value.replace("_", "").isalpha() and 1 < len(value) <= LONGEST_WORD
     return is_word or isinstance(value, bool) or value == {}

@@ -25,7 +25,7 @@ class Slice:
     """The part of a failed run from which the rules choose."""
 
     def __init__(self, header: Header, trace: Sequence[Event], focus: Focus, roles: Sequence[Role]) -> None:
-        """`roles` are the labels that the lab's table has given to servers."""
+        """`roles` are the roles that servers have taken according to the lab's state table, such as primary."""
         self.focus = focus
         self.subject = focus.subject
         self.roles = roles
@@ -39,7 +39,7 @@ class Slice:
         self.named = frozenset({*self.subject.servers, self.subject.asked, self.answerer} - {""})
         """The servers and clerks that the failure names."""
         self.servers = self._cluster()
-        """All servers of their cluster."""
+        """All servers of the cluster in which the failure happened."""
         self.exchanges = self._exchanges(shows_timeouts=header.world == "sim")
         self.topics = {each: topic_of([each.request, *each.replies], self.subject) for each in self.exchanges}
         self.setbacks = setbacks(self.exchanges)
@@ -55,9 +55,13 @@ class Slice:
         return members & self.groups.servers
 
     def _exchanges(self, shows_timeouts: bool) -> list[Exchange]:
-        """Leave out other clusters, requests that the end has cut short, and those to a server that is starting."""
+        """Return the exchanges of the failure's cluster.
+
+        Leave out the call that the last line describes. Also leave out requests that got no reply only because the run
+        ended, or because their server was still starting.
+        """
         end = self.events[-1]
-        others = self.groups.servers - self.servers
+        other_servers = self.groups.servers - self.servers
         serves_since = {event.src: event.t for event in reversed(self.events) if event.kind == "serve"}
 
         def has_happened(exchange: Exchange) -> bool:
@@ -68,17 +72,17 @@ class Slice:
             is_too_early = exchange.until <= max(serves_since.get(name, -math.inf) for name in exchange.callees)
             return any(call.arrived for call in exchange.calls) or not is_too_early
 
-        calls = [call for call in calls_of(self.events, shows_timeouts) if call.request.dst not in others]
+        calls = [call for call in calls_of(self.events, shows_timeouts) if call.request.dst not in other_servers]
         calls = [call for call in calls if call.request.id not in self.last_line.calls]
         return [exchange for exchange in exchanges_of(calls) if has_happened(exchange)]
 
     def about(self, *topics: Topic) -> list[Exchange]:
-        """Return the exchanges with these topics, without the one that the last line describes."""
+        """Return the exchanges with these topics. Leave out the exchange that the story's last line describes."""
         return [each for each in self.exchanges if self.topics[each] in topics and each is not self._in_last_line]
 
     @cached_property
     def related(self) -> list[Exchange]:
-        """The exchanges that are not about something else."""
+        """All exchanges except those that are only about another key, shard or instance."""
         return self.about("value", "key", "data", "number", "neither")
 
     @cached_property
@@ -115,7 +119,10 @@ class Slice:
 
     @cached_property
     def _in_last_line(self) -> Exchange | None:
-        """The exchange that has got the result of a Get without any delay. The last line describes it completely."""
+        """The exchange that needs no line of its own, because the story's last line describes it completely.
+
+        That is the exchange that brought the wrong result of a Get, if it was neither delayed nor repeated.
+        """
         call, end = self.answered_call, self.events[-1]
         is_a_read = end.kind == "answer" and end.body is not None
         if call is None or not is_a_read or call.is_late or call.is_stopped or call.repeats:
@@ -124,7 +131,7 @@ class Slice:
 
     @cached_property
     def before_the_answer(self) -> Sequence[Event]:
-        """The events until the server has sent the wrong answer. What it does afterwards would look like a cause."""
+        """The events up to the sending of the wrong answer. Later events of that server would look like its cause."""
         call = self.answered_call
         return self.events[: call.indexes.get("reply")] if call and self._in_last_line else self.events
 
@@ -145,6 +152,7 @@ class Slice:
                 if call.repeats and call.reply:
                     senders = repeats.setdefault(call.request.method, Counter())
                     senders[call.request.src] = max(senders[call.request.src], len(call.repeats))
+        # The 1 stands for the first request, which is no repeat.
         return {method for method, senders in repeats.items() if senders.total() + 1 >= ROUTINE}
 
     @cached_property
@@ -153,7 +161,7 @@ class Slice:
         return self.routine - {each.request.method for each in self.about("value")}
 
     def values_in(self, exchange: Exchange) -> frozenset[str]:
-        """Return the values in dispute that a request or its replies have."""
+        """Return the values in dispute that are in the request or the replies of an exchange."""
         messages = exchange.request, *exchange.replies
         return frozenset(value for message in messages for value in carried(message, self.subject))
 
@@ -168,7 +176,10 @@ class Slice:
         return is_refused or is_late or exchange in self.setbacks
 
     def worth_a_line(self, exchanges: Iterable[Exchange]) -> list[Exchange]:
-        """Leave out the test's mere questions, and the layer below unless it brings an old record again."""
+        """Leave out the requests with which the test only reads a state, and the messages of the layer below the lab.
+
+        A message of the layer below, such as Paxos, is kept if it brings an old record again.
+        """
         without_looks = [each for each in exchanges if not each.is_a_look]
         return [each for each in without_looks if not is_below(each.request) or each in self.setbacks]
 

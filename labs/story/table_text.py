@@ -11,6 +11,7 @@ from labs.traces.state_table import NO_SUBJECT, Cell, Column, cut
 from labs.traces.tables import Grid, TableFeed, TableHistory, follow
 
 MOST_NUMBERS: Final = 16
+"""A table shows at most this many numbered columns, such as instances or shards."""
 MOST_ROWS: Final = 12
 LONGEST_NAMES: Final = 27
 """If the names of a row's servers are longer together, only the first one is shown."""
@@ -27,9 +28,13 @@ def at_the_failure(
     subject: Subject = NO_SUBJECT,
     servers: frozenset[str] = frozenset(),
 ) -> list[str]:
-    """Return the table at this time. The servers' answers after the test count if it has not changed in between.
+    """Return the state table at the `time` of the failure.
 
-    The table keeps to the column of the `subject`, and to the `servers` of the story. Without `servers`, it has all.
+    After a test, the harness asks the servers for their state. These answers are used only if no row that is shown has
+    changed between the failure and then.
+
+    The table is chosen to show the column of the `subject`, and the rows of `servers`. If `servers` is empty, it shows
+    all rows.
     """
     history = follow(header, events, course, subject)
     when = ""
@@ -52,8 +57,9 @@ def _changes_after(time: float, history: TableHistory, events: Sequence[Event], 
 
 def at_the_end(feed: TableFeed, width: int, when: str = "", servers: Collection[str] = ()) -> list[str]:
     """Return a heading, the table with as many columns as fit, and its legend. Empty if nothing is known."""
-    for most in range(MOST_NUMBERS, 0, -1):
-        if (grid := feed.grid(most, servers)) is None:
+    for most_columns in range(MOST_NUMBERS, 0, -1):
+        grid = feed.grid(most_columns, servers)
+        if grid is None:
             return []
         if not grid.rows:
             return textwrap.wrap(grid.legend, width)
@@ -68,6 +74,7 @@ def at_the_end(feed: TableFeed, width: int, when: str = "", servers: Collection[
 
 
 def _heading(grid: Grid, all_asked: Collection[str], when: str) -> str:
+    """Return the title of the table with the source of its data. `all_asked` are the servers asked after the test."""
     if any(name in all_asked for name in grid.rows):
         return f"{grid.title} at the end, from messages and from answers after the test"
     return f"{grid.title} {when}as messages last showed them"
@@ -78,7 +85,7 @@ def _rows(grid: Grid, feed: TableFeed) -> list[list[str]]:
     alike: dict[tuple[str, object, tuple[str, ...]], list[str]] = {}
     for name, cells in zip(grid.rows, grid.cells, strict=True):
         if any(cells):
-            # The colours tell apart values with the same text.
+            # Different values can have the same text. Their colours differ, so compare those, too.
             colours = tuple(cell.colour if cell else None for cell in cells)
             texts = tuple(_text(cell) for cell in cells)
             alike.setdefault((feed.group(name), colours, texts), []).append(name)
@@ -92,6 +99,7 @@ def _head(column: Column, feed: TableFeed) -> str:
 
 
 def _aligned(rows: list[list[str]], gap: str) -> list[str]:
+    """Pad the cells so that they form columns. The first row has the heads, and at most `MOST_ROWS` rows follow it."""
     rows, left_out = rows[: MOST_ROWS + 1], rows[MOST_ROWS + 1 :]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     lines = []

@@ -21,7 +21,7 @@ ROWS: Final = 18
 ROWS_OF_A_HANG: Final = 16
 """The story of a hang is shorter, because its screen also shows where each server waits."""
 MOST_MISFITS: Final = 4
-"""A story is full when this many parts have been too long for it."""
+"""A story counts as full when this many parts were rejected because they did not fit into its remaining rows."""
 LONGEST_KEY: Final = 40
 """A heading shows at most this many characters of a key."""
 
@@ -84,13 +84,14 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
 
 
 class _Draft:
-    """The parts that are chosen so far."""
+    """A story that is being written: the parts that are chosen so far. It may have at most `room` rows."""
 
     def __init__(self, run: Slice, room: int) -> None:
         self._run = run
         self._room = room
         self._parts: list[Part] = []
         self._roomy: set[Exchange] = set()
+        """The exchanges whose messages are shown at greater length, because rows were left over."""
 
     def filled(self) -> list[Line]:
         """Add the parts that fit. Use the rows that are left to show more of the messages between servers."""
@@ -141,7 +142,7 @@ class _Draft:
 
 
 def _position(line: Line) -> tuple[int, bool]:
-    """Sort lines by their events. A role comes before the request that shows it."""
+    """Return the key by which lines are sorted: their event. At the same event, a line about a role comes first."""
     is_role = line.kind == "note" and bool(line.label)
     return line.event, not is_role
 
@@ -161,11 +162,11 @@ def _in_order(run: Slice) -> Iterator[Part]:
     offers = [new_parts(rule) for rule in RULES]
     shares = [rule.share for rule in RULES]
     while True:
-        count = len(offered)
+        offered_before = len(offered)
         for parts, share in zip(offers, shares, strict=True):
             for part in islice(parts, share):
                 offered.append(part)
                 yield part
-        if len(offered) == count:
+        if len(offered) == offered_before:
             return
         shares = [1] * len(RULES)

@@ -1,6 +1,6 @@
 """Decide whether a message is about the subject of a failure, about something else, or neither.
 
-A solution chooses its own messages. So this goes by the texts in them, and by the usual names of fields.
+A solution defines its own messages. So this module can only look at the texts in them, and for the usual field names.
 """
 
 import re
@@ -16,17 +16,21 @@ from labs.traces.naming import kept_bytes
 from labs.traces.wording import NamedMessage, content
 
 DISTINCT: Final = 5
-"""A value of this length is recognised inside a longer text, too, such as the result of several Appends."""
+"""A value with at least this many characters is also recognised inside a longer text, such as a Get's result."""
 FIELDS: Final = {
     "shard": re.compile(r"shard_?(s|ids?|nums?|index|idx|no)?"),
     "instance": re.compile(r"(seq|instance|slot)_?(s|id|num)?|wanted|news"),
     "view": re.compile(r"view_?(num|number|no|id)?"),
 }
-"""The names of the fields that hold such numbers, in lowercase."""
+"""Patterns for the names of the fields that hold a shard, an instance or a view. They match names in lowercase."""
 WITHOUT_SHARD: Final = frozenset(name.lower() for name in (Join.__name__, Leave.__name__, Query.__name__))
-"""A solution may have one record for all requests to the shard master. For these, its field for the shard is unused."""
+"""The requests to the shard master that are about no single shard.
+
+A solution may use one record for all requests to the shard master. In these requests, the record's field for the shard
+is unused, and must be ignored.
+"""
 _LARGE: Final = re.compile(r"… \(\d{5,} bytes\)")
-"""Stands for a part of a message that is too large for the trace."""
+"""Matches the text that a trace has in place of a very large part of a message."""
 
 Numbered = Literal["shard", "instance", "view"]
 Topic = Literal["value", "key", "data", "number", "neither", "other"]
@@ -70,6 +74,7 @@ def _has_key(message: Event, key: str) -> bool:
 
 
 def _by_number(messages: list[Event], subject: Subject) -> Topic:
+    """Return the topic of these messages, judged only by the shards, instances or views that they name."""
     wanted: dict[Numbered, int | None] = {"instance": subject.instance, "shard": subject.shard, "view": subject.view}
     for name, number in wanted.items():
         if number is None:
@@ -78,15 +83,15 @@ def _by_number(messages: list[Event], subject: Subject) -> Topic:
         is_declared_done = messages[0].method == DoneUpTo.__name__ and number < max(named, default=0)
         if number in named or is_declared_done:
             return "number"
-        if named and name != "view":  # earlier views lead to a later one
+        if named and name != "view":  # another view is not off topic, since one view leads to the next
             return "other"
     return "neither"
 
 
 def numbers_named(body: Any, name: str) -> set[int]:
-    """Return the shards, instances or views that a message names.
+    """Return the numbers of the shards, instances or views in a message. `name` says which of the three.
 
-    An instance does not count inside a value or a list, where `seq` numbers the requests of a client.
+    Instances are not searched for inside a value or a list, because there `seq` numbers the requests of a client.
     """
     if isinstance(body, int | str):
         return set()
@@ -99,7 +104,7 @@ def numbers_named(body: Any, name: str) -> set[int]:
             if name == "instance" and is_count(value):  # other instances in the message are not its topic
                 return {value}
             numbers.update(_numbers(value))
-        # A field whose name begins with "v" is taken to hold a value.
+        # Look for instances only in nested records, and not in a field such as `v` or `value`.
         if name != "instance" or (isinstance(value, NamedMessage) and not str(field).lower().startswith("v")):
             numbers |= numbers_named(value, name)
     return numbers
@@ -150,7 +155,10 @@ def _keys(body: Any) -> set[str]:
 
 
 def carried(message: Event, subject: Subject) -> list[str]:
-    """Return the values in dispute that are in this request or reply. If the subject has a key, so must the message."""
+    """Return the values in dispute that are in this request or reply.
+
+    If the subject has a key, the values count only if the message contains that key, too.
+    """
     if not subject.values:
         return []
     texts = list(_texts(message.body))
@@ -161,7 +169,7 @@ def carried(message: Event, subject: Subject) -> list[str]:
     values = []
     is_a_get = any(str(text).lower().endswith("get") for text in (message.method, *texts))
     for value in subject.values:
-        if not value and is_a_get:  # many a Get has an empty value, too
+        if not value and is_a_get:  # a Get often has an unused, empty field for the value
             continue
         needed = 2 if value == subject.key else 1  # one occurrence is the key itself
         if _count(texts, value, may_be_part=len(value) >= DISTINCT) >= needed:
@@ -175,7 +183,10 @@ def has_text(body: Any, text: str) -> bool:
 
 
 def _count(texts: list[str | bytes], value: str, may_be_part: bool) -> int:
-    """Return how often a message has this value, as a text of its own or in encoded data."""
+    """Return how often a value is among the `texts` of a message, as a text of its own or in encoded data.
+
+    If `may_be_part` is true, a longer text that contains the value counts, too.
+    """
     encoded = msgspec.msgpack.encode(value)
     count = 0
     for text in texts:
@@ -187,6 +198,7 @@ def _count(texts: list[str | bytes], value: str, may_be_part: bool) -> int:
 
 
 def _texts(body: Any) -> Iterator[str | bytes]:
+    """Yield all strings in a body, including the names of fields. Encoded data is yielded as bytes if possible."""
     match body:
         case str():
             yield body

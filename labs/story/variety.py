@@ -4,7 +4,7 @@ from collections.abc import Callable, Hashable, Iterable
 from functools import partial
 
 from labs.story.exchanges import Exchange
-from labs.story.shortening import is_telling, parts_of
+from labs.story.shortening import is_status, parts_of
 from labs.story.slicing import Slice
 from labs.story.topics import numbers_named
 from labs.traces.events import HARNESS
@@ -15,7 +15,7 @@ def varied(run: Slice, exchanges: Iterable[Exchange]) -> list[Exchange]:
     """Return the newest exchange of each kind, and then the others, newest first. Leave out mere repetitions."""
     # Of several exchanges that say the same, keep the first one if they were answered, and the last one if not.
     preferred_first = sorted(exchanges, key=lambda each: each.request.t if each.replies else -each.until)
-    distinct = one_each(preferred_first, partial(_news, run))
+    distinct = one_each(preferred_first, partial(_information, run))
     newest_first = sorted(distinct, key=lambda each: -each.last_event)
     newest_of_each_kind = one_each(newest_first, partial(_kind, run))
     return list(dict.fromkeys(newest_of_each_kind + newest_first))
@@ -35,9 +35,11 @@ def one_each(exchanges: Iterable[Exchange], key: Callable[[Exchange], Hashable])
 
 
 def _kind(run: Slice, exchange: Exchange) -> Hashable:
-    """Return the sender, the method, the values in dispute, and whether the replies said yes or no.
+    """Return a value that is equal for exchanges of the same kind.
 
-    All clerks count as one sender. If the test plays the servers, the first field of its request names the sender.
+    It has the sender, the method, the values in dispute, whether the replies said yes or no, and whether the exchange
+    was unusual. All clerks count as one sender. If the test sends requests in place of the servers, the first field of
+    a request names the sender.
     """
     request, values = exchange.request, run.values_in(exchange)
     if is_below(request):
@@ -49,7 +51,7 @@ def _kind(run: Slice, exchange: Exchange) -> Hashable:
     return sender, request.method, values, _answers(exchange), run.is_unusual(exchange)
 
 
-def _news(run: Slice, exchange: Exchange) -> Hashable:
+def _information(run: Slice, exchange: Exchange) -> Hashable:
     """Return a value that is equal for exchanges that tell the reader the same."""
     request, kind = exchange.request, _kind(run, exchange)
     if is_below(request):
@@ -68,6 +70,6 @@ def _answers(exchange: Exchange) -> frozenset[str]:
     for reply in exchange.replies:
         value = content(reply)
         name = value.name if isinstance(value, NamedMessage) else reply.text
-        yes_or_no = [part for part in parts_of(value).values() if is_telling(part)]
+        yes_or_no = [part for part in parts_of(value).values() if is_status(part)]
         answers.add(repr([name, *yes_or_no]))
     return frozenset(answers)
