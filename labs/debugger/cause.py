@@ -1,11 +1,11 @@
 """After a test has failed in the simulation: find the simplest run in which it fails, and the nearest one that passes.
 
-`lab test` does this for one of the failures, and takes only a few seconds. Then `labs/story` tells what
+`lab test` does this for one of the failures, for only a few seconds. Then `labs/story` tells what
 happened in the simplest run.
 
 The first try has no random delays and no random faults. If the test fails even then, this run is the simplest.
-Otherwise the failure needs some of them. Then the search leaves out as many as possible, like `lab shrink`, and finds
-one without which the test passes, like `diverge` in `lab debug`.
+Otherwise the failure needs some delays or faults. Then the search leaves out as many as possible, like `lab shrink`.
+Among the rest, it finds one delay or fault without which the test passes, like `diverge` in `lab debug`.
 """
 
 import time
@@ -59,7 +59,7 @@ ROUNDING: Final = 1e-6
 """A trace has times in whole microseconds."""
 
 Play = Callable[[Sequence[Choice] | None], Outcome]
-"""Runs the test with these choices. If they are None, the seed makes them."""
+"""Runs the test with these choices. With None instead of a list, all choices are drawn at random from the seed."""
 
 
 class Simplest(NamedTuple):
@@ -94,15 +94,15 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
             return None
         folder = Path(failure.folder) / FOLDER
         outcome = play(found.outcome.choices, folder)
-    place = folder / str(failure.seed)
-    if outcome.digest != found.outcome.digest or not (place / events.FILE).exists():
+    seed_folder = folder / str(failure.seed)
+    if outcome.digest != found.outcome.digest or not (seed_folder / events.FILE).exists():
         return None
-    simplest = failure_of(item, outcome, failure.replay, str(place))
+    simplest = failure_of(item, outcome, failure.replay, str(seed_folder))
     simplest.debug, simplest.repeats = failure.debug, failure.repeats
     if found.turning is not None:
         simplest = _with_turning(simplest, found.turning, outcome, course)
-    keep(outcome, place, simplest)
-    Schedule.of(item, patience, simplest.message, outcome).write(place / SCHEDULE)
+    keep(outcome, seed_folder, simplest)
+    Schedule.of(item, patience, simplest.message, outcome).write(seed_folder / SCHEDULE)
     return simplest
 
 
@@ -152,9 +152,10 @@ def search(
 
 
 def _with_turning(failure: Failure, turning: TurningPoint, outcome: Outcome, course: Course) -> Failure:
-    """Add the sentence about the choice that makes the difference.
+    """Return the failure with a sentence about the choice without which the test passes.
 
-    A delay of a message that has nothing to do with the story only shifts the times of others. It gets no sentence.
+    Add no sentence if the choice is the delay of a message that is not in the story. Such a delay only shifts the times
+    of other messages.
     """
     header, recorded = events.read(Path(failure.folder) / events.FILE)
     message = _message_of(turning.choice, recorded)
@@ -177,19 +178,19 @@ def _message_of(choice: Choice, recorded: Sequence[Event]) -> Event | None:
 
 
 def _parting(turning: TurningPoint, sent: Event | None) -> str:
-    """Say which choice makes the difference. Name the message if the choice is about one."""
+    """Return the sentence about the choice without which the test passes. `sent` is the choice's message, if any."""
     choice = turning.choice
     message = subject = subject_of(choice)
     if sent is not None and sent.kind == "request":
         message = f"{sent.method} from {sent.src} to {sent.dst}"
     elif sent is not None:
         message = f"the reply of {sent.dst} to the {sent.method} from {sent.src}"
-    also = "" if turning.alone else ", and if no random delay or fault comes after it"
+    further_condition = "" if turning.alone else ", and if no random delay or fault comes after it"
     when_failing = outcome_of(choice)
     when_passing = outcome_of(simple(choice))
     at_time = f"At {choice.time:.4f} s"
     if choice.of.startswith(LOCK):
-        return f"{at_time}, {subject} {when_failing}. If it comes on time{also}, the test passes."
+        return f"{at_time}, {subject} {when_failing}. If it comes on time{further_condition}, the test passes."
     if when_passing == NOTHING:
-        return f"{at_time}, there is this fault: {when_failing}. If there is none{also}, the test passes."
-    return f"{at_time}, {message} {when_failing}. If it {when_passing}{also}, the test passes."
+        return f"{at_time}, there is this fault: {when_failing}. If there is none{further_condition}, the test passes."
+    return f"{at_time}, {message} {when_failing}. If it {when_passing}{further_condition}, the test passes."

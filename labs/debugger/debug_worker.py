@@ -49,7 +49,7 @@ class DebugLoop(SimLoop):
         if choices is not None and choices.latest is not None:
             if choices.latest.of.startswith(DELAY):
                 self.chosen[id(handle)] = handle, self.now, choices.latest
-            choices.latest = None
+            choices.latest = None  # a choice belongs only to the first timer that is set after it
         return handle
 
 
@@ -65,7 +65,7 @@ class DebugContext(RunContext):
         self.events: list[Event] = []
         self._stop = order.stop
         self._reached = reached
-        """Called when the run stops. Sends its state to the user, and returns the time of the next stop."""
+        """Called when the run stops. It sends the run's state to the user, and returns the time of the next stop."""
 
     def enter(self, cluster: SimCluster) -> None:
         self.loop.cluster = cluster
@@ -118,26 +118,34 @@ class DebugWorker:
             outcome = self._run(order, context)
             send_answer(self._answers, RecordedRun(outcome, context.events))
             return
-        present = order  # the latest `RunOrder` for this run
+        current_order = order  # the latest `RunOrder` for this run
 
         def reached(cluster: SimCluster) -> float:
-            """Answer orders for this moment until one asks for a later moment of this run. Return its time."""
-            nonlocal present
-            assert present.stop is not None
+            """Send the state of the stopped run, and wait for an order to go on. Return the time of the next stop.
+
+            Raises `RunAbandoned` if there are no more orders, or if the next order needs a new run.
+            """
+            nonlocal current_order
+            assert current_order.stop is not None
             while True:
                 send_answer(self._answers, look_into(cluster, context.loop.chosen))
-                following = next(self._orders, None)
-                if following is None:
+                next_order = next(self._orders, None)
+                if next_order is None:
                     raise RunAbandoned
-                if following.stop is None or not _same_run(present, following) or following.stop < present.stop:
-                    self._waiting = following
+                if (
+                    next_order.stop is None
+                    or not _same_run(current_order, next_order)
+                    or next_order.stop < current_order.stop
+                ):
+                    self._waiting = next_order
                     raise RunAbandoned
-                if following.stop > present.stop:
-                    present = following
-                    return following.stop
+                if next_order.stop > current_order.stop:
+                    current_order = next_order
+                    return next_order.stop
 
         context = DebugContext(order, reached)
         outcome = self._run(order, context)
+        # If the run has ended by itself, it has never reached the moment at which it should stop.
         if self._waiting is None and outcome.finding.error != RunAbandoned.__name__:
             send_answer(
                 self._answers, Failed(f"{ANOTHER_RUN} {what_may_differ(order.job)}\n{outcome.message}".rstrip())

@@ -126,8 +126,9 @@ def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -
         console.print(Text(debugged.item.with_episode(NOT_ARISEN)))
     elif debugged.item.episode:
         console.print(Text(debugged.item.with_episode("", outcome.arose).strip()))
-    if debugged.schedule and (other_go := debugged.schedule.about_go(outcome)):
-        console.print(Text(other_go, "yellow"))
+    go_warning = debugged.schedule.about_go(outcome) if debugged.schedule else ""
+    if go_warning:
+        console.print(Text(go_warning, "yellow"))
     if outcome.go:
         console.print(Text(NO_VARIABLES))
     hint = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""

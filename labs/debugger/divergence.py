@@ -30,6 +30,7 @@ All other choices get their simplest outcome. The second argument is true if no 
 AT_SERVER: Final = frozenset(("arrive", "reply"))
 """The events of a message that belong to the called server. All others belong to the caller."""
 OF_NOBODY: Final = frozenset(("lose request", "lose reply", "note", "verdict"))
+"""The events that belong to no server, no clerk and not to the test. They are not compared."""
 TEST: Final = "the test"
 COARSE: Final = OPERATIONS | FAULTS | {"log", "start", "serve"}
 """These events can be compared even if the messages of the two runs take different times."""
@@ -55,7 +56,7 @@ class Divergence(NamedTuple):
     """The position right after this event in the failing run, or the end of that run if it has no such event."""
     event: Event | None
     other_place: int
-    """The same position in the other run."""
+    """The position right after `other_event` in the other run, or the end of that run."""
     other_event: Event | None
 
 
@@ -96,12 +97,13 @@ def nearest(
         nonlocal runs
         runs += 1
         progress(f"run {runs}, with {len(kept)} of {len(choices)} choices")
-        return play(kept, True).outcome.status == "passed"
+        return play(kept, True).outcome.status == "passed"  # True: record only the outcome, and no events
 
     if not passes([]):
         return None
     turning = turning_point(choices, passes)
-    return Nearest(Timeline(play(turning.others, False)), turning.choice, turning.alone, runs)
+    passing_run = play(turning.others, False)  # False: record the events, too
+    return Nearest(Timeline(passing_run), turning.choice, turning.alone, runs)
 
 
 def simple(choice: Choice) -> Choice:
@@ -112,8 +114,9 @@ def simple(choice: Choice) -> Choice:
 def partings(
     failing: Timeline, other: Timeline, compared: Callable[[Event], bool] = lambda event: True
 ) -> list[Divergence]:
-    """Return the first difference of each server, each clerk and the test, sorted by their position in the failing run.
+    """For each server, each clerk and the test, return the first event in which the two runs differ.
 
+    The results are sorted by their position in the failing run. Only the events for which `compared` is true count.
     Times are ignored, and so is the order between events of different servers.
     """
     ours, theirs = _by_owner(failing, compared), _by_owner(other, compared)

@@ -80,20 +80,20 @@ class _Walk:
                     if not isinstance(value, self._skipped):
                         candidates.setdefault(id(value), (name, value))
         order = list(candidates)
-        reached: dict[int, set[int]] = {}
-        for key, (_, root) in candidates.items():
-            reached[key] = {id(part) for part in self._parts(root)}
+        part_ids: dict[int, set[int]] = {}
+        for object_id, (_, root) in candidates.items():
+            part_ids[object_id] = {id(part) for part in self._parts(root)}
 
-        def is_part(key: int, whole: int) -> bool:
-            """Whether the object `key` is a part of the object `whole`.
+        def is_part(object_id: int, whole: int) -> bool:
+            """Whether the object with the id `object_id` is a part of the object with the id `whole`.
 
             If two objects refer to each other, the object that was found first counts as a part of the second.
             """
-            if key == whole or key not in reached[whole]:
+            if object_id == whole or object_id not in part_ids[whole]:
                 return False
-            return whole not in reached[key] or order.index(whole) > order.index(key)
+            return whole not in part_ids[object_id] or order.index(whole) > order.index(object_id)
 
-        return [candidates[key] for key in order if not any(is_part(key, whole) for whole in order)]
+        return [candidates[object_id] for object_id in order if not any(is_part(object_id, whole) for whole in order)]
 
     def _parts(self, root: Any) -> Iterator[Any]:
         """Yield the objects that can be reached from this one through attributes."""
@@ -159,6 +159,7 @@ class _Walk:
         return text
 
     def _text(self, value: Any, depth: int) -> str | None:
+        """Format a value on one line, however long. Return None if it has too many parts or levels for that."""
         match value:
             case None | bool() | int() | float():
                 return repr(value)
@@ -203,6 +204,7 @@ class _Walk:
         return None
 
     def _joined(self, items: Iterable[Any], length: int, brackets: str, depth: int, pairs: bool = False) -> str | None:
+        """Format a collection on one line, or return None. If `pairs` is true, each item is a key with its value."""
         if length > ITEMS:
             return None
         texts = []
@@ -268,6 +270,7 @@ def _attributes(value: Any) -> list[tuple[str, Any]]:
 
 
 def _last(items: Iterable[Any], length: int) -> list[Any]:
+    """Return the last `ITEMS` items of a collection that has `length` items."""
     return list(itertools.islice(items, max(0, length - ITEMS), None))
 
 

@@ -91,7 +91,7 @@ def _scheduled(cluster: SimCluster) -> Iterator[tuple[float, SimHandle, bool]]:
 
 
 def _call_of(handle: SimHandle, *methods: Callable[..., Any]) -> SimCall[Any] | None:
-    """Return the `SimCall` for which the timer will run one of these methods, or None."""
+    """If the timer's callback is one of these methods, return the `SimCall` that it is about. Otherwise return None."""
     callback = handle.callback
     if not isinstance(callback, MethodType) or callback.__func__ not in methods:
         return None
@@ -105,6 +105,7 @@ def _message(handle: SimHandle) -> SimCall[Any] | None:
 
 
 def _flights(handles: Iterable[tuple[float, SimHandle, bool]], chosen: Chosen) -> Iterator[MessageInFlight]:
+    """Yield a message for each timer that will deliver one."""
     for when, handle, paused in handles:
         call = _message(handle)
         if call is None:
@@ -130,6 +131,7 @@ def _flights(handles: Iterable[tuple[float, SimHandle, bool]], chosen: Chosen) -
 
 
 def _held(cluster: SimCluster) -> Iterator[MessageInFlight]:
+    """Yield the messages that the test holds back."""
     for held in cluster.all_held():
         assert isinstance(held, SimMessage)
         kind = "reply" if held.is_reply else "request"
@@ -138,6 +140,8 @@ def _held(cluster: SimCluster) -> Iterator[MessageInFlight]:
 
 
 def _timers(cluster: SimCluster, handles: Iterable[tuple[float, SimHandle, bool]]) -> Iterator[Timer]:
+    """Yield the timers that deliver no message, each with a description of what it will do."""
+    # Each task, by the id of the future that it waits for. The timer of a `sleep` has that future as an argument.
     sleepers = {id(task._fut_waiter): task for task in all_tasks(cluster.network.loop)}  # type: ignore[attr-defined]
     for when, handle, _paused in handles:
         if handle.callback is None or _message(handle) is not None:

@@ -51,7 +51,7 @@ class Field(NamedTuple):
 
 
 class TaskLook(NamedTuple):
-    """A task and its call stack. The last line is the one that waits. Library code is left out."""
+    """A task and its call stack. The task waits at the last of the `places`. Library code is left out."""
 
     name: str
     places: list[CodeLine]

@@ -35,7 +35,7 @@ class WorkerPlayer:
         self.stop()
 
     def record(self, instead: Sequence[Choice]) -> RecordedRun:
-        """Record the whole run with these choices. Raises `CommandRefused`."""
+        """Record the whole run, with the choices in `instead` replacing the run's own. Raises `CommandRefused`."""
         return self._ask(RunOrder(self._job, list(instead)), RecordedRun)
 
     def record_seed(self, seed: int) -> RecordedRun:

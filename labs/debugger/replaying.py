@@ -35,8 +35,8 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
         console.print("\nThis is not the run that was saved.")
     else:
         console.print("\nThis is not the run that was saved: the servers, the test or the harness have changed.")
-    if other_go := schedule.about_go(outcome):
-        console.print(other_go)
+    if go_warning := schedule.about_go(outcome):
+        console.print(go_warning)
     failure = failure_of(item, outcome, replay="", folder="")
     if out is not None:
         keep(outcome, out / str(schedule.seed), failure)

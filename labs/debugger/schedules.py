@@ -54,7 +54,7 @@ class Schedule(msgspec.Struct):
     episode: str = ""
     """The name of the episode, if the test is a sweep."""
     file: str = ""
-    """The file of the test, if it is one of the user's own."""
+    """The file that contains the test, if the user has written that test. Otherwise empty."""
     go: str = ""
     """The version of Go, if the servers are written in it."""
 
@@ -97,7 +97,10 @@ class Schedule(msgspec.Struct):
             raise BadUsage(f"{file} is not a schedule from `lab shrink` or `lab debug`: {error}") from None
 
     def about_go(self, outcome: Outcome) -> str:
-        """Return a warning if this schedule was saved with another version of Go than the outcome has, or else ""."""
+        """Return a warning if the saved run and the new `outcome` used different versions of Go.
+
+        Otherwise return an empty string.
+        """
         if not self.go or not outcome.go or self.go == outcome.go:
             return ""
         return f"This run was saved with {self.go}, but you have {outcome.go}. Only the same Go repeats it exactly."
@@ -107,13 +110,15 @@ class Schedule(msgspec.Struct):
         return select_one(course, f"{self.file or self.suite}::{self.test}").playing(self.episode)
 
     def play(self, course: Course, submission: Path | None = None, folder: Path | None = None) -> Outcome:
-        """Run the test with this schedule. For `folder`, see `run`. Raises `BadUsage`."""
+        """Run the test with this schedule. If there is a `folder`, save the trace below it. Raises `BadUsage`."""
         job = job_of(course, self.item(course), self.seed, submission, self.patience)
         with SimWorker() as worker:
             return run(worker, job, self.choices, folder)
 
 
 class _Versioned(msgspec.Struct):
+    """Only the version of a saved schedule. It is read first, since the other fields may differ between versions."""
+
     version: int
 
 
@@ -127,9 +132,10 @@ def job_of(course: Course, item: GradedItem, seed: int, submission: Path | None,
 
 
 def run(worker: SimWorker, job: SimJob, choices: Sequence[Choice] | None, folder: Path | None = None) -> Outcome:
-    """Run a job with these choices. If `choices` is None, the seed makes them.
+    """Run a job with these choices, and give all other choices their simplest outcome.
 
-    If there is a `folder`, save the trace in its subfolder for the seed.
+    If `choices` is None, all choices are drawn at random from the job's seed instead. If there is a `folder`, save the
+    trace in a subfolder of it, which is named after the seed.
     """
     schedule = None if choices is None else list(choices)
     (outcome,) = worker.run(replace(job, schedule=schedule, folder=None if folder is None else str(folder)))
@@ -160,11 +166,11 @@ def kind_of(choice: Choice) -> str:
 
 
 NOTHING: Final = "nothing"
-"""The outcome of a choice if there is no fault, or no step of the test."""
+"""The text for a choice whose outcome is that no fault happens, or that the test takes no step."""
 
 
 def count(choices: Sequence[Choice]) -> str:
-    """Return the number of choices of each kind, in words."""
+    """Return the number of choices of each kind in words, such as `2 message delays, 1 disk event`."""
     kinds = [kind_of(choice) for choice in choices]
     counts = [counted(kinds.count(kind), kind.removesuffix("s")) for kind in KINDS if kind in kinds]
     return ", ".join(counts) or "nothing"
@@ -179,7 +185,7 @@ def listing(choices: Sequence[Choice]) -> str:
 
 
 def describe(choice: Choice) -> str:
-    """Describe a choice in one line."""
+    """Describe a choice in one line, such as `0.1250 s  kv-1 > kv-2: message 3 takes 1.2 ms`."""
     outcome = outcome_of(choice)
     if choice.of.startswith(DELAY):
         outcome = f"message {choice.number} {outcome}"
@@ -192,7 +198,7 @@ def describe(choice: Choice) -> str:
 
 def subject_of(choice: Choice) -> str:
     """Return what a choice is about, such as a link or `storm`."""
-    if choice.of.startswith(LOCK):
+    if choice.of.startswith(LOCK):  # "lock of SERVER in PLACE"
         return choice.of.removeprefix(LOCK).partition(" ")[0]
     return re.sub(f"^({DELAY}|{FATE})", "", choice.of)
 
@@ -222,7 +228,8 @@ def _words(part: object) -> str:
 
 
 def _fate(choice: Choice) -> str:
-    copies, reply_lost, reply_delay = choice.value
+    """Describe what happens to a request and its reply, such as `arrives twice, loses its reply`."""
+    copies, reply_lost, reply_delay = choice.value  # `copies` has the delay of each copy of the request that arrives
     if choice.value == choice.simplest:
         return "arrives once and on time, as does its reply"
     if not copies:

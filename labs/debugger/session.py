@@ -22,7 +22,7 @@ class RunPlayer(Protocol):
     """Plays runs of one test. `player.WorkerPlayer` does this in a worker process."""
 
     def record(self, instead: Sequence[Choice]) -> RecordedRun:
-        """Record the whole run with these choices. Raises `CommandRefused`."""
+        """Record the whole run, with the choices in `instead` replacing the run's own. Raises `CommandRefused`."""
 
     def record_seed(self, seed: int) -> RecordedRun:
         """Record the run of another seed. Raises `CommandRefused`."""
@@ -170,11 +170,11 @@ class DebugSession:
             raise CommandRefused(f"the time of this message cannot be changed: {flight.why}")
         return flight
 
-    def _choose(self, flight: MessageInFlight, later: float, words: str) -> RunChange:
-        """Let the message arrive this much later, and record the run again from here."""
+    def _choose(self, flight: MessageInFlight, extra_seconds: float, words: str) -> RunChange:
+        """Add `extra_seconds` to the delay of a message, and record the run again. `words` describe the change."""
         original = flight.choice
         assert original is not None
-        choice = Choice(original.of, original.number, original.time, original.value + later, original.simplest)
+        choice = Choice(original.of, original.number, original.time, original.value + extra_seconds, original.simplest)
         description = f"{flight.method} #{flight.id} ({flight.what} {flight.src} > {flight.dst}) {words}"
         change = RunChange(description, choice, self.place)
         before = self.timeline
@@ -228,7 +228,7 @@ def _wrong_answer(outcome: Outcome) -> Operation | None:
     """Return the operation whose answer has made the run fail, if there is one."""
     finding = outcome.finding
     if finding.proof:
-        return outcome.operations[finding.proof[0] - 1]
+        return outcome.operations[finding.proof[0] - 1]  # the proof numbers the operations from 1
     subject = finding.subject
     asked = [each for each in outcome.operations if (each.client, each.key) == (subject.asked, subject.key)]
     return asked[-1] if asked and finding.symptom == "wrong" else None
@@ -252,7 +252,7 @@ def just_after(time: float) -> float:
 
 
 def labelled(flights: Sequence[MessageInFlight]) -> dict[str, MessageInFlight]:
-    """Label each message with the number of its call. If a call has several messages, add a letter."""
+    """Label each message with the number of its call. Further messages of the same call get a letter: 7, 7b, 7c."""
     by_label: dict[str, MessageInFlight] = {}
     for flight in flights:
         label = str(flight.id)

@@ -189,6 +189,7 @@ class Shell:
                 self.console.print(Text(visible(line), "red"))
 
     def _moment(self, at: int, moment: Instant, is_current: bool = False, timeline: Timeline | None = None) -> None:
+        """Print the events of the moment with the number `at`. Give a `timeline` if the moment is of another run."""
         for number, event in enumerate(_without_tracebacks(moment.events)):
             head = f"{at:>6} {moment.time:10.4f} s  " if number == 0 else f"{'':>6} {'':>10}    "
             words = (timeline or self.session.timeline).words(event)
@@ -301,6 +302,7 @@ class Shell:
         self.console.print(table)
 
     def _message(self, flight: MessageInFlight) -> str:
+        """Describe the content of a message in flight."""
         if flight.what == "notice":
             return f"no reply to {flight.method} will come"
         kind = "request" if flight.what == "request" else "reply"
@@ -414,13 +416,15 @@ class Shell:
         if not nearest.alone:
             self.console.print("  and without all later delays and faults")
         failing, passing = self.session.timeline, nearest.timeline
-        same = failing.same_until(passing)
-        self.console.print(Text(f"\nBoth are the same up to moment {same}, {failing.time(same):.4f} s:", "bold"))
-        for at in range(max(1, same - COMMON + 1), same + 1):
+        last_common = failing.same_until(passing)
+        self.console.print(
+            Text(f"\nBoth are the same up to moment {last_common}, {failing.time(last_common):.4f} s:", "bold")
+        )
+        for at in range(max(1, last_common - COMMON + 1), last_common + 1):
             self._moment(at, failing.moments[at - 1])
         for name, timeline, style in (("here", failing, "bold red"), ("there", passing, "bold green")):
             self.console.print(Text(f"then {name}", style))
-            for at in range(same + 1, min(same + APART, len(timeline)) + 1):
+            for at in range(last_common + 1, min(last_common + APART, len(timeline)) + 1):
                 self._moment(at, timeline.moments[at - 1], timeline=timeline)
         self._partings(partings(failing, passing), passing)
 
@@ -435,6 +439,7 @@ class Shell:
         self._partings(partings(self.session.timeline, other_run, lambda event: event.kind in COARSE), other_run)
 
     def _partings(self, divergences: list[Divergence], other_run: Timeline) -> None:
+        """Print the first difference of each server between the current run and `other_run`."""
         if not divergences:
             self.console.print("\nThe runs differ only in the times of their events.")
             return
@@ -542,6 +547,7 @@ def _difference(name: str, difference: Difference) -> Text:
 
 
 def _arrival(flight: MessageInFlight, now: float) -> tuple[str, str]:
+    """Return two cells for the table of `flight`: when the message arrives, and a remark about that time."""
     if flight.arrives is None:
         return "", flight.why
     return f"{flight.arrives:.4f} s, in {1000 * (flight.arrives - now):.1f} ms", flight.why

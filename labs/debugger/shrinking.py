@@ -134,13 +134,13 @@ class Shrinker:
 
     def shrink(self) -> Outcome:
         """Return the smallest run found that still fails in the same way."""
-        self._fails([])
+        self._fails([])  # first try to leave out all choices; this sets `best` if the run still fails
         pieces = 1
         while not self.spent and not self.done:
             before = self.best.choices
             sizes = [self._thin_out(kind, pieces) for kind in ORDER]
             pieces *= 2
-            if max(sizes) <= 1:
+            if max(sizes) <= 1:  # this round has tried to leave out each single choice
                 self._simplify()
                 self.done = self.best.choices == before and not self.spent
         return self.best
@@ -178,10 +178,10 @@ class Shrinker:
         return [choice for choice in self.best.choices if kind_of(choice) == kind]
 
     def _simplify(self) -> None:
-        """Simplify message faults that have several parts, such as a delay and a lost reply."""
+        """Try to leave out each part of a message fault that has several, such as a delay and a lost reply."""
         for choice in self._choices_of("message faults"):
-            for place, part in enumerate(choice.simplest):
-                value = [*choice.value[:place], part, *choice.value[place + 1 :]]
+            for place, simplest_part in enumerate(choice.simplest):
+                value = [*choice.value[:place], simplest_part, *choice.value[place + 1 :]]
                 if value not in (choice.value, choice.simplest):
                     simpler = Choice(choice.of, choice.number, choice.time, value, choice.simplest)
                     self._fails([simpler if other == choice else other for other in self.best.choices])

@@ -55,17 +55,17 @@ class Timeline:
     def _repeated_calls(self, events: Iterable[Event]) -> Iterator[int]:
         """Yield the ids of the calls in which the test only repeated an earlier call and got the same reply.
 
-        There are often many.
+        A test that polls a server makes many such calls, so the timeline hides them.
         """
-        known: dict[str, object] = {}
+        last_answers: dict[str, object] = {}
         for event in events:
             if event.src == HARNESS and event.kind in ("reply", "fail"):
                 asked = self._asked["request", event.id]
                 question = f"{asked.dst} {asked.method} {asked.body}"
                 answer = (event.kind, event.body, event.text)
-                if known.get(question) == answer:
+                if last_answers.get(question) == answer:
                     yield event.id
-                known[question] = answer
+                last_answers[question] = answer
 
     def __len__(self) -> int:
         return len(self.moments)

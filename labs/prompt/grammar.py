@@ -1,6 +1,6 @@
 """The table of commands: how a command is written, found, completed and explained.
 
-The usage of a command defines all of this:
+Each command has a *usage*, a line from which all of this is derived. Two examples:
 
 put KEY VALUE [by CLERK]        arguments are in capitals, and what is in brackets is optional
 partition NAMES...              one or more words
@@ -43,7 +43,7 @@ class UsageWord:
     """One word of a usage."""
 
     word: str
-    """The name of an argument, in capitals, or a word that is typed as it is."""
+    """Either the name of an argument in capitals, such as `KEY`, or a word that the user types literally."""
     many: bool = False
     """Whether the user can type several words here. This is only possible at the end of a usage."""
 
@@ -95,7 +95,7 @@ class Command:
 
 C = TypeVar("C", bound=Command)
 LEAVE: Final = ("quit", "exit", "q")
-"""The words that end a session. They are in no table of commands."""
+"""The words that end a session. The prompt's loop handles them itself, so no table of commands has them."""
 
 
 def named(commands: Sequence[C], name: str) -> list[C]:
@@ -115,7 +115,7 @@ def find(commands: Sequence[C], line: str) -> tuple[C, Arguments] | None:
     words = split(line)
     if not words:
         return None
-    meant = named(commands, words[0])
+    meant = named(commands, words[0])  # several commands may share a name, and differ in their arguments
     for command in meant:
         for form in command.forms:
             arguments = read(form, words[1:])
@@ -189,7 +189,7 @@ def split(line: str) -> list[str]:
 
 
 def joined(words: Sequence[str]) -> str:
-    """Join words into a line, with quotes where they are needed."""
+    """Join words into a line, with quotes where they are needed. A lone `|` gets no quotes."""
     return " ".join(word if word == "|" else shlex.quote(word) for word in words)
 
 

@@ -37,8 +37,9 @@ async def converse(
     """Carry out what the user types, until they leave. Without a terminal, carry out the lines of standard input.
 
     `do` carries out a line, and returns whether it succeeded. `complete` returns the words that can follow the words
-    typed so far. `history` is the name of a file with earlier lines, for the arrow keys. If `needs_quit` is true, a
-    file or pipe must say `quit`; its end is not enough. Returns the exit status.
+    typed so far. `history` is the name of a file with earlier lines, for the arrow keys. If `needs_quit` is true and
+    the input is a file or a pipe, the session goes on after the end of the input, unless a line says `quit`. Returns
+    the exit status.
     """
     if not at_terminal():
         return await carry_out_input(do, prompt, needs_quit and not sys.stdin.isatty())
@@ -79,7 +80,7 @@ def at_terminal() -> bool:
 
 def show(text: str) -> None:
     """Print a text for the user. Control characters in it are made visible, because servers may have written it."""
-    with contextlib.suppress(OSError):  # nobody is there to read it
+    with contextlib.suppress(OSError):  # the terminal or the pipe was closed
         print(printable(text), flush=True)
 
 
@@ -92,10 +93,10 @@ class Completions(Completer):
     def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterable[Completion]:
         """Yield the possible words that begin like the word at the cursor."""
         words = document.text_before_cursor.split(" ")
-        begun = words.pop()
+        prefix = words.pop()
         for word in self._complete([each for each in words if each]):
-            if word.startswith(begun):
-                yield Completion(word, start_position=-len(begun))
+            if word.startswith(prefix):
+                yield Completion(word, start_position=-len(prefix))
 
 
 @contextlib.contextmanager

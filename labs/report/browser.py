@@ -52,8 +52,10 @@ def chromium() -> Iterator["Browser"]:
 def until(page: "Page", condition: Callable[[], object], what: str, within: float = 30.0) -> None:
     """Wait for a condition while the page keeps running.
 
-    Playwright's `wait_for_function` evaluates a string in the page. The security policy of our pages forbids that. If
-    the condition is still false after `within` seconds, raises an `AssertionError` that contains the text `what`.
+    If the condition is still false after `within` seconds, raise an `AssertionError` that contains the text `what`.
+
+    Playwright's own `wait_for_function` cannot be used: it evaluates a string in the page, which the security policy of
+    our pages forbids.
     """
     for _ in range(int(within / LOOK_EVERY)):
         if condition():

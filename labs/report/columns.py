@@ -29,7 +29,11 @@ class _DistinctValues:
 
 
 def meanings(events: Sequence[Event]) -> dict[str, Any]:
-    """Return more columns, for events that have names: each message in words, and its layer."""
+    """Return further columns: the text of each message with its field names, and whether it is of the layer below.
+
+    The layer below is a service on which the lab builds, such as Paxos. `said` has an index into `words` for each
+    event.
+    """
     words = _DistinctValues()
     words.add("", "")
 
@@ -53,11 +57,11 @@ def columns(events: Iterable[Event]) -> dict[str, Any]:
     time_steps: list[int] = []
     rows: list[tuple[int, ...]] = []
     encode = msgspec.json.Encoder().encode
-    before = 0
+    previous_time = 0
     for event in events:
         now = round(event.t * SCALE)
-        time_steps.append(now - before)
-        before = now
+        time_steps.append(now - previous_time)
+        previous_time = now
         rows.append(
             (
                 kinds[event.kind],

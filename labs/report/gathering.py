@@ -52,6 +52,7 @@ class ReportedRun:
     result: RunResult | None = None
     tests: list[TestResult] = field(default_factory=list)
     scenes: list[FailedTest] = field(default_factory=list)
+    """The runs of tests that get a section of their own on the page."""
 
 
 def gather(place: Path) -> ReportedRun:
@@ -113,7 +114,7 @@ def _of_failure(attempt: Attempt, folder: Path) -> FailedTest:
 
 
 def _of_results(tests: Iterable[TestResult], folder: Path) -> Iterator[FailedTest]:
-    """Return the failures from `result.json`. They are used for runs that have no list of attempts."""
+    """Yield the failures from `result.json`. They are used for runs that have no list of attempts."""
     for test in tests:
         if test.message:
             seed = test.failed_seeds[0] if test.failed_seeds else 0
@@ -122,7 +123,11 @@ def _of_results(tests: Iterable[TestResult], folder: Path) -> Iterator[FailedTes
 
 
 def _folder_of(failure: Failure, folder: Path) -> Path | None:
-    """Find the failure's files, even if the run's folder was moved."""
+    """Return the folder with the failure's files inside the run's `folder`, or None if there is none.
+
+    The run may have been moved since the failure's path was recorded. So also try each ending of that path below
+    `folder`.
+    """
     recorded = Path(failure.folder)
     last_parts = recorded.parts[-DEEPEST:]
     moved = [folder.joinpath(*last_parts[start:]) for start in range(len(last_parts))]
@@ -156,7 +161,7 @@ def _of_trace(file: Path, folder: Path) -> FailedTest:
         if scene.status != "passed":
             where = str(body.get("where", ""))
             scene.failure = Failure(last.text, header.seed, header.replay, str(file.parent), where=where)
-            # The traces of earlier releases have `catches` only in their header.
+            # `catches` is the hint for the failure. Traces of earlier releases have it only in their header.
             from_header = "" if NO_START in last.text else header.catches
             scene.failure.catches = str(body.get("catches", from_header))
             scene.stuck = _read_text(file.parent / stuck.FILE)

@@ -45,6 +45,7 @@ MOST: Final = 48 * 1024**2
 MOST_PASSED: Final = 8 * 1024**2
 """The trace of a run that passed is added only if all traces then have at most this size, in bytes on disk."""
 COMPRESSION: Final = 6
+"""The level of gzip, from 1 (fastest) to 9 (smallest)."""
 SIGNS: Final = {"passed": "✓", "failed": "✗", "error": "✗", "inconclusive": "?", "skipped": "·"}
 WORLDS: Final = {"process": "real processes", "sim": "the simulation", "both": "both worlds"}
 
@@ -54,7 +55,11 @@ _EXPORT: Final = re.compile(r"^export (?=(?:async )?(?:const|class|function) (\w
 
 @dataclass(slots=True)
 class Section:
-    """One run of one test. It has a packed trace, a reason why there is no trace, or a command that shows the trace."""
+    """The part of the page for one run of one test.
+
+    It has one of three things: the packed trace (`data`), the reason why there is none (`problem`), or a `command` that
+    shows a trace for which the page has no room.
+    """
 
     number: int
     name: str
@@ -70,7 +75,7 @@ class Section:
 
 
 def page(run: ReportedRun, course: Course | None = None) -> str:
-    """Return the report as HTML. The messages of `course` give the names to traces of earlier releases."""
+    """Return the report as HTML. Traces of earlier releases lack the names of messages, so `course` supplies them."""
     name = f"{run.result.lab}: {run.name}" if run.result else run.name
     sections = list(_sections(run.scenes, course))
     counts = Counter[str](test.status for test in run.tests)
@@ -94,17 +99,17 @@ def page(run: ReportedRun, course: Course | None = None) -> str:
 
 def _sections(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[Section]:
     """Make the sections of the page, with as many traces as fit."""
-    used = 0
+    used_bytes = 0
     for number, scene in enumerate(scenes):
         section = Section(number, _name(scene), scene)
         size = scene.trace.stat().st_size if scene.trace else 0
         limit = MOST if scene.failure else MOST_PASSED
         if scene.trace is None:
             section.problem = "There is no picture, because this run left no trace."
-        elif used + size > limit:
+        elif used_bytes + size > limit:
             section.command = f"{command()} show {shlex.quote(short(scene.trace))}"
         else:
-            used += size
+            used_bytes += size
             try:
                 _fill(section, scene.trace, course)
             except (events.Unreadable, OSError) as error:
@@ -136,8 +141,8 @@ def _script() -> str:
     for name in MODULES:
         source = (LABS / "report" / "static" / f"{name}.js").read_text()
         exported = ", ".join(_EXPORT.findall(source))
-        inside = _EXPORT.sub("", _IMPORT.sub(r"const \1 = \2_js;", source))
-        parts.append(f"const {name}_js = (() => {{\n{inside}\nreturn {{{exported}}};\n}})();\n")
+        body = _EXPORT.sub("", _IMPORT.sub(r"const \1 = \2_js;", source))
+        parts.append(f"const {name}_js = (() => {{\n{body}\nreturn {{{exported}}};\n}})();\n")
     return '"use strict";\n{\n' + "".join(parts) + "}\n"
 
 

@@ -19,7 +19,7 @@ WIDEST: Final = 76
 ROOM: Final = 300
 """If there are only a few lanes, they are made wider to fill this width."""
 CHARACTER: Final = 6.7
-"""The width of a character of a lane's name."""
+"""The width of one character in a lane's name, in pixels."""
 PADDING: Final = 12
 SHORT_OF_LANE: Final = 15
 """A message that does not arrive ends this far before its lane."""
@@ -65,8 +65,9 @@ class DiagramRow(NamedTuple):
     marked: list[int]
     """Without an arrow, the positions of the lanes that the line is about."""
     dead_before: set[int]
+    """The positions of the lanes whose servers are all dead before this line."""
     dead_after: set[int]
-    """The positions of the lanes whose servers are all dead, above and below the row's sign."""
+    """The positions of the lanes whose servers are all dead after this line."""
 
 
 class Diagram(NamedTuple):
@@ -86,12 +87,14 @@ def diagram_of(lines: Sequence[Line], events: Sequence[Event]) -> Diagram:
     roles = {event.src: event.text for event in events if event.kind == "start"}
     lanes = _lanes(_groups(lines, roles), roles)
     lane_of = {name: lane for lane in lanes for name in lane.members}
-    lives = [(index, event) for index, event in enumerate(events) if event.kind in ("start", "kill", "crash")]
+    starts_and_deaths = [
+        (index, event) for index, event in enumerate(events) if event.kind in ("start", "kill", "crash")
+    ]
     calls = {call for line in lines for call in line.calls}
     journeys = [event for event in events if event.id in calls and event.kind in _JOURNEY]
     rows: list[DiagramRow] = []
     for line in lines:
-        dead = _dead_servers(lives, line)
+        dead = _dead_servers(starts_and_deaths, line)
         dead_after = {lane.x for lane in lanes if dead.issuperset(lane.members)}
         dead_before = rows[-1].dead_after if rows else set()
         arrow = _arrow(line, lane_of, _fates(line, lines, journeys)) if line.src and line.dst else None
@@ -132,9 +135,10 @@ def _groups(lines: Sequence[Line], roles: Mapping[str, str]) -> list[list[str]]:
 
 
 def _mergeable(names: Iterable[str], lines: Sequence[Line], roles: Mapping[str, str]) -> list[list[str]]:
-    """Return the groups that may share a lane. Servers come before clerks, and groups that hide few arrows first.
+    """Return the groups that may share a lane, in the order in which to merge them.
 
-    A group that has most of the story's arrows inside it keeps its lanes, or the diagram would show only loops.
+    Servers are merged before clerks. Among each, groups with few arrows between their own members come first. A group
+    with more than half of the story's arrows inside it is never merged, or the diagram would show mostly loops.
     """
     groups: dict[tuple[str, str], list[str]] = {}
     for name in names:
@@ -166,10 +170,10 @@ def _title(group: Sequence[str]) -> str:
     return "the test" if group[0] == HARNESS else visible(group[0])
 
 
-def _dead_servers(lives: Iterable[tuple[int, Event]], line: Line) -> set[str]:
-    """Return the servers that are dead after a line. `lives` are the starts and ends, with their indexes."""
+def _dead_servers(starts_and_deaths: Iterable[tuple[int, Event]], line: Line) -> set[str]:
+    """Return the servers that are dead after a line. Each start or death comes with its index in the trace."""
     latest = {}
-    for index, event in lives:
+    for index, event in starts_and_deaths:
         # In the simulation, many events have the same time. Only their indexes show which came first.
         if event.t < line.time or (event.t == line.time and (line.kind == "death" or index <= line.event)):
             latest[event.src] = event.kind
@@ -177,7 +181,11 @@ def _dead_servers(lives: Iterable[tuple[int, Event]], line: Line) -> set[str]:
 
 
 def _fates(line: Line, lines: Iterable[Line], journeys: Sequence[Event]) -> dict[str, Fate]:
-    """Return the fate of a message for each receiver. A line has a fate only if it is the same for all."""
+    """Return what became of a line's message at each of its receivers.
+
+    `line.fate` is set only if it is the same for all receivers. Otherwise look at `journeys`, the events that show
+    whether each request has arrived.
+    """
     fates = dict.fromkeys(line.dst, line.fate)
     if line.fate or line.kind != "message":
         return fates
@@ -212,6 +220,6 @@ def _tip(start: int, end: int, fate: Fate) -> Tip:
 
 
 def _text(line: Line, lane_of: Mapping[str, Lane]) -> str:
-    """Return the text of a row. It names the servers, unless an arrow shows exactly who they are."""
+    """Return the text of a row. It names the servers, unless the row has an arrow between lanes of single servers."""
     is_exact = line.src and line.dst and all(len(lane_of[name].members) == 1 for name in _names(line))
     return visible(line.label if is_exact and line.label else line.text)

@@ -25,7 +25,7 @@ def show(run: str, opens: bool, course: Course | None = None) -> int:
     file = place.with_suffix(".html") if place.is_file() else place.resolve() / FILE
     if file == place:
         raise BadUsage(f"{place} is already a report. Open it in a browser")
-    if not _is_new(file, place):
+    if not _is_up_to_date(file, place):
         file = write(file, gather(place), course)
     print(f"report  {short(file)}")
     if opens and not open_in_browser(file):
@@ -44,7 +44,7 @@ def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
     return file
 
 
-def _is_new(file: Path, place: Path) -> bool:
+def _is_up_to_date(file: Path, place: Path) -> bool:
     """Whether the report exists and is newer than the results that it shows."""
     if not file.is_file():
         return False
