@@ -27,7 +27,7 @@ from labs.traces.history import Operation
 STEP_LIMIT: Final = 2_000_000
 """The maximum number of steps for all searches in one history together. In each step, a search tries one operation."""
 ENDLESS: Final = 1e14
-"""A budget that is never used up. It is finite, so that a subtraction shows how many steps were used."""
+"""More steps than any search takes. It is not `math.inf`, because `ENDLESS - left` must give the steps used."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,10 +56,10 @@ LazyVerdict = tuple[bool | None, Callable[[], Verdict]]
 def check(operations: Iterable[Operation], step_limit: float = STEP_LIMIT) -> Verdict:
     """Check a history of gets, puts, appends and cas (compare-and-swap). At first each key holds the empty string.
 
-    A history with transactions or swaps must be strictly serializable. This may always need a search.
+    A history with transactions or swaps must be strictly serializable. Any such history may need a search.
 
-    If each value shows from which writes it comes, the result is always yes or no. Otherwise a search may be needed.
-    The search can take exponential time, so it gives up after `step_limit` steps. With `math.inf`, it never gives up.
+    Other histories need no search if each value that was read shows which writes it comes from. A search can take
+    exponential time, so it gives up after `step_limit` steps. With `math.inf`, it never gives up.
 
     An operation without a return may have taken effect at any time after its call, or never. Events with the same
     time count as concurrent.
@@ -70,7 +70,10 @@ def check(operations: Iterable[Operation], step_limit: float = STEP_LIMIT) -> Ve
 
 
 def check_lazily(operations: list[Operation], step_limit: float, is_thorough: bool) -> LazyVerdict:
-    """Like `check`, but return before the explanation is worked out. A thorough explanation may take long."""
+    """Like `check`, but return before the explanation is worked out.
+
+    With `is_thorough`, the explanation may take many more steps than the search for the verdict took.
+    """
     if has_transactions(operations):
         return _check_transactions(operations, step_limit, is_thorough)
     keys = by_key(operations)

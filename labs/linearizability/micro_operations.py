@@ -3,8 +3,8 @@
     [[:r 1 nil] [:w 1 6] [:r 1 6]]      rw-register: a read of key 1, a write, and another read
     [[:append 5 3] [:r 5 [1 2 3]]]      list-append
 
-Other transactions cannot see what happens in between. So the checker only needs the values that the keys had before
-([1 2] in the second example), and the last write or all appends of each key.
+Other transactions cannot see what happens between two micro-operations. So the checker only needs the values that the
+keys had before the transaction ([1 2] in the second example), and the last write or all appends of each key.
 """
 
 from collections.abc import Container, Iterator, Sequence
@@ -29,7 +29,7 @@ class Transaction(Operation, kw_only=True, gc=False):
     """A txn that consists of micro-operations."""
 
     steps: list[MicroOperation]
-    """Their values are encoded as strings."""
+    """The micro-operations in order, with their values encoded as strings."""
     appends: dict[str, str]
     """What the txn appends to each key, after its reads."""
     misread: str | None = None
@@ -83,7 +83,10 @@ def are_same(asked: Sequence[MicroOperation], done: Sequence[MicroOperation]) ->
 def transaction(
     client: str, steps: Sequence[MicroOperation], call: float, end: float | None, lists: Container[str]
 ) -> Transaction:
-    """Combine micro-operations into one operation. `lists` has the keys with appends. Raises `ValueError`."""
+    """Combine micro-operations into one operation. Raises `ValueError`.
+
+    `lists` has the keys that hold lists, because some transaction of the history appends to them.
+    """
     steps = [MicroOperation(step.verb, step.key, _encoded(step, step.key in lists)) for step in steps]
     reads: dict[str, str | None] = {}
     writes: dict[str, str] = {}
@@ -95,7 +98,7 @@ def transaction(
             writes[key] = value
         elif verb == "append":
             txn.appends[key] = appended + value
-        elif end is not None:
+        elif end is not None:  # a read has a result only if the txn returned
             if key in writes:
                 expected = writes[key]
             else:
@@ -109,7 +112,7 @@ def transaction(
 
 
 def undone(steps: Sequence[MicroOperation], has_failed: bool) -> Iterator[tuple[str, str]]:
-    """Yield each key and value that a txn wrote in vain: it failed, or wrote the key again."""
+    """Yield each key and value that a txn wrote but did not commit: the txn failed, or wrote the key again."""
     last_writes = {step.key: step for step in steps if step.verb == "write"}
     for step in steps:
         is_overwritten = step.key in last_writes and last_writes[step.key] is not step

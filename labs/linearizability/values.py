@@ -1,10 +1,10 @@
 """Keys and values that are not strings.
 
-The checker compares only strings. So any other value becomes its JSON text between two marks, which keeps 4 apart from
-"4". The marks are characters that Unicode reserves for use inside programs.
+The checker compares only strings. So any other value becomes its JSON text between two marks (`OPEN` and `CLOSE`),
+which keeps 4 apart from "4". The marks are characters that Unicode reserves for use inside programs.
 
-A list that transactions append to is the texts of its items, one after the other. So appending to a list is the same as
-appending to a string.
+Transactions can append to lists. Such a list is stored as one string, which has the texts of the items in order. So
+appending to a list is the same as appending to a string.
 """
 
 import json
@@ -19,7 +19,10 @@ END_OF_ITEM: Final = "\ufdd2"
 
 
 class Name(str):
-    """A keyword (with its colon) or a symbol of EDN. As a value, it differs from the string with the same letters."""
+    """A keyword (with its colon) or a symbol of EDN, the data notation in which Jepsen writes histories.
+
+    As a value, a name differs from the string with the same letters.
+    """
 
 
 class EdnNumber(Name):
@@ -43,7 +46,7 @@ def marked(value: object) -> str:
 
 
 def listed(items: Iterable[object]) -> str:
-    """Return the string that stands for a list with appends."""
+    """Return the string that stands for a list to which transactions append."""
     return "".join([f"{OPEN}{literal(item)}{END_OF_ITEM}" for item in items])
 
 
@@ -70,7 +73,7 @@ def literal(value: object) -> str:
 
 
 def pair(key: str, value: str) -> str:
-    """Join the texts of a key and its value. A keyword has a colon already."""
+    """Join the texts of a key and its value, as in `"a": 1`. An EDN keyword gets no second colon: `:a 1`."""
     return f"{key} {value}" if key.startswith(":") else f"{key}: {value}"
 
 
@@ -96,7 +99,7 @@ def _plain_key(key: object) -> Any:
 
 
 def bare(value: str) -> str:
-    """Remove the marks."""
+    """Return the text without the marks `OPEN` and `CLOSE`."""
     return value.replace(OPEN, "").replace(CLOSE, "")
 
 

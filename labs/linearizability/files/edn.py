@@ -14,7 +14,7 @@ from labs.linearizability.files.recording import DEEPEST, TOO_DEEP, BadLine
 from labs.linearizability.values import EdnNumber, Members, Name, literal
 
 COMMENT: Final = r";[^\0-\x08\n-\x1f\x85\udc85\u2028\u2029]*"
-"""A comment ends at anything that some program takes for the end of a line. Otherwise it could swallow events."""
+"""A comment ends at any character that some program uses to end a line. Otherwise it could hide the events after it."""
 TOKEN: Final = re.compile(
     COMMENT
     + r"|\n"
@@ -86,7 +86,7 @@ class Reader:
             return self._collection(token, depth + 1)
         if token in (END, ")", "]", "}", '"'):
             raise self._bad(f"unmatched {token}" if token else "the text ends too early")
-        if token[0] == "#" and not token.startswith(("##", "#'")):
+        if token[0] == "#" and not token.startswith(("##", "#'")):  # a tag such as #inst, but not ##Inf or #'name
             tagged = self._value(self._next(depth + 1), depth + 1)
             return tagged if type(tagged) is dict else (Name(token), tagged)  # a record is a map with a tag
         try:

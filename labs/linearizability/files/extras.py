@@ -20,7 +20,10 @@ HOW_TO_FAIL: Final = 'Write "result": false if the operation had no effect, or "
 
 
 def beside_return(records: Iterable[object]) -> set[str]:
-    """Return the fields that occur together with a time of return, and so are not another name for it."""
+    """Return the names of all fields of those records that have a time in "return".
+
+    An unknown field such as "end" might be the user's name for "return". A field that occurs beside "return" is not.
+    """
     names: set[str] = set()
     for record in records:
         if isinstance(record, dict) and record.get("return") is not None:
@@ -29,7 +32,10 @@ def beside_return(records: Iterable[object]) -> set[str]:
 
 
 def ignored(fields: Mapping[str, Any], not_times: Collection[str]) -> list[str]:
-    """Return the unknown fields of an operation. Raises `ValueError` if one of them may change its meaning."""
+    """Return the unknown fields of an operation. Raises `ValueError` if it is not safe to ignore one of them.
+
+    `not_times` has the fields that are certainly not the time of the answer (see `beside_return`).
+    """
     known = FIELDS.union(OF_TXN) if fields["op"] == "txn" else FIELDS
     names = [name for name in fields if name not in known]
     has_failed = fields.get("result") is False and fields["op"] != "cas"

@@ -33,7 +33,7 @@ class FileResult:
     verdict: Verdict
     seconds: float
     prefix: Sequence[Operation] | None = ()
-    """See `legal_prefix`."""
+    """An order of operations that explains all answers before the wrong one. None if `legal_prefix` found none."""
     guess: Guess | None = None
     """Another initial value of the keys, which may explain a refuted history."""
 
@@ -101,7 +101,10 @@ class FileResult:
         }
 
     def undone(self) -> str:
-        """Name the transaction that wrote a value from nowhere, but did not commit it. Otherwise return ""."""
+        """If the wrong answer has a value that a transaction wrote but did not commit, return a note that says so.
+
+        Otherwise return "".
+        """
         if self.verdict.anomaly != "value from nowhere":
             return ""
         reads = reads_of(self.verdict.operations[0])
@@ -120,7 +123,7 @@ class FileResult:
         return {"operations": len(operations), "keys": len(keys), "clients": len({each.client for each in operations})}
 
     def _places(self, wanted: Sequence[Operation]) -> list[int]:
-        """Return the position of each wanted operation. The puts of --initial have none."""
+        """Return the index of each wanted operation in the recording. Skip the puts that --initial has added."""
         if not wanted:
             return []
         places = {id(each): place for place, each in enumerate(self.recording.operations)}

@@ -27,7 +27,7 @@ EARLY: Final = 10
 
 
 def parse(text: str, is_edn: bool) -> str:
-    """Return the value that a text spells in JSON or EDN. Any other text is a string."""
+    """Read the argument of --initial as JSON or EDN, and return it encoded. If that fails, take it as a string."""
     try:
         if not is_edn:
             return encoded(json.loads(text))
@@ -62,13 +62,13 @@ class Guess(NamedTuple):
 
     value: str
     fits: bool
-    """Whether the history is known to be correct with it."""
+    """Whether the history is known to be correct if all keys start with this value."""
 
 
 def guess(operations: Sequence[Operation], tried: str, step_limit: float) -> Guess | None:
-    """Look for another initial value for a refuted history.
+    """Guess the initial value of the keys, after the history has failed the check with the initial value `tried`.
 
-    Return one that makes it correct, or else one that an early read found although nobody wrote it.
+    Return a value that makes the history correct, or else a value that an early read found although nobody wrote it.
     """
     reads = list(_early_reads(operations))
     read_values = [value for _, _, value in reads]
@@ -101,7 +101,10 @@ def _first_unwritten(reads: list[tuple[Operation, str, str]], sources: Sources) 
 
 
 def _early_reads(operations: Sequence[Operation]) -> Iterator[tuple[Operation, str, str]]:
-    """Yield the first reads of each key that began before a put had returned, each with its key and value."""
+    """Yield the reads that may have seen an initial value, each as the operation, the key and the value.
+
+    These are among the first `EARLY` reads of their key, and began before any put of that key had returned.
+    """
     counts: Counter[str] = Counter()
     first_put: dict[str, float] = {}
     answered = [each for each in operations if each.return_ is not None]

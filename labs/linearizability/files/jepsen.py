@@ -7,8 +7,8 @@ An operation has two events. Its process first invokes it, and later completes i
     {"process": 0, "type": "info", "f": "cas", "value": [1, 2]}
     INFO  jepsen.util - 0  :ok  :cas  [1 2]
 
-A cas can fail for many reasons, so its failure says nothing about the value. Only the order of the events counts as
-time.
+A cas can fail for many reasons, so its failure says nothing about the value. The field :time is not used: the order
+of the events in the file is their order in time.
 """
 
 from collections.abc import Iterable, Iterator
@@ -49,15 +49,16 @@ class JepsenEvent(NamedTuple):
 
     line: int
     time: int
-    """The line number, unless some events share a line. It grows with each event."""
+    """A number that grows with each event, and serves as its time. It equals `line` until two events share a line."""
     process: str
     type: str
     f: str
+    """Jepsen's name for the function that is called, such as ":read"."""
     fields: dict[str, Any]
 
     @property
     def value(self) -> Any:
-        """The argument or the result. With independent keys, it is the pair [key value]."""
+        """The argument or the result. In a history with several keys, it may be the pair [key value]."""
         return self.fields.get(":value")
 
     def bad(self, reason: str) -> BadLine:
@@ -164,14 +165,21 @@ def _paired(events: list[JepsenEvent]) -> list[tuple[JepsenEvent, JepsenEvent | 
 
 
 def _recognise_txn(call: JepsenEvent) -> JepsenEvent:
-    """Make an invocation with micro-operations a :txn. Jepsen's long-fork workload calls these :read and :write."""
+    """If an invocation has micro-operations as its value, return it with the function :txn.
+
+    This is needed because Jepsen's long-fork workload calls its transactions :read and :write.
+    """
     if call.f != TXN and micro_operations.looks_like_steps(call.value):
         return call._replace(f=TXN)
     return call
 
 
 def _has_independent_keys(calls: list[JepsenEvent]) -> bool:
-    """Whether each :value is [key value]. A register may hold pairs too, but then its reads are invoked with nil."""
+    """Whether each :value is the pair [key value], which Jepsen calls "independent keys". Raises `BadLine`.
+
+    A history with only one key may also write pairs as its values. But then a read is invoked with nil, and not with
+    [key nil].
+    """
     if any(":key" in call.fields for call in calls):
         return False
     reads = [call for call in calls if KINDS[call.f] == "get"]

@@ -34,7 +34,7 @@ TO_SHOW: Final = 60
 
 
 class _UsualLine(Operation, kw_only=True, gc=False, forbid_unknown_fields=True, rename={"return_": "return"}):
-    """An operation in the usual form. `read_lines` handles all other lines."""
+    """A get, put or append as the harness writes it. The slower `read_lines` handles files with any other lines."""
 
     client: str | int  # type: ignore[assignment]  # `read_usual` makes a string of a number
     call: int | float  # as a float, a large whole number would lose digits
@@ -117,7 +117,7 @@ def _decoded(text: bytes) -> Any:
     value = msgspec.json.decode(text)
     if text.count(b"[") + text.count(b"{") <= DEEPEST:
         return value
-    level = [value]
+    level = [value]  # all values at one depth of nesting
     for _ in range(DEEPEST + 1):
         containers = [each for each in level if isinstance(each, list | dict)]
         if not containers:
@@ -160,7 +160,7 @@ def _refuse(bad: list[tuple[int, str]]) -> None:
 
 
 def _check_false_reads(recording: RecordedHistory) -> None:
-    """Refuse a get with the result false, unless false is written somewhere. It probably means that the get failed."""
+    """Refuse a get with the result false if no operation writes false. The user probably meant that the get failed."""
     false = encoded(False)
     lines = [line for line, each in zip(recording.lines, recording.operations, strict=True) if each.result == false]
     if not lines:

@@ -95,7 +95,8 @@ def _within_memory(file: Path, options: LinearizableOptions) -> FileResult:
     """Like `_judge_file`, but raise `BadUsage` if the memory is not enough."""
     with contextlib.suppress(MemoryError), no_collection():
         return _judge_file(file, options)
-    # Only now is the memory free again: the exception kept all variables of the check alive.
+    # The memory ran out. Report that here and not in an `except` block, where the exception would still keep all
+    # variables of the check in memory.
     advice = "Split the history by key, limit the search with --steps N, or allow more memory"
     raise BadUsage(f"{file}: out of memory. {advice}")
 
@@ -180,6 +181,7 @@ def judge_run(course: Course, run: str, json: bool, steps: int | None) -> int:
 
 
 def _has_own_check(history: Path) -> bool:
+    """Whether the history comes from a lab with its own check of histories. Only such a lab saves the test's calls."""
     return history.with_name(saved_calls.FILE).is_file()
 
 

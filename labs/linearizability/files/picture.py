@@ -51,9 +51,10 @@ def page(
     prefix: Sequence[Operation] | None,
     notes: Sequence[str] = (),
 ) -> str:
-    """Return the whole page. `prefix` contains the operations before the wrong answer, in an order that explains them.
+    """Return the whole page as HTML.
 
-    It is None if no such order is known.
+    `prefix` contains the operations before the wrong answer, in an order that explains their results. `prefix` is None
+    if no such order is known.
     """
     operations = sorted(operations, key=lambda each: each.call)
     keys = Counter(key for each in operations for key in each.all_keys)
@@ -96,7 +97,7 @@ def page(
 
 
 def _witness_lines(operations: Sequence[Operation]) -> list[str]:
-    """Describe the operations of the explanation. Each result is contrasted with the first one that differs from it."""
+    """Describe the operations of the explanation. A long result is cut to the part that differs from another."""
     results = [each.result for each in operations if each.op == "get"]
     lines = []
     for operation in operations:
@@ -178,7 +179,8 @@ def _place_points(bars: list[Bar], prefix: Sequence[Operation]) -> None:
             groups.setdefault(column, []).append((bar, place))
     for column, group in groups.items():
         for number, (bar, place) in enumerate(group):
-            bar.point = column + 0.5 + number / len(group), place
+            offset = number / len(group)  # spreads out the points that share a column
+            bar.point = column + 0.5 + offset, place
 
 
 def _label(operation: Operation, room: int) -> str:

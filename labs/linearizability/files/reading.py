@@ -58,12 +58,15 @@ def _limited(data: bytes) -> bytes:
 
 
 def _text(data: bytes) -> str:
-    """Decode EDN or a log. Bytes that are not UTF-8 are only an error in a value, so `edn` refuses them there."""
+    """Decode EDN or a log. Keep bytes that are not UTF-8: they may be in a comment. `edn` refuses them in a value."""
     return _limited(data).decode(errors="surrogateescape")
 
 
 def _check_appends(recording: RecordedHistory) -> None:
-    """Refuse values of the wrong type. Plain appends need a key with strings, and appends in a txn one with lists."""
+    """Raise `BadLine` if a key with appends has a value of the wrong type.
+
+    A key with plain appends must hold strings. A key to which a txn appends must hold lists.
+    """
     string_keys = {each.key for each in recording.operations if each.op == "append"}
     list_keys: set[str] = set()
     for operation in recording.operations:

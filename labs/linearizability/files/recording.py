@@ -8,7 +8,7 @@ from labs.traces.history import Operation
 LARGEST: Final = 1024**3
 """The maximum size of a file, in bytes."""
 LARGEST_PARSED: Final = 64 * 1024**2
-"""The maximum size for all formats but JSON lines, which is much faster to read."""
+"""The maximum size in bytes of a file that is not in JSON lines. The other formats are much slower to read."""
 DEEPEST: Final = 100
 """The maximum number of brackets within brackets."""
 TOO_DEEP: Final = f"has too many brackets within brackets (the limit is {DEEPEST})"
@@ -28,7 +28,7 @@ class RecordedHistory:
     sources: list[dict[str, Any]] = field(default_factory=list)
     """Each operation as an object of our JSON format. Empty if there is a `text` instead."""
     text: bytes = b""
-    """The file, if each of its lines is one of the operations, as JSON."""
+    """The content of the file, if each line is exactly one operation in our JSON format. Otherwise empty."""
     failed: int = 0
     """The number of operations that were left out."""
     ignored: set[str] = field(default_factory=set)

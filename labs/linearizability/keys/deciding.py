@@ -14,11 +14,14 @@ class Refuted(NamedTuple):
 
     key: str
     progress: SearchProgress | None = None
-    """None if no search was needed."""
+    """How far the search got before it was stuck. None if the mistake was found without a search."""
 
 
 class Undecided(NamedTuple):
-    """A key on which the search gave up, and the reason why it needed a search."""
+    """A key that the quick checks could not decide, and the reason why. It needs a search.
+
+    `decide` returns it only if the search gave up, too.
+    """
 
     key: str
     reason: str

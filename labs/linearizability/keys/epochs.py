@@ -64,7 +64,10 @@ Anomaly = Literal["lost write", "stale read", "applied twice", "value from nowhe
 START: Final = Operation("", "put", "", "", None, -math.inf, -math.inf)
 """An imaginary put that wrote the empty string before everything else."""
 SLACK: Final = 10_000
-"""A result that is a little too long is still cut, because that gives a better explanation, such as "applied twice"."""
+"""A get's result is "far too long" if it exceeds twice the length of all written values by this many characters.
+
+Any shorter result is cut into written values, because that gives a better explanation, such as "applied twice".
+"""
 
 
 class Ambiguous(Exception):
@@ -107,7 +110,7 @@ def find_flaw(history: Iterable[Operation]) -> Flaw | None:
 
 
 def _far_too_long(operations: list[Operation]) -> Flaw | None:
-    """Find a get whose result is too long to be worth cutting. That takes up to 80 bytes of memory per character."""
+    """Find a get whose result is far too long. Cutting it would take up to 80 bytes of memory per character."""
     written = sum(len(each.value or "") for each in operations)
     for each in operations:
         if each.op == "get" and len(each.result or "") > 2 * written + SLACK:
@@ -156,6 +159,7 @@ class Epoch:
     __slots__ = ("gets", "levels", "longest", "text", "writes")
 
     def __init__(self, longest: Operation, writes: list[Operation], ends: list[int]) -> None:
+        """`ends` has the length of the key's value after each of the `writes`."""
         self.longest = longest
         """The get with the longest result. This result shows all writes of the epoch."""
         self.text = longest.result or ""
@@ -206,7 +210,7 @@ class Written(Protocol):
 
 
 class _Tokens:
-    """The values that all puts (or all appends) have written, and the writer of each value."""
+    """The values that all puts (or all appends) have written, and the writer of each. A token is such a value."""
 
     def __init__(self, writes: list[Operation]) -> None:
         self.writes = writes
@@ -249,7 +253,7 @@ def _divide(history: Iterable[Operation]) -> Division | Flaw:
                     level.append(get)
                     gets_by_result[text] = level
                     break
-        else:
+        else:  # the get fits no known epoch, so its result must be the longest one of a new epoch
             ends = cut(text, puts, appends)
             if ends[-1] < len(text):
                 return _nowhere(get, text, ends[-1], puts, appends)
@@ -280,7 +284,7 @@ def _split_by_kind(history: Iterable[Operation]) -> tuple[list[Operation], _Toke
     gets = [each for each in operations["get"] if each.return_ is not None]
     puts = [each for each in operations["put"] if each.value]
     appends = [each for each in operations["append"] if each.value]
-    if len(puts) < len(operations["put"]):
+    if len(puts) < len(operations["put"]):  # some puts wrote "". Keep those that may have changed the value.
         first_write = min(map(called, puts + appends), default=math.inf)  # the key was empty until then
         puts += [each for each in operations["put"] if not each.value and end(each) >= first_write]
     return gets, _Tokens(puts), _Tokens(appends)

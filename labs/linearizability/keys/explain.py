@@ -32,13 +32,16 @@ STEPS: Final = 100_000
 STEPS_AT_ONCE: Final = 10_000
 """The maximum number of steps for each of these searches."""
 SPARE_STEPS: Final = 200
-"""Even after the shortest search, each part of the explanation gets this many steps."""
+"""Some limits grow with the steps of the search that found the mistake. This is added, in case that took very few."""
 QUICK_DIVISOR: Final = 4
-"""A quick explanation bases its limits on the steps of the verdict's search, divided by this number."""
+"""The limits of a quick explanation use the steps of the search that found the mistake, divided by this number."""
 READS_PER_STEP: Final = 4
 """Reading this many operations counts as one step, because long histories take time to read."""
 NEAR: Final = 10
-"""To find a proof with only one other operation, try this many of the last gets, and as many of the last writes."""
+"""Often a single get or write contradicts the wrong answer. This many of the latest of each kind are tried alone.
+
+`_first_unexplained` also tries this many answers one by one, before it begins a binary search.
+"""
 NAMED: Final = 4
 """An explanation names the wrong answer and at most this many other operations."""
 MANY: Final = "and no order explains that with all that had been answered before"
@@ -71,10 +74,12 @@ def explain(
 ) -> Explanation:
     """Explain why this history of one key is not linearizable.
 
-    The `progress` of the search that refuted it leads to the first wrong answer. With `is_quick`, the rest of the work
-    stays in proportion to that search, too.
+    If a search found the mistake, `progress` says how far that search got, which helps to find the first wrong answer.
+    With `is_quick`, the limits for the rest of the explanation are in proportion to the steps of that search.
     """
     operations: list[Operation] = list(ranked(history))
+    # Each `Judge` has a limit of steps. `locator` finds the wrong answer, `prover` finds the operations that contradict
+    # it, and `judge` does the rest.
     judge = prover = Judge()
     if progress is None:
         answer = _first_unexplained(operations, judge)
@@ -117,6 +122,7 @@ class Judge:
     """Decides whether histories are linearizable, until its steps are used up."""
 
     def __init__(self, steps: int = STEPS, at_once: int = STEPS_AT_ONCE) -> None:
+        """`steps` is the limit for all decisions together, and `at_once` is the limit for each one."""
         self._left = steps
         self._at_once = at_once
 
@@ -180,7 +186,8 @@ def _first_unexplained(operations: list[Operation], judge: Judge, right_until: f
     steps is limited. A part of the history that cannot be checked within this limit counts as linearizable. In that
     case, the result may be a later wrong answer instead of the first one.
 
-    All answers before the real time `right_until` are known to be right. The wrong one usually follows soon after.
+    All answers before the time `right_until` are known to be right. The wrong one usually follows soon after. The
+    `operations` have ranks in place of times, but `right_until` is a time of the original history.
     """
     answers = sorted((each for each in operations if each.op in ("get", "cas") and each.return_ is not None), key=end)
     returns = [end(each) for each in answers]
@@ -204,6 +211,7 @@ def _first_unexplained(operations: list[Operation], judge: Judge, right_until: f
             if (earlier := proven(number)) is not None:
                 return answers[earlier]
     while low < high:
+        # Often `high` already is the first wrong answer. So check the answer before it, and only then the middle.
         for number in (high - 1, (low + high) // 2):
             if low <= number < high:
                 earlier = proven(number)
@@ -244,8 +252,10 @@ def expected_value(answer: Operation, known: Sequence[Operation], judge: Judge) 
             value = each.value or ""
     if any(each.op != "get" and end(each) > answer.call for each in others):
         return Expected(value, is_only=False)  # this write overlaps with the answer, so there may be other values
-    another = replace(answer, op="cas", expected=value, value="", result="no")  # fails if the key has another value
-    return Expected(value, is_only=judge.refutes([*others, another]))
+    # Put a failed cas in the place of the answer. It means "the key did not hold `value`". If no order explains that,
+    # then `value` is the only possible one.
+    failed_cas = replace(answer, op="cas", expected=value, value="", result="no")
+    return Expected(value, is_only=judge.refutes([*others, failed_cas]))
 
 
 def _describe_answer(answer: Operation, expected: Expected | None) -> str:
@@ -269,7 +279,7 @@ def _describe_answer(answer: Operation, expected: Expected | None) -> str:
 def _smallest(answer: Operation, known: list[Operation], judge: Judge, prover: Judge) -> Flaw:
     """Find a few operations that the answer contradicts. This is needed if `epochs` could not decide.
 
-    `prover` has the steps for finding these operations, and `judge` those for naming the mistake.
+    Finding these operations uses the steps of `prover`. Naming the kind of mistake uses the steps of `judge`.
     """
     others = [each for each in known if each is not answer and (each.op != "get" or each.return_ is not None)]
 
@@ -310,6 +320,8 @@ def _without_surplus(history: list[Operation], kept: Collection[int], answer: Op
     Without appends, an order never needs two equal relaxed writes between two kept operations. With appends but without
     a cas, it needs a write at most as often as the write's value occurs in the results of gets. With both appends and a
     cas, keep all writes.
+
+    `kept` has the `id` of each operation that is not relaxed.
     """
     operations = [answer, *history]
     fixed = [each for each in operations if each is answer or id(each) in kept]

@@ -9,7 +9,7 @@ position, it chooses the longest value that fits. If several operations wrote th
 one that returned late enough.
 
 Results are processed from the shortest to the longest. So the value of an epoch only becomes longer, and it is enough
-to store the longest one so far, with three points in time.
+to store the longest value so far, and the three times of `SeenEpoch`.
 """
 
 import math
@@ -30,9 +30,9 @@ class SeenEpoch(msgspec.Struct, eq=False, gc=False):
     first_return: float
     last_call: float
     earliest_return: float
-    """The last call among the operations that come before a get of `value`.
+    """The earliest time at which a get can return `value`.
 
-    So the get cannot return before this time.
+    This is the time of the last call among the operations that must come before such a get.
     """
 
 
@@ -77,7 +77,7 @@ def likely_order_fits(history: Iterable[Operation]) -> bool:
 
 
 class _Appends:
-    """The appends that no get has shown so far."""
+    """The appends whose values have not occurred in the result of any get so far."""
 
     def __init__(self, appends: list[Operation]) -> None:
         self.by_value = {each.value or "": each for each in appends}

@@ -13,8 +13,8 @@ them again. Five more rules make it fast for strings:
 * In a history of only gets and puts, some puts wrote a value that no get returned. Such a put can always come right
   before another put, which overwrites it. So these puts wait in their own list (`unseen`). Whenever another put is
   added, all waiting puts that may come first are added right before it.
-* If two writes are equal, and one of them was neither called nor returned after the other, add that one first. If a
-  valid order has them the other way round, they can be swapped.
+* Suppose that writes A and B are equal, and that A was called no later than B and returned no later than B. Then add A
+  first. If a valid order has them the other way round, they can be swapped.
 * Without appends and failed cas, a write without an answer is only useful right before an operation that needs its
   value. Anywhere else, a valid order remains valid without it. So try it only if such an operation may come next.
 
@@ -69,17 +69,19 @@ EMPTY: Final = HashedValue("", 0)
 
 
 class PlacedOperation(NamedTuple):
-    """A placed operation, and what is needed to take it back."""
+    """An operation that the search has placed (added to its order), and the state to restore when it is taken back."""
 
     placed: int
+    """The number of the operation."""
     before: HashedValue | None
-    """The value before this operation. None for an append, which can be undone by cutting off its argument.
+    """The value before this operation. None for an append, which saves much memory.
 
-    This saves much memory.
+    An append can be undone without the old value, by cutting off its argument.
     """
     hash_before: int
     end_before: int
     unseen_before: int
+    """These three are the value's hash, `Search.end` and `Search.unseen_placed` before this operation."""
     others: list[int]
     """The operations that the search could have placed instead of this one."""
 
@@ -106,6 +108,7 @@ class Search:
         self.prime = _secret_prime()
         self.hashes = [int.from_bytes(argument, "big") % self.prime for argument in encoded]
         self.shifts = [pow(256, len(argument), self.prime) for argument in encoded]
+        """To append an argument, multiply the value's hash by the argument's shift, and add the argument's hash."""
 
         kinds = [each.op for each in self.operations]
         only_gets_and_puts = set(kinds) <= {"get", "put"}
@@ -164,7 +167,7 @@ class Search:
                     candidates = self._candidates(value)
                     break
                 self._take_back(choice)
-            else:
+            else:  # no candidate is left, so take back the last choice
                 if not choices:
                     return None
                 choice = choices.pop()
@@ -190,7 +193,7 @@ class Search:
     def _candidates(self, value: HashedValue) -> list[int]:
         """Return the operations that may be placed next, the most likely one last."""
         candidates: list[int] = []
-        needed: set[str | None] = set()
+        needed: set[str | None] = set()  # the values that a get or a cas needs, if it is to come next
         first_return = math.inf
         unseen_return = self.unseen_return[self.unseen_placed]
         for number in self.left:
@@ -208,18 +211,17 @@ class Search:
             elif operation.op == "get":
                 if operation.result == value.text and operation.call <= unseen_return:
                     return [number]
-            elif operation.result == "no":
+            elif operation.result == "no":  # a failed cas
                 if operation.expected != value.text:
                     return [number]
-            elif operation.expected == value.text:
+            elif operation.expected == value.text:  # a cas that has succeeded, or has no answer
                 candidates.append(number)
-        if self.is_register:
+        if self.is_register:  # then an unanswered write is only useful if its value is needed
             candidates = [
                 each for each in candidates if self.returns[each] < math.inf or self.arguments[each] in needed
             ]
-        candidates.sort(
-            key=self.returns.__getitem__, reverse=True
-        )  # most operations take effect shortly before they return
+        # Most operations take effect shortly before they return. So the one that returns first is the most likely.
+        candidates.sort(key=self.returns.__getitem__, reverse=True)
         return candidates
 
     def _apply(self, number: int, value: HashedValue) -> HashedValue:
@@ -237,6 +239,7 @@ class Search:
         get, reset = self.gets_left.first, self.resets_left.first
         if get < 0 or (reset >= 0 and self.calls[reset] <= self.returns[get]):
             return False
+        # If a put in `unseen` must come before the get, no other put is left to overwrite its value in time.
         is_blocked = self.unseen_return[self.unseen_placed] < self.calls[get]
         return is_blocked or not (self.operations[get].result or "").startswith(value.text)
 
@@ -299,7 +302,9 @@ class Remaining:
 
     def __init__(self, numbers: Sequence[int]) -> None:
         size = numbers[-1] + 2 if numbers else 1
-        self._next = [-1] * size  # a ring: index -1, the last item, comes before the first number and after the last
+        # The numbers form a doubly linked ring. -1 stands before the first number and after the last one. Its links are
+        # in the last slot of each list, which no number uses.
+        self._next = [-1] * size
         self._previous = [-1] * size
         for left, right in pairwise([-1, *numbers, -1]):
             self._next[left] = right

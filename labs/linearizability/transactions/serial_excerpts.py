@@ -1,11 +1,11 @@
 """Make an excerpt: a short history that consists of a few operations of a long one.
 
-Invariant: if a history is strictly serializable, so is each excerpt. So the operations of an excerpt without an order
+Invariant: if a history is strictly serializable, so is each excerpt. So if no order explains an excerpt, its operations
 contradict each other, whatever the other operations did.
 
-To keep the invariant, an excerpt forgets all that other operations may have caused. It leaves out a read if another
-operation may have written the value. It removes what others have appended from the values that are read. It contains
-all swaps that may have moved its values.
+To keep the invariant, an excerpt must not depend on the operations outside of it. It leaves out a read if an outside
+operation may have written the value. If an outside operation has appended a text, the excerpt removes this text from
+the values that are read. The excerpt also contains all swaps that may have moved its values.
 """
 
 from collections import defaultdict
@@ -42,7 +42,7 @@ class ValuePart(NamedTuple):
     writers: Sequence[Operation]
 
     def before(self, reader: Operation) -> Iterator[Operation]:
-        """Yield the writers that were called early enough for this reader."""
+        """Yield the writers that the reader can have seen: those that were called by the time it returned."""
         return takewhile(lambda each: each.call <= end(reader), self.writers)
 
 
@@ -50,11 +50,12 @@ class Origin(NamedTuple):
     """How a value was made. The head is a put or the empty string, and the tails were appended to it."""
 
     head: ValuePart
-    """If the value can be made in several ways, the head is the whole value, with all writes that may be in it."""
+    """The beginning of the value. If `is_ambiguous`, the whole value, with all writes that may be part of it."""
     tails: list[ValuePart]
     rest: str = ""
     """If the value cannot be made at all, this is the end of the value, from the position where no write fits."""
     is_ambiguous: bool = False
+    """Whether the written values can make this value in several ways."""
 
     @property
     def size(self) -> int:
@@ -113,7 +114,7 @@ def _origin(value: str, puts: Writes, appends: Writes) -> Origin:
 
 
 def needs_of(operation: Operation) -> dict[str, str]:
-    """Return the values that an operation must have found, if it took effect."""
+    """Return, by key, the values that an operation has read. For a cas that may have succeeded, its expected value."""
     return {operation.key: operation.expected or ""} if _may_match(operation) else reads_of(operation)
 
 
@@ -166,7 +167,10 @@ class Excerpt:
         return [each for each in reduced if each is not None] + self.swaps
 
     def own_part(self, reader: Operation, key: str, value: str) -> str | None:
-        """Return a value without the appends of others, or None if this read does not count."""
+        """Return the value that `reader` got, without the texts that operations outside the excerpt have appended.
+
+        Return None if the excerpt must leave out this read.
+        """
         if id(reader) not in self.readers:
             return None
         origin = self.sources.origin(key, value)
@@ -174,18 +178,19 @@ class Excerpt:
             return None
         text = origin.head.text
         for part in origin.tails:
-            are_own = {each in self for each in part.before(reader)}
-            if len(are_own) > 1:  # the writer may be inside or outside of the excerpt
+            is_inside = [writer in self for writer in part.before(reader)]
+            if any(is_inside) and not all(is_inside):  # the writer may be inside or outside of the excerpt
                 return None
-            if all(are_own):
+            if all(is_inside):
                 text += part.text
         return text
 
     def _reduced(self, operation: Operation) -> Operation | None:
-        """Return the operation without what depends on operations outside the excerpt. None leaves it out."""
+        """Remove the parts of an operation that depend on operations outside the excerpt. None if nothing is left."""
         if is_failed_cas(operation):
             writes = (write for write in self.sources.all_of(operation.key) if write.call <= end(operation))
-            return operation if all(write in self for write in writes) else None  # any of them may have made it fail
+            # Any of these writes may have made the cas fail, so the excerpt needs them all.
+            return operation if all(write in self for write in writes) else None
         needs = {key: self.own_part(operation, key, value) for key, value in needs_of(operation).items()}
         if operation.op == "txn":
             return replace(operation, reads=needs)

@@ -1,4 +1,8 @@
-"""Explain why a history is not strictly serializable: name the anomaly, and the operations that prove it."""
+"""Explain why a history is not strictly serializable: name the anomaly, and the operations that prove it.
+
+A *proof* is an `Excerpt` whose operations contradict each other. Looking for one can take very long. So its limit
+depends on the *work*: the number of steps that the checker needed to find that the history is wrong.
+"""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -17,11 +21,11 @@ from labs.support.text import counted
 from labs.traces.history import Operation
 
 FOR_PROOF: Final = 3
-"""The search for a small proof gets this many times the work of the verdict."""
+"""The search for a small proof may take `FOR_PROOF * work` steps."""
 FOR_ANSWER: Final = 24
-"""The search for the first wrong answer gets this many times the work of the verdict."""
+"""The search for the first wrong answer may take `FOR_ANSWER * work` steps."""
 SPARE_WORK: Final = 20_000
-"""Each of these searches also gets this many steps, so that a quick verdict has an explanation, too."""
+"""Both searches may take this many steps in addition. Otherwise they would give up too soon if `work` is small."""
 NO_PROOF: Final = "No small proof was found"
 
 
@@ -50,7 +54,11 @@ def misread(history: Sequence[Operation]) -> SerialAnomaly | None:
 
 
 def explain(history: Sequence[Operation], near: float, work: float) -> SerialAnomaly:
-    """Explain a history that is not strictly serializable. `near` comes from `NoOrder`, and `work` from the verdict."""
+    """Explain a history that is not strictly serializable.
+
+    `near` is the time in the history at which the checker noticed the contradiction. `work` is the number of steps that
+    the checker took until then.
+    """
     sources = Sources(history)
     for_proof = SPARE_WORK + FOR_PROOF * work
     if proof := small_proof(sources, history, near, Budget(for_proof)):
@@ -77,7 +85,7 @@ class Read(NamedTuple):
 
     @property
     def may_be_moved(self) -> bool:
-        """Whether a swap may have brought the value."""
+        """Whether a swap may have moved the value to this key from another key."""
         return self.key in self.proof.swapped
 
     @property
@@ -99,13 +107,18 @@ class Read(NamedTuple):
         return all(end(each) < write.call for each in self.origin.head.before(self.reader))
 
     def missed(self, write: Operation) -> bool:
-        """Return whether the write changes the key, and the value is certainly from before that."""
+        """Return whether `write` changes this key, and the reader certainly got a value from before that change."""
         tail = appends_of(write).get(self.key)
-        would_show = (tail not in self.value) if tail else (self.key in writes_of(write))
-        # If the write has read the same value, and nobody else writes it, then the value cannot have come back.
-        is_unique = self.only_put is not None and len(self.origin.head.writers) == 1
-        has_replaced = is_unique and reads_of(write).get(self.key) == self.value
-        return would_show and not self.may_be_moved and (has_replaced or self.was_put_before(write))
+        lacks_appended_text = bool(tail and tail not in self.value)
+        overwrites_key = not tail and self.key in writes_of(write)
+        if not (lacks_appended_text or overwrites_key) or self.may_be_moved:
+            return False
+        # `write` may be a txn that has read this same value. Then the value is older than `write`, unless a second
+        # put can have written the value again.
+        has_one_put = self.only_put is not None and len(self.origin.head.writers) == 1
+        if has_one_put and reads_of(write).get(self.key) == self.value:
+            return True
+        return self.was_put_before(write)
 
 
 def _reads(proof: Excerpt, reader: Operation) -> list[Read]:
@@ -117,20 +130,21 @@ def _reads(proof: Excerpt, reader: Operation) -> list[Read]:
 
 
 def _others(reads: list[Read]) -> list[Operation]:
-    """Return the operations of the proof, except the one with these reads."""
+    """Return the operations of the proof, except the reader. All `reads` belong to one reader."""
     return [each for each in reads[0].proof.operations if each is not reads[0].reader]
 
 
 def _named(proof: Excerpt) -> SerialAnomaly:
     """Name the anomaly. The result has all operations of the proof, whether its reason mentions them or not."""
     readers = [each for each in proof.operations if has_found_something(each)]
-    # The readers whose reads count come first, and among them the one that returned last.
+    # A proof uses only the reads of `proof.readers`, so put those first. Within each group, the latest answer is first.
     readers.sort(key=lambda each: (id(each) in proof.readers, end(each)), reverse=True)
     all_reads = [_reads(proof, reader) for reader in readers]
     all_reads = [reads for reads in all_reads if reads]
     for rule in (_impossible_values, _fractured_reads, _copied_values, _mixed_writes, _missed_updates, _stale_reads):
         for reads in all_reads:
-            for anomaly in rule(reads):
+            anomaly = next(rule(reads), None)
+            if anomaly is not None:
                 operations = {id(each): each for each in (*anomaly.operations, *proof.operations)}
                 return anomaly._replace(operations=tuple(operations.values()))
     return _broken_order(proof, readers[0])
@@ -150,6 +164,7 @@ def _broken_order(proof: Excerpt, answer: Operation) -> SerialAnomaly:
 
 
 def _impossible_values(reads: list[Read]) -> Iterator[SerialAnomaly]:
+    """Find values that the writes cannot make: a part has no writer, is a piece of an append, or occurs twice."""
     for proof, reader, key, _, origin in reads:
         if is_list(origin.rest):
             item = origin.rest[: origin.rest.index(END_OF_ITEM) + 1]
@@ -173,6 +188,7 @@ def _impossible_values(reads: list[Read]) -> Iterator[SerialAnomaly]:
 
 
 def _fractured_reads(reads: list[Read]) -> Iterator[SerialAnomaly]:
+    """Find a write that the reader saw in one key, but missed in another."""
     for write in _others(reads):
         new = next((read for read in reads if read.saw(write)), None)
         old = next((read for read in reads if read is not new and read.missed(write)), None)
@@ -183,6 +199,7 @@ def _fractured_reads(reads: list[Read]) -> Iterator[SerialAnomaly]:
 
 
 def _copied_values(reads: list[Read]) -> Iterator[SerialAnomaly]:
+    """Find a value that was written to only one key, but that the reader found in two."""
     for write in _others(reads):
         times = Counter(writes_of(write).values())
         first_reads: dict[str, Read] = {}
@@ -197,19 +214,22 @@ def _copied_values(reads: list[Read]) -> Iterator[SerialAnomaly]:
 
 
 def _mixed_writes(reads: list[Read]) -> Iterator[SerialAnomaly]:
-    def kept(write: Operation, rival: Operation) -> list[str]:
-        """Return the keys that both have written, and in which the reader found the value of `write`."""
-        keys = writes_of(rival)
-        return [read.key for read in reads if read.only_put is write and read.key in keys and not read.may_be_moved]
+    """Find two writes of the same keys, where the reader got some keys from one write and some from the other."""
+
+    def keys_won(winner: Operation, loser: Operation) -> list[str]:
+        """Return the keys that both have written, and in which the reader found the value of `winner`."""
+        keys = writes_of(loser)
+        return [read.key for read in reads if read.only_put is winner and read.key in keys and not read.may_be_moved]
 
     for write, rival in combinations(_others(reads), 2):
-        keys = kept(rival, write)
-        if keys and kept(write, rival):
+        keys = keys_won(winner=rival, loser=write)
+        if keys and keys_won(winner=write, loser=rival):
             reason = f"that mixes {describe(write)} with {describe(rival)}. The later one overwrites both keys"
             yield SerialAnomaly("fractured read", keys[0], (reads[0].reader, write, rival), reason)
 
 
 def _missed_updates(reads: list[Read]) -> Iterator[SerialAnomaly]:
+    """Find two transactions that have each missed a write of the other."""
     proof, reader = reads[0].proof, reads[0].reader
     for other in _others(reads):
         missed_by_reader = [read.key for read in reads if read.missed(other)]
@@ -225,6 +245,7 @@ def _missed_updates(reads: list[Read]) -> Iterator[SerialAnomaly]:
 
 
 def _stale_reads(reads: list[Read]) -> Iterator[SerialAnomaly]:
+    """Find a write that the reader missed, although the write had returned before the reader was called."""
     for read in reads:
         for write in read.proof.operations:
             if end(write) < read.reader.call and read.missed(write):

@@ -1,12 +1,15 @@
 """Find out which steps must come before which others, so that the search has few choices left.
 
+A step is one operation of the history (see `SerialStep`). Three rules give the edges of a graph of steps:
+
 1. A step that ends before another one is called comes first.
 2. The only writer of a value comes before its readers.
 3. Let A and B write the same key. If A comes before B, or before a reader of B's value, then A and the readers of A's
    value all come before B. This rule does not hold for keys that are swapped.
 
-A cycle proves that there is no legal order. Rule 1 needs no edges: a step inherits the latest call of the steps before
-it, and the earliest end of those after it. So only steps that overlap in time are ever compared.
+A cycle proves that there is no legal order. The edges of rule 1 are not stored, because the times show them. For this,
+the times are narrowed: a step cannot begin before the steps that it follows, and cannot end after the steps that follow
+it. So only steps that overlap in time are ever compared.
 """
 
 import math
@@ -17,7 +20,7 @@ from typing import Final, NamedTuple
 from labs.linearizability.transactions.serial_steps import NoOrder, Pool, SerialStep
 
 ROUNDS: Final = 6
-"""How often rule 3 is applied at most. Each round finds fewer edges, and the search is right without them."""
+"""How often rule 3 is applied at most. Later rounds find fewer edges, and a missing edge only slows the search."""
 
 Ancestors = dict[SerialStep, set[SerialStep]]
 
@@ -31,7 +34,7 @@ class Write(NamedTuple):
 
 
 def constrain(steps: Sequence[SerialStep], pools: Iterable[Pool]) -> None:
-    """Fill in `follows`, and narrow the times of the steps. Raises `NoOrder`."""
+    """Apply the three rules: fill in each step's `follows`, and narrow its `call` and `end`. Raises `NoOrder`."""
     traced = [pool for pool in dict.fromkeys(pools) if pool.is_traced]
     for pool in traced:
         for version in pool.versions.values():
@@ -75,7 +78,7 @@ def _propagate(steps: Sequence[SerialStep]) -> Ancestors:
 
 
 def _rivals(pool: Pool) -> Iterator[tuple[Write, Write]]:
-    """Yield the pairs of writes that overlap in time, counting their readers."""
+    """Yield the pairs of writes that overlap in time. Here a write lasts until its last reader has ended."""
     active: list[tuple[float, Write]] = []  # earlier writes, each with the last end of its steps
     answered = [step for step in pool.writers if step.end < math.inf]
     for step in sorted(answered, key=lambda step: step.call):
@@ -91,7 +94,7 @@ def _rivals(pool: Pool) -> Iterator[tuple[Write, Write]]:
 
 
 def _order(first: Write, second: Write, ancestors: Ancestors) -> bool:
-    """Apply rule 3. Return whether `first` is known to come before `second`."""
+    """If `first` is known to come before `second`, add the edges of rule 3 and return True. Raises `NoOrder`."""
     early, late = first.writer, second.writer
     if not any(early.end < step.call or early in ancestors[step] for step in second.steps):
         return False

@@ -17,9 +17,9 @@ from labs.traces.history import Operation
 SMALL: Final = 9
 """A proof is small if it has at most this many operations, apart from swaps."""
 SOON: Final = 15
-"""The first wrong answer is usually the one at which the search was stuck, or else one of this many after it."""
+"""The first wrong answer is usually the answer at which the search was stuck, or at most this many answers later."""
 RIVALS: Final = 3
-"""At most this many other answers are suspected before the one that revealed the mistake."""
+"""The answer that reveals a mistake need not be the wrong one. So up to this many overlapping reads are tried first."""
 
 
 def _has_order(history: Sequence[Operation], work: Budget) -> bool | None:
@@ -74,13 +74,15 @@ def small_proof(sources: Sources, history: Sequence[Operation], near: float, wor
             fewer = proof[:start] + proof[start + size :]
             if has_order(fewer) is False:
                 proof = fewer
-        if len(proof) > SMALL * size:  # each part that is left has an operation that is needed
+        # Each remaining group of `size` operations contains one that the proof needs. With more than `SMALL` groups,
+        # the proof cannot become small.
+        if len(proof) > SMALL * size:
             return None
     return Excerpt(sources, proof, readers)
 
 
 def _pay_for(sources: Sources, readers: Iterable[Operation], work: Budget) -> bool:
-    """Count the work of looking at all writers of these reads. Return False as soon as it is too much."""
+    """Subtract from `work` the cost of looking at all writers of these reads. Return False if `work` runs out."""
     for reader in readers:
         for key, value in needs_of(reader).items():
             work.left -= sources.origin(key, value).size / LOOKS_PER_STEP
@@ -90,7 +92,10 @@ def _pay_for(sources: Sources, readers: Iterable[Operation], work: Budget) -> bo
 
 
 def _with_writers(sources: Sources, readers: list[Operation]) -> list[Operation]:
-    """Add the writers of the values that were read. Too many writers of one value cannot be in a small proof."""
+    """Return the readers, and the operations that may have written the values which they read.
+
+    If `SMALL` or more operations may have written a text, they are not added, because no small proof can hold them all.
+    """
     operations = {id(each): each for each in readers}
     for reader in readers:
         for key, value in needs_of(reader).items():
@@ -103,13 +108,16 @@ def _with_writers(sources: Sources, readers: list[Operation]) -> list[Operation]
 
 
 def first_wrong_answer(history: Sequence[Operation], near: float, work: Budget) -> Operation | None:
-    """Find the first time at which the history has no order. Return an answer without which it still has one.
+    """Find the earliest time at which no order explains the history so far. Return the answer that is to blame.
+
+    An answer is to blame if, without it, an order explains the history up to that time.
 
     The wrong answer may have come before that time. For example, a transfer that has not returned yet may have
     overwritten any values. So an earlier wrong answer may only show when the transfer returns with a correct answer.
     Return None if the work is used up.
     """
     answers = sorted(filter(has_found_something, history), key=end)
+    # This is a binary search, which first tries the answers around the time `near`.
     low, high = 0, len(answers) - 1
     likely = bisect_left(answers, near, key=end)
     while low < high:

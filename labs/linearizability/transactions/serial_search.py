@@ -1,6 +1,7 @@
 """Search for an order of operations on several keys that explains all answers.
 
-The search places one step after the other, and takes steps back when it is stuck. It rarely has a choice:
+A step is one operation (see `SerialStep`). The search *places* one step after the other at the end of the order, and
+takes steps back when it is stuck. It rarely has a choice:
 
 * A step waits for the steps that `serial_graph` has put before it.
 * The last copy of a value is never overwritten while a step still has to read it.
@@ -21,7 +22,7 @@ from labs.linearizability.transactions.serial_steps import NoOrder, Pool, Serial
 from labs.traces.history import Operation
 
 LOOKS_PER_STEP: Final = 50
-"""Looking at this many steps of the window takes about as long as placing one."""
+"""Looking at this many candidates for the next step takes about as long as placing one step."""
 
 
 class KeyValues:
@@ -38,6 +39,7 @@ class KeyValues:
         self.supply = Counter({each: len(each.writers) for each in versions})
         """The number of copies of each value that are in the store, or will still be written."""
         self.hash = 0
+        """A hash of `values`. Each pair of a key and a value has a random code, and the codes are combined by XOR."""
         random = Random(0)
         self._codes: defaultdict[tuple[str, str | None], int] = defaultdict(lambda: random.getrandbits(128))
 
@@ -69,7 +71,8 @@ class KeyValues:
         if new is None:
             return False
         self._set({key: value if self._is_wanted(key, value) else None for key, value in new.items()})
-        return all(self.supply[each] or not self.demand[each] for each in lost)
+        # It is a dead end if the step has overwritten the last copy of a value that must still be read.
+        return all(self.supply[each] != 0 or self.demand[each] == 0 for each in lost)
 
     def take_back(self) -> None:
         """Undo the last step."""
@@ -78,7 +81,10 @@ class KeyValues:
         self._set(old)
 
     def _count(self, step: SerialStep, old: Mapping[str, str | None], change: int) -> list[Version]:
-        """Update demand and supply. Return the values that the step overwrites."""
+        """Update `demand` and `supply`. Return the values that the step overwrites.
+
+        `change` is -1 when the step is placed, and 1 when it is taken back.
+        """
         for key, value in step.reads.items():
             self.demand[self.pools[key].versions[value]] += change
         if step.operation.op == "swap":  # it only moves values
@@ -185,10 +191,12 @@ def require_order(operations: Sequence[Operation], budget: Budget, work: Budget)
 
 
 def _choices(window: Sequence[SerialStep], store: KeyValues, work: Budget) -> list[SerialStep]:
-    """Return steps to try next. If the order can be completed at all, then it can with one of these first.
+    """Return the steps to try next. If the order can be completed at all, one of these steps can come next.
 
-    In any legal order, take the first step that is in `chosen`. It conflicts with no step before it, because those
-    would be in `chosen`, too. So it can be moved to the front.
+    The list `chosen` begins with the step that ends first. For each step in the list, add a step that it waits for, or
+    else all steps that conflict with it. To see why these are enough, take any legal order, and in it the first step
+    that is in `chosen`. No earlier step conflicts with it, or that step would be in `chosen`, too. So it can be moved
+    to the front.
     """
     work.left -= len(window) / LOOKS_PER_STEP
     for step in window:
@@ -208,6 +216,7 @@ def _choices(window: Sequence[SerialStep], store: KeyValues, work: Budget) -> li
 
 
 def _conflict(one: SerialStep, other: SerialStep) -> bool:
+    """Return whether one of the steps writes a key that the other reads or writes."""
     written = one.writes.keys()
     return not (
         written.isdisjoint(other.writes)

@@ -1,6 +1,8 @@
 """Reduce a history with transactions to steps that read and write whole values.
 
-Values that nobody reads are all alike, and are replaced by None. An append becomes a read and a write if an answer
+If nobody reads a value, its content does not matter, so it is replaced by None.
+
+An append becomes a read and a write if an answer
 shows what it was appended to: if a client got "1;2;", then Append("2;") read "1;" and wrote "1;2;".
 """
 
@@ -56,9 +58,12 @@ class Pool:
     versions: defaultdict[str, Version] = field(default_factory=lambda: defaultdict(Version))
     writers: list[SerialStep] = field(default_factory=list)
     is_traced: bool = True
-    """Whether `versions` knows all readers and writers. It does not after a cas, or after appends that look alike."""
+    """Whether `versions` has all readers and writers of each value.
+
+    False if the pool has a cas, or if a value that was read can come from its writes in several ways.
+    """
     wanted: list[str] = field(default_factory=list)
-    """In a pool that is not traced: all values that are read or compared, sorted."""
+    """All values that are read, or that a cas expects, in sorted order. Only filled if `is_traced` is false."""
 
     def may_be_read(self, value: str) -> bool:
         """Return whether a wanted value begins with `value`."""
@@ -156,7 +161,11 @@ def _trace_appends(pool: Pool, pools: dict[str, Pool]) -> bool:
 def _origins(
     pool: Pool, appends: Mapping[str, list[tuple[SerialStep, str]]]
 ) -> dict[tuple[SerialStep, str], tuple[str, str]] | None:
-    """Return the values before and after each append that was seen, or None if a value has several origins."""
+    """For each append that a reader saw, return the value before it and the value after it.
+
+    An append is given by its step and its key. `appends` has the appends of the pool, by the text that they append.
+    Return None if the writes can make a value in several ways.
+    """
     keys = set(pool.keys)
     # The first step writes all keys, and a pool may have many. `&` is fast anyway: it loops over the smaller set.
     put_values = {step.writes[key] for step in pool.writers for key in step.writes.keys() & keys}
@@ -176,7 +185,8 @@ def _origins(
         if len(origins) > 1 or (origins and value in put_values):
             return None
         for old, append in origins:
-            traced.setdefault(append, (old, value))  # a second value from the same append is left without a writer
+            # An append makes only one value. A second value gets no writer, so `constrain` will raise `NoOrder`.
+            traced.setdefault(append, (old, value))
             if old not in known:
                 known.add(old)
                 values.append(old)
@@ -193,5 +203,5 @@ def _link_writes(step: SerialStep, pools: dict[str, Pool]) -> None:
 
 
 def _matters(step: SerialStep) -> bool:
-    """An operation without an answer can be left out if nobody saw its effect."""
+    """Return whether the search needs this step. It can leave out an unanswered step whose effect nobody saw."""
     return step.end < math.inf or step.is_computed or any(value is not None for value in step.writes.values())
