@@ -6,7 +6,7 @@ Real processes and the simulation write the same file format, so every tool that
 * `events`: The file format: a header, then one event per line.
 * `findings`: Why a run has failed, as a value.
 * `recorder`: Collects the events of a run, passes them on to subscribers, and writes the file.
-* `saved_calls`: The requests of a test, for a lab's own check of histories.
+* `saved_calls`: Saves the requests of a test, for labs that check histories with a function of their own.
 * `history`: The clients' operations and their results. The linearizability check reads it.
 * `bodies`: Converts messages to JSON for the trace, and cuts long ones.
 * `causality`: Finds which events can have influenced which others.

@@ -26,7 +26,7 @@ def body_of(encoded: bytes | msgspec.Raw) -> Any:
     raw = memoryview(encoded)
     if len(raw) <= LARGE:
         return _small_body(bytes(raw))
-    if bytes(raw[:1]) == LONG_ARRAY:  # its parts could need too much memory
+    if bytes(raw[:1]) == LONG_ARRAY:  # an array with so many items could need too much memory
         return _left_out(raw)
     try:
         parts = _parts.decode(raw)
@@ -68,7 +68,8 @@ class _Cutter:
         self._room = BODY_CHARACTERS
 
     def cut(self, value: Any) -> Any:
-        if isinstance(value, msgspec.Raw):  # decoded only now, because all parts together could fill our memory
+        # The parts of a large body are decoded one by one, because all of them together could fill our memory.
+        if isinstance(value, msgspec.Raw):
             value = _left_out(value) if len(memoryview(value)) > LARGE else _decoded(value)
         self._room -= COST_OF_VALUE
         match value:

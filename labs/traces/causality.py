@@ -39,8 +39,8 @@ def lane(event: Event) -> str:
 def predecessors(events: Sequence[Event], harness_in_order: bool = False) -> list[list[int]]:
     """For each event, return the indexes of the events that came directly before it.
 
-    One is the previous event on the same lane. When a message arrives, the other is the event that sent it. If
-    `harness_in_order` is true, the harness has a single lane, like a server.
+    There are at most two: the previous event on the same lane and, if the event receives a message, the event that sent
+    the message. If `harness_in_order` is true, the harness has a single lane, like a server.
     """
     all_before: list[list[int]] = []
     last_on_lane: dict[str, int] = {}
@@ -70,16 +70,17 @@ def past(events: Sequence[Event], place: int) -> set[int]:
 def future(events: Sequence[Event], place: int) -> set[int]:
     """Return the indexes of this event and of all events that it may have influenced."""
     after: list[list[int]] = [[] for _ in events]
-    for later, earlier in enumerate(predecessors(events)):
-        for each in earlier:
-            after[each].append(later)
+    for index, earlier_indexes in enumerate(predecessors(events)):
+        for earlier_index in earlier_indexes:
+            after[earlier_index].append(index)
     return _reached(place, after)
 
 
-def _reached(start: int, steps: Sequence[Iterable[int]]) -> set[int]:
+def _reached(start: int, neighbours: Sequence[Iterable[int]]) -> set[int]:
+    """Return all nodes of a graph that can be reached from `start`. `neighbours[n]` lists the nodes that n leads to."""
     seen, todo = {start}, [start]
     while todo:
-        for each in steps[todo.pop()]:
+        for each in neighbours[todo.pop()]:
             if each not in seen:
                 seen.add(each)
                 todo.append(each)

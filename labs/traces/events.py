@@ -24,13 +24,13 @@ HARNESS: Final = "the harness"
 """The `src` of calls that the test makes itself. Faults do not affect these calls. No server can have this name."""
 
 EPISODE_BEGINS: Final = "the episode begins at"
-"""The first words of the note that directly follows the request or reply that a sweep has stopped."""
+"""When a sweep stops a request or a reply, the next event is a note that begins with these words."""
 MESSAGES_GO_ON: Final = "the stopped messages go on"
 """The note at the end of an episode's fault."""
 
 Kind = Literal[
     # A process. `src` is its name.
-    "start",  # The process begins. `text` is its role. The first `body` has the shapes of the messages.
+    "start",  # The process begins. `text` is its role. The run's first start has the messages' shapes in `body`.
     "serve",  # The process now listens, and its socket file exists.
     "kill",  # The harness killed the process with SIGKILL.
     "crash",  # The process ended by itself. `text` is the reason.
@@ -58,7 +58,7 @@ Kind = Literal[
     "answer",  # `body` is the result.
     # Texts.
     "log",  # `src` wrote this line to its log.
-    "note",  # The harness wrote this remark. If there is a `src`, a goroutine of this server comes late to a Lock.
+    "note",  # The harness wrote this remark. With a `src`, it says that a goroutine there is delayed at a Lock.
     "verdict",  # The run ended. `text` is the failure message, and `body` is a `RunVerdict`.
 ]
 
@@ -81,7 +81,7 @@ class Subject(msgspec.Struct, frozen=True, omit_defaults=True):
     asked: str = ""
     """The clerk or server whose latest answer to the test is wrong or missing."""
     request: str = ""
-    """The name of the test's request to it. Empty for a Get, Put or Append of a clerk."""
+    """The name of the request that the test sent to `asked`. Empty for a Get, Put or Append of a clerk."""
     key: str = ""
     shard: int | None = None
     instance: int | None = None
@@ -89,7 +89,7 @@ class Subject(msgspec.Struct, frozen=True, omit_defaults=True):
     servers: tuple[str, ...] = ()
     """Other servers that the failure names."""
     values: tuple[str, ...] = ()
-    """The texts in dispute."""
+    """The values that the failure is about, such as a wrong result and the expected one."""
     sent: float | None = None
     """The time at which the test sent the failing request. None if that was its latest request to `asked`."""
     rules: tuple[str, ...] = ()
@@ -115,7 +115,7 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     """What the failure is about, as far as the test has stated it."""
     symptom: Symptom = ""
     catches: str | None = None
-    """The hint that fits this failure. None in traces of earlier releases, which have only `Header.catches`."""
+    """A hint on which mistakes cause this failure. None in traces of earlier releases: see `Header.catches` there."""
 
 
 class Event(msgspec.Struct, omit_defaults=True):

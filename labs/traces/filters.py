@@ -18,7 +18,7 @@ KINDS: Final[dict[str, tuple[Kind, ...]]] = {
 PASSED_ON: Final[tuple[Kind, ...]] = ("arrive", "return")
 """These events only report that a message has arrived. The option `brief` leaves them out."""
 FIELDS: Final = {"key": "key", "seq": "seq", "view": "viewnum", "config": "num"}
-"""Some options look for a value in a message. For each of them, the name of the message's field."""
+"""The options that look for a value in a message, each with the field of the message that holds this value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,7 +110,8 @@ def _identity(event: Event) -> tuple[bool, int]:
 def _has_field(fields: list[tuple[str | None, Any]], name: str, wanted: Any, is_official: bool) -> bool:
     """Whether a field with this name has this value.
 
-    A solution may call the field otherwise. So if one of its messages has no such field, search all fields.
+    `is_official` says whether the harness defines the names of the fields. In a solution's own messages, the field may
+    have another name. So if such a message has no field with this name, look for the value in all its fields.
     """
     values = [value for field, value in fields if field == name]
     names_are_fixed = is_official and any(field is not None for field, _ in fields)

@@ -7,7 +7,7 @@ import msgspec
 from labs.traces.events import Subject, Symptom
 
 Cause = Literal["", "not loaded", "not built", "no start", "crash"]
-"""Why the test's own scenario says nothing about the solution. Empty if it does.
+"""Why a test failed, if the reason lies outside of the scenario that it is meant to check. Otherwise empty.
 
 - not loaded: the submission's package could not be imported, or its build has failed.
 - not built: the machine could not carry out the build, for example because it lacks a compiler.
@@ -52,7 +52,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     frames: tuple[Frame, ...] = ()
     """The lines of tests and their helpers in the traceback."""
     episode: Hint | None = None
-    """The hint of a sweep's episode, if its situation had arisen before the failure."""
+    """In a sweep, the hint of the episode. None if the run failed before the episode's situation had arisen."""
 
     @property
     def signature(self) -> tuple[str, str]:

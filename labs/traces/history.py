@@ -124,12 +124,15 @@ class History:
         self.on_event(number, operation)
 
     def stamp(self, now: float) -> float:
-        """Return the time of an event that happens now."""
+        """Return the time to record for a new event: `now`, or slightly more, so that it is later than all others."""
         self._latest = now if now > self._latest else math.nextafter(self._latest, math.inf)
         return self._latest
 
     def write(self, path: Path) -> None:
-        """Save the history as JSON lines, unless it is longer than `LONGEST`. A part of it could not be checked."""
+        """Save the history as JSON lines, or save nothing if it is longer than `LONGEST`.
+
+        Saving only a part would be useless, because an incomplete history cannot be checked.
+        """
         encoder = msgspec.json.Encoder()
         lines: list[bytes] = []
         size = 0

@@ -1,4 +1,8 @@
-"""Give the messages of a trace the names of their fields, and decode the MessagePack inside them."""
+"""Give the messages of a trace the names of their fields, and decode the MessagePack inside them.
+
+Messages are sent as arrays, without names. A `Shape` has the names and types of the fields of one class. A *record* is
+an object of such a class: a whole message, or a value inside of one.
+"""
 
 import io
 from collections.abc import Iterable, Iterator, Sequence
@@ -18,9 +22,12 @@ from labs.traces.wording import NamedEvent, NamedMessage, is_below
 DEEPEST: Final = 20
 """Values that are nested more deeply stay as they are."""
 MOST_STEPS: Final = 20_000
-"""Naming one message ends after this many steps. A solution chooses the shapes, so they could take forever."""
+"""Naming one message ends after this many steps. With a solution's shapes, it could otherwise take forever."""
 FEWEST_FIELDS: Final = 3
-"""A record without a tag is recognised by the types of its fields only if it has this many, and one is a text."""
+"""A record whose class is unknown is recognised by the types of its fields only if it has at least this many.
+
+One of the fields must also be a text.
+"""
 _SIMPLE: Final = {"int": int, "str": str, "bool": bool, "none": type(None)}
 _ARRAYS: Final = (*range(0x90, 0xA0), 0xDC, 0xDD)
 """The first bytes of an array in MessagePack: fixarray, array 16 and array 32."""
@@ -31,7 +38,7 @@ _MAPS: Final = (*range(0x80, 0x90), 0xDE, 0xDF)
 def named(events: Iterable[Event], course: Course | None = None) -> Iterator[Event]:
     """Yield the events, and each request and reply as a `NamedEvent`.
 
-    Traces of earlier releases have no shapes. They get those of `common.protocol`, and of the messages of `course`.
+    Traces of earlier releases have no shapes. For them, use the shapes of `common.protocol` and of `course`.
     """
     namer = None
     clerks = {HARNESS}
@@ -53,9 +60,10 @@ def named(events: Iterable[Event], course: Course | None = None) -> Iterator[Eve
 
 
 def named_run(events: Iterable[Event], course: Course | None = None) -> list[Event]:
-    """Return all events of a run with their names. This also finds the layer below in a trace without shapes.
+    """Like `named`, but for a whole run. Also guess `NamedEvent.below` if the shapes do not give it.
 
-    There, a request belongs to that layer if servers of several roles send it, each only to others of its own role.
+    `below` marks the messages of the layer below the lab, such as Paxos below a sharded store. The guess is that a
+    request belongs to that layer if servers of several roles send it, each only to servers of its own role.
     """
     named_events = list(named(events, course))
     if any(map(is_below, named_events)):
@@ -97,7 +105,7 @@ class _Namer:
         self._steps = 0
 
     def content(self, event: Event) -> Any:
-        """Return the body of a message, with all names that are certain."""
+        """Return the body of a message, in which each record that is clearly recognised is a `NamedMessage`."""
         if event.body is None:
             return None
         key = event.kind, event.method, msgspec.json.encode(event.body)
@@ -164,12 +172,17 @@ class _Namer:
         declared = list(shape.fields.items())
         for place, value in enumerate(values):
             name, type_ = declared[place]
-            is_the_rest = _is_cut(value) and value.endswith(" more)")  # it stands for this field and all others
+            # A note such as "… (3 more)" stands for all remaining fields, so it does not get this field's name.
+            is_the_rest = _is_cut(value) and value.endswith(" more)")
             fields[place if is_the_rest else name] = self._as(value, type_, depth)
         return NamedMessage(shape.name, fields)
 
     def _any(self, value: Any, depth: int, was_encoded: bool = False) -> Any:
-        """Name a value of unknown type. Records are recognised by their tag, or in decoded bytes by their fields."""
+        """Add names to a value of unknown type. A record in it is recognised by its tag (see `Shape.tag`).
+
+        `was_encoded` says that the value was decoded from bytes inside a message. In that case, a record can also be
+        recognised by the number and the types of its fields.
+        """
         match value:
             case _ if depth > DEEPEST or self._steps > MOST_STEPS:
                 return value
@@ -208,7 +221,10 @@ def _is_cut(value: Any) -> bool:
 
 
 def kept_bytes(digits: str) -> bytes:
-    """Return the bytes of hex digits, which may be cut at "…". Empty for other text: any map can have the key "hex"."""
+    """Convert the digits of a body's {"hex": digits} to bytes. If the trace has cut them, stop at the "…".
+
+    Return no bytes if the text is not hex digits. That can happen, because a solution's own map may have the key "hex".
+    """
     kept = digits.partition("…")[0]
     try:
         return bytes.fromhex(kept[: len(kept) // 2 * 2])

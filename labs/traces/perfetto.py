@@ -1,16 +1,17 @@
 """Export a trace for Perfetto (ui.perfetto.dev) and chrome://tracing, as Chrome's trace events in JSON.
 
 In Perfetto, each server, each client and the network is a process. The first thread of a process shows its lifetime,
-its log and its operations. The other threads show the calls that the process made or answered, with one slice for each
-call. Slices on one thread must not overlap, so there are as many threads as needed. A fault is shown as an
-instant event of the network. Times are in microseconds.
+its log and its operations. The other threads show the calls that the process made or answered, with one slice (a bar on
+the time line) for each call. Slices on one thread must not overlap, so there are as many threads as needed. A fault is
+shown as an instant event of the network. Times are in microseconds.
 
 The field "ph" gives the type of an item: "X" is a slice, "i" an instant event, and "M" a name or other metadata. "s"
 and "f" are the start and the finish of an arrow. "b" and "e" are the beginning and the end of an operation.
 
-Perfetto's arrows connect whole slices, and leave the slice that starts first. A call starts before its answer, so a
-reply to the call's own slice would point backwards. Instead, the caller gets a tiny slice for sending the request, and
-another for receiving the reply. The arrows lead from the first to the answer, and from there to the second.
+Perfetto's arrows connect whole slices, and leave the slice that starts first. The caller's slice starts before the
+slice of the server that answers. So between these two, the arrow for the reply would point the wrong way. Instead, the
+caller gets a tiny slice for sending the request, and another for receiving the reply. One arrow leads from the first
+tiny slice to the server's slice, and another from there to the second tiny slice.
 """
 
 from collections.abc import Iterator, Sequence

@@ -51,14 +51,15 @@ class TraceOptions:
     shiviz: Path | None = None
     perfetto: Path | None = None
     course: Course | None = None
-    """A trace of an earlier release has no shapes. The fields of its messages get their names from this course."""
+    """The course whose message classes give the names of fields, if the trace is too old to contain these names."""
 
 
 def run(options: TraceOptions) -> int:
     """Print or export a trace. Return the exit status. Raises `BadUsage`."""
     try:
         return _run(options)
-    except BrokenPipeError:  # such as `lab trace … | head`; without `discard`, Python would report an error at its exit
+    except BrokenPipeError:
+        # The reader has gone, as in `lab trace … | head`. Without `discard`, Python would report an error at its exit.
         discard(sys.stdout.fileno())
         return PASSED
 
@@ -178,7 +179,7 @@ def _print(console: Console, events: Iterable[Event], known: list[Event]) -> Non
         text = line(event, width, number_width)
         if console.is_terminal:
             console.print(Text(text, STYLES.get(event.kind, "")))
-        else:  # 15 times faster
+        else:  # without colours, a plain write is enough, and it is 15 times faster
             console.file.write(f"{text}\n")
         if not known:  # the trace is being followed, so show each event at once
             console.file.flush()

@@ -29,7 +29,7 @@ START: Final = Limit(100_000, 12 * 1024**2)
 END: Final = Limit(20_000, 4 * 1024**2)
 """This much of the end of a trace is always kept."""
 MANY: Final = 10_000
-"""This many new events are written at once, without waiting for the next `flush`."""
+"""When this many events are waiting to be written, the recorder calls `flush` itself."""
 
 
 LEFT_OUT: Final = "events were left out here"
@@ -55,6 +55,7 @@ class Recorder:
         self._start = Limit(0, 0)
         """The size of the beginning that is written so far."""
         self._end: deque[bytes] = deque()
+        """The latest lines that did not fit into the beginning. `close` writes them."""
         self._end_bytes = 0
         self._left_out = 0
         self._latest = 0.0
@@ -79,7 +80,10 @@ class Recorder:
         return next(self._numbers)
 
     def flush(self, until: float = math.inf) -> None:
-        """Write the events up to the time `until`, sorted by time. Older events that are added later get a new time."""
+        """Write the events up to the time `until`, sorted by time.
+
+        The file must stay sorted. So if an event is older than the last one written, it gets the time of that one.
+        """
         if self.file is None:
             return
         if self._out is None:

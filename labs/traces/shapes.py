@@ -17,7 +17,7 @@ from msgspec import inspect
 from common.wire import Request, reply_type
 
 MOST: Final = 200_000
-"""A description with more bytes is not used."""
+"""The maximum size of all shapes together, in bytes of JSON. A larger description is ignored."""
 _LIBRARIES: Final = frozenset((*sys.stdlib_module_names, "msgspec", "msgpack", "labs"))
 _SIMPLE: Final = {inspect.IntType: "int", inspect.StrType: "str", inspect.BoolType: "bool", inspect.NoneType: "none"}
 
@@ -33,15 +33,15 @@ class Shape(msgspec.Struct, omit_defaults=True):
     fields: dict[str, Any] = {}
     """The type of each field, in order."""
     tag: str | int | None = None
-    """The array begins with this value, before the fields."""
+    """A value that identifies the class. The array begins with it, before the fields. None if the class has no tag."""
     reply: Any = None
-    """The type of a request's reply. None for other records."""
+    """The type of a request's reply. None if the class is not a request."""
     below: bool = False
     """Whether this is a request of a package that the lab builds on."""
 
 
 def shapes_in(modules: Iterable[ModuleType], package: str = "") -> list[Shape]:
-    """Describe the records of these modules, and of the modules that they use. `package` is the lab's own package."""
+    """Describe the structs of these modules, and of the modules that they use. `package` is the lab's own package."""
     describer = _Describer(package)
     for record in _records(modules):
         with suppress(Exception):  # the annotations of a solution can be anything, and no run may fail because of that
@@ -51,7 +51,7 @@ def shapes_in(modules: Iterable[ModuleType], package: str = "") -> list[Shape]:
 
 @lru_cache(maxsize=4)
 def shapes_of_solution(roles: ModuleType) -> list[Shape]:
-    """Describe the records of a solution. `roles` is its module of roles."""
+    """Describe the structs of a solution. `roles` is the solution's module that says how to start each role."""
     return shapes_in([roles], roles.__name__.rpartition(".")[0])
 
 

@@ -33,7 +33,7 @@ from labs.traces.state_table import (
 from labs.traces.wording import NamedEvent, NamedMessage, content
 
 REMEMBERED: Final = 10_000
-"""At most this many calls wait for their replies. The cache of named bodies is emptied after as many events."""
+"""Limits memory: `TableFeed` keeps at most this many open calls, and empties its cache after this many events."""
 _STATES: Final = {"kill": "dead", "crash": "dead", "pause": "paused", "resume": None, "start": None}
 """For each kind of event about a process, the new text in the column `PROCESS`."""
 
@@ -48,7 +48,7 @@ class CellChange(NamedTuple):
 
 
 class Role(NamedTuple):
-    """From this event on, a server's line has this label."""
+    """A new label for a server's line in the sequence diagram. It holds from the event with the index `event` on."""
 
     event: int
     server: str
@@ -93,7 +93,7 @@ def fields_of(value: Any) -> Any:
 
 
 class TableFeed:
-    """Passes events and answers to a table. If the lab's code raises an exception, the table shows only that."""
+    """Passes events and answers to a table. If the lab's table raises an exception, the error replaces it."""
 
     def __init__(
         self, make: Callable[[], StateTable], course: Course | None = None, subject: Subject = NO_SUBJECT
@@ -115,6 +115,10 @@ class TableFeed:
 
     @contextmanager
     def _guard(self) -> Iterator[None]:
+        """Catch any exception in the block, describe it in `problem`, and go on with an empty table.
+
+        After an exception, the caller continues below its `with` block.
+        """
         try:
             yield
         except Exception as error:
@@ -125,10 +129,10 @@ class TableFeed:
             self.table = StateTable()
 
     def _name_all(self) -> Iterator[Event]:
-        """Name each event that is put into `_unnamed`.
+        """Yield events with the names of their fields. Before each `next`, put one event into `_unnamed`.
 
-        `named` caches all bodies that it has seen. So it is started again after `REMEMBERED` events, and then first
-        gets the `start` event with the shapes.
+        The generator `named` caches all bodies that it has seen. To free this memory, a new generator is started after
+        `REMEMBERED` events. Each new one first gets the `start` event in `_shapes`, which describes the messages.
         """
         while True:
             self._unnamed += self._shapes
@@ -258,7 +262,10 @@ class TableFeed:
         return subject.shard if self.table.numbered_by == "shard" else subject.instance
 
     def involved(self, rows: Iterable[str], story: Collection[str]) -> list[str]:
-        """Return the rows without those of bystanders. If `story` names no servers, there are no bystanders."""
+        """Leave out the rows of servers that have nothing to do with a failure.
+
+        `story` has the servers that occur in the failure's story. If it is empty, return all rows.
+        """
         table = self.table
         with self._guard():
             if not story:
@@ -307,8 +314,10 @@ class TableFeed:
     def by_importance(self, rows: list[str], columns: list[int]) -> list[int]:
         """Return the numbered columns that are worth showing, the most important first.
 
-        If the failure is about one column, that one comes first, even if it is empty. Only a column in which final
-        cells differ can follow. Otherwise the order is: disagreements, the values in dispute, the newest columns.
+        The worst sign is a column in which final ("strong") cells differ. If the failure is about one column, return
+        that column, even if it is empty, and then the first column with this sign. Otherwise the order is: the first
+        column with this sign, the columns that show a value of the failure, the first column in which any cells that
+        are not "faint" differ, and then the others from the newest to the oldest.
         """
         cells: dict[int, list[Cell]] = {}
         for column in columns:
@@ -329,7 +338,7 @@ def _shows_any(cells: list[Cell], values: list[str]) -> bool:
 
 
 def _first_disputed(columns: dict[int, list[Cell]], marks: list[str]) -> list[int]:
-    """Return the first column in which cells with these marks differ. Empty if there is none."""
+    """Find the first column in which cells with these marks differ. Return a list with that column, or with none."""
     for column, cells in columns.items():
         if len({(cell.text, cell.colour) for cell in cells if cell.mark in marks}) > 1:
             return [column]
@@ -338,7 +347,7 @@ def _first_disputed(columns: dict[int, list[Cell]], marks: list[str]) -> list[in
 
 @dataclass(slots=True)
 class TableHistory:
-    """A table through the time of a run. `feed` has its state at the end."""
+    """All changes of a table during a run. `feed` holds the table as it is at the end."""
 
     feed: TableFeed
     changes: list[CellChange] = field(default_factory=list)
@@ -347,7 +356,8 @@ class TableHistory:
     def for_page(self, story: Collection[str] = ()) -> dict[str, Any] | None:
         """Return the data from which the report draws the table. None if it was always empty.
 
-        The table keeps to the failure's column and the servers of its `story`. The labels are those of all servers.
+        The table is reduced to the columns and rows that matter for the failure. `story` has the servers that occur in
+        the failure's story. The labels in "roles" are not reduced.
         """
         feed = self.feed
         changes = self._about_the_subject(story)
@@ -379,7 +389,10 @@ class TableHistory:
 def follow(
     header: Header, events: Sequence[Event], course: Course | None = None, subject: Subject = NO_SUBJECT
 ) -> TableHistory | None:
-    """Return the table of a run through time, or None if its lab has none in this course or the default one."""
+    """Fill the lab's table from the events of a run, and return all its changes. None if the lab has no table.
+
+    Without a `course`, look for the lab in the default course.
+    """
     try:
         course = course or read_course("")
         make = course.table(header.package)

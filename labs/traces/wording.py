@@ -9,7 +9,7 @@ from labs.support.text import visible
 from labs.traces.events import Event, Kind
 
 LONGEST: Final = 300
-"""The maximum number of characters in the last column of a line."""
+"""The `summary` of an event is cut after this many characters."""
 
 TO_CALLEE: Final[tuple[Kind, ...]] = ("request", "arrive", "lose request")
 BACK: Final[tuple[Kind, ...]] = ("reply", "lose reply", "return", "fail")
@@ -26,7 +26,7 @@ class NamedMessage(NamedTuple):
 
 
 class NamedEvent(Event):
-    """An event of a message, with what `naming.named` has found out. It is never saved."""
+    """An event of a message, to which `naming.named` has added the names of the fields. It is never saved."""
 
     content: Any = None
     """The body, with a `NamedMessage` for each record that was recognised."""
@@ -61,7 +61,7 @@ def scalars(value: Any, name: str | None = None) -> Iterator[tuple[str | None, A
 
 
 def records(value: Any) -> Iterator[NamedMessage]:
-    """Yield each record with a name in a body."""
+    """Yield each `NamedMessage` in a body, however deeply it is nested."""
     if isinstance(value, NamedMessage):
         yield value
         value = value.fields
