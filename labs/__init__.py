@@ -1,6 +1,6 @@
 """The harness: starts servers in a real or a simulated world, breaks them, and checks what they answer.
 
-Labs import only `testing` and `layout`. These are the packages. Each one imports only those above it.
+Labs import only `testing` and `layout`. These are the packages. Each one imports only those listed before it.
 
 Foundations:
 

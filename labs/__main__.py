@@ -10,12 +10,13 @@ from labs.support.environment import drop_settings
 
 def main() -> None:
     """Import the command and run it."""
-    drop_settings()
-    usual = signal.getsignal(signal.SIGINT)
-    # Before and after the command there is nothing to clean up, so the signal simply ends the process. A background
-    # job keeps ignoring it.
-    at_once = signal.SIG_DFL if callable(usual) else usual
-    signal.signal(signal.SIGINT, at_once)
+    drop_settings()  # environment variables such as PYTHONOPTIMIZE could change the results of tests
+    # Ctrl-C sends SIGINT. During the command, Python's own handler turns this signal into a `KeyboardInterrupt`.
+    # Before and after the command there is nothing to clean up, so the signal simply ends the process (SIG_DFL).
+    # A background job ignores the signal from its start. Then Python has no handler, and the signal stays ignored.
+    handler_in_command = signal.getsignal(signal.SIGINT)
+    handler_outside_command = signal.SIG_DFL if callable(handler_in_command) else handler_in_command
+    signal.signal(signal.SIGINT, handler_outside_command)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})  # ./lab blocks it while Python starts
     from labs.support.usage import BAD_USAGE, INTERRUPTED
 
@@ -24,11 +25,11 @@ def main() -> None:
         from labs import cli
 
         try:
-            signal.signal(signal.SIGINT, usual)
+            signal.signal(signal.SIGINT, handler_in_command)
             cli.main()
         finally:
-            signal.signal(signal.SIGINT, at_once)
-            gc.freeze()  # otherwise Python spends a tenth of a second on garbage at its exit
+            signal.signal(signal.SIGINT, handler_outside_command)
+            gc.freeze()  # otherwise Python spends a tenth of a second collecting garbage when it exits
     except SystemExit:
         raise
     except BaseException as error:
@@ -41,14 +42,17 @@ def main() -> None:
 
 
 def is_interruption(error: BaseException | None) -> bool:
-    """Whether Ctrl-C has caused this error. During an import, Python may wrap it in another exception."""
+    """Whether Ctrl-C has caused this error. During an import, Python may wrap the `KeyboardInterrupt`."""
     while error is not None and not isinstance(error, KeyboardInterrupt):
         error = error.__context__
     return error is not None
 
 
 def _unraisable(thrown: "sys.UnraisableHookArgs") -> None:
-    """Repeat a Ctrl-C that has hit a destructor. Python would print it, and go on."""
+    """Handle an exception that Python cannot pass on, for example because a destructor has raised it.
+
+    Python only prints such an exception, and goes on. So that a Ctrl-C is not lost, send its signal again shortly.
+    """
     if isinstance(thrown.exc_value, KeyboardInterrupt):
         from threading import Timer
 

@@ -18,11 +18,14 @@ from labs.support.usage import FAILED, PASSED, BadUsage
 
 
 def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
-    """Return the commands in order. The tests come last, because their last line is the most interesting one."""
+    """Return the command of each step of `lab check`, by the step's name.
+
+    The tests come last, because pytest's summary is the most interesting line of the output.
+    """
     tests = f"pytest -q -rfEs -n {workers} --dist worksteal --world both --seeds {seeds} tests"
     examples = [str(lab.tests) for lab in built_in() if lab.optional and lab.tests.is_relative_to(root() / "examples")]
     commands = {"lint": ["ruff", "check", "."], "format": ["ruff", "format", "--check", "."], "types": ["mypy"]}
-    # An example with the same package name as a reference solution needs a run of its own.
+    # An example with the same package name as a reference solution needs its own run of mypy.
     for file in sorted([*root().glob("examples/*/mypy.ini"), *root().glob("tests/graded/*/solution/mypy.ini")]):
         settings = file.relative_to(root())
         commands[f"types of {settings.parent}"] = ["mypy", "--config-file", str(settings)]
@@ -39,7 +42,8 @@ def run(workers: int, seeds: int, quick: bool) -> int:
     _install(console, "requirements-manual.txt")
     _install(console, "requirements-dev.txt")
     failed: list[str] = []
-    # Compile the tests while the types are checked. Otherwise, each of pytest's workers would compile all of them.
+    # In the background, let pytest compile the test files to bytecode while the first steps run. Otherwise, each of
+    # pytest's workers would compile all of them.
     with _start(["pytest", "--collect-only", "tests"], subprocess.DEVNULL):
         for name, words in steps(workers, seeds, quick).items():
             console.print(Text(f"{name}: {' '.join(words)}", "bold"))
@@ -83,20 +87,27 @@ def build_site(project: Path, site: Path) -> bool:
 
 
 def mutants(words: Sequence[str]) -> int:
-    """Run the tool in `tests/mutants`, and return its exit status. Raises `BadUsage` outside of a checkout."""
+    """Replace this process by the tool in `tests/mutants`. Raises `BadUsage` outside of a checkout."""
     _prepare("mutants")
-    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(root()), os.environ.get("PYTHONPATH")]))
+    import_path = str(root())
+    if os.environ.get("PYTHONPATH"):
+        import_path += os.pathsep + os.environ["PYTHONPATH"]
+    os.environ["PYTHONPATH"] = import_path
     os.execv(sys.executable, [sys.executable, "-P", "-m", "tests.mutants", *words])
 
 
 def _prepare(command: str) -> None:
+    """Raise `BadUsage` outside of a checkout. Otherwise, allow child processes to cache their bytecode."""
     if not (root() / "requirements-dev.txt").is_file():
         raise BadUsage(f"lab {command} needs a checkout of the project. Run ./lab {command} there.")
-    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # each of hundreds of commands would compile the project anew
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or hundreds of processes would each compile the project
 
 
 def _install(console: Console, requirements: str) -> None:
-    """Install a list of tools into the .venv of ./lab, if it has changed. Raises `BadUsage`."""
+    """Install the tools in the file `requirements` into the .venv of ./lab, if that file has changed.
+
+    The .venv keeps a copy of the file as it was at the last installation. Raises `BadUsage`.
+    """
     is_ours = (root() / ".venv/stamp").is_file() and (root() / ".venv").samefile(sys.prefix)
     if not is_ours:
         return  # any other environment belongs to the user
@@ -104,10 +115,12 @@ def _install(console: Console, requirements: str) -> None:
     if installed.is_file() and installed.read_bytes() == wanted.read_bytes():
         return
     console.print(f"installing the tools in {requirements}")
-    if _start(["pip", "-qq", "--disable-pip-version-check", "install", "--no-compile", "-r", requirements]).wait():
+    pip = _start(["pip", "-qq", "--disable-pip-version-check", "install", "--no-compile", "-r", requirements])
+    if pip.wait() != 0:
         raise BadUsage(f"cannot install the tools in {requirements} (see above)")
     installed.write_bytes(wanted.read_bytes())
 
 
 def _start(words: Sequence[str], output: int | None = None) -> "subprocess.Popen[bytes]":
+    """Start `python -m WORDS` in the project's folder."""
     return subprocess.Popen([sys.executable, "-m", *words], cwd=root(), stdout=output, stderr=output)

@@ -18,8 +18,7 @@ from labs.support.usage import BAD_USAGE, INTERRUPTED, PASSED, BadUsage, discard
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 EXISTING_FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 hidden_patience = click.option("--patience", type=PATIENCE, default=1.0, metavar="F", hidden=True)
-
-
+"""The option --patience, for commands whose help does not list it. It multiplies all time limits."""
 language_option = click.option(
     "--language",
     type=click.Choice(["python", "go"]),
@@ -28,7 +27,7 @@ language_option = click.option(
 open_option = click.option(
     "--open/--no-open", "opens", default=True, help="Whether to open the browser, if there is a screen."
 )
-STEPS = "Stop a search after this many steps. Without this option it continues until it has a result."
+STEPS_HELP = "Stop a search after this many steps. Without this option it continues until it has a result."
 
 
 SECTIONS = {
@@ -131,12 +130,15 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
         workers.start_early()
     from labs.runner import searching, suites_run
 
-    def explain(*failed: Any) -> Any:
+    def simplify_failure(*arguments: Any) -> Any:
+        """Look for a simpler run with the same failure. The runner calls this with the arguments of `simplify`."""
         from labs.debugger.cause import simplify  # a run that passes need not import the debugger
 
-        return simplify(chosen, *failed)
+        return simplify(chosen, *arguments)
 
-    return searching.search(chosen, seconds, explain) if seconds else suites_run.run(chosen, explain)
+    if seconds:
+        return searching.search(chosen, seconds, simplify_failure)
+    return suites_run.run(chosen, simplify_failure)
 
 
 @lab.command()
@@ -235,20 +237,15 @@ def handout_(
         return PASSED
     if not github and (lab or seconds):
         raise BadUsage("--lab and --seconds need --gradescope or --github")
-    changes = handout(
-        course,
-        folder,
-        reference,
-        compiled,
-        autograders.github(course, lab, seconds, reference, language) if github else "",
-        language,
-    )
+    workflow = autograders.github(course, lab, seconds, reference, language) if github else ""
+    changes = handout(course, folder, reference, compiled, workflow, language)
     changes.show()
     warn_of_outdated_assignments(folder)
-    solved = [*(f"{each.name} (a tutorial)" for each in course.labs if each.tutorial), *reference]
+    tutorials = [f"{each.name} (a tutorial)" for each in course.labs if each.tutorial]
+    labs_with_solution = [*tutorials, *reference]
     for line in given_code(course):
         click.echo(line)
-    click.echo(f"Solutions in this handout: {', '.join(solved)}")
+    click.echo(f"Solutions in this handout: {', '.join(labs_with_solution)}")
     click.echo(f"{folder} is ready for students, with version {version_of(folder)}. Start with {folder / 'README.md'}")
     return PASSED
 
@@ -279,7 +276,8 @@ def grading_options(command: Callable[..., int]) -> Callable[..., int]:
             "--no-sandbox",
             "sandbox",
             is_flag=True,
-            callback=lambda _context, _option, given: not given,  # with flag_value=False, click 8.3.0 always sets False
+            # `sandbox` is the opposite of the flag. With flag_value=False instead, click 8.3.0 would always pass False.
+            callback=lambda _context, _option, given: not given,
             help="Do not use the sandbox.",
         ),
         click.option("--cluster", metavar="ADDRESS", help="Grade on the workers of this Dask scheduler."),
@@ -294,7 +292,7 @@ def grading_options(command: Callable[..., int]) -> Callable[..., int]:
 
 
 def _bundled(options: dict[str, Any]) -> dict[str, Any]:
-    """Replace the values of `grading_options` by the two objects that `grade` and `regrade` take."""
+    """Group the values of `grading_options` into two objects, `deadline` and `plan`, for `grade` and `regrade`."""
     from labs.grade.lateness import DeadlineOptions
     from labs.grade.running.grader import GradingResources
 
@@ -664,7 +662,7 @@ def bench(words: tuple[str, ...]) -> int:
 @click.argument("files", type=click.Path(path_type=Path), metavar="FILE... or RUN", nargs=-1, required=True)
 @click.option("--json", "json", is_flag=True, help="Print the result as JSON.")
 @click.option("--html", type=NEW_FILE, metavar="FILE", help="Save a picture of the history as an HTML page.")
-@click.option("--steps", type=click.IntRange(min=1), help=STEPS)
+@click.option("--steps", type=click.IntRange(min=1), help=STEPS_HELP)
 @click.option("--initial", metavar="VALUE", help="The value that each key starts with, spelled as in FILE, such as 0.")
 @click.option("--verdict-only", is_flag=True, help="Do not explain what is wrong. This is faster.")
 @course_options(hidden=True)
@@ -694,11 +692,12 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
     """
     from labs.linearizability.files import judging
 
-    is_run = not files[0].is_file() and (files[0].is_dir() or (paths.runs_folder() / files[0]).is_dir())
+    first = files[0]
+    is_run = not first.is_file() and (first.is_dir() or (paths.runs_folder() / first).is_dir())
     if is_run and len(files) == 1:
         if options["html"] or options["initial"] is not None or options["verdict_only"]:
             raise BadUsage("--html, --initial and --verdict-only are for files. Name a history.jsonl of this run")
-        return judging.judge_run(chosen_course(), str(files[0]), options["json"], options["steps"])
+        return judging.judge_run(chosen_course(), str(first), options["json"], options["steps"])
     for file in files:
         if file.is_dir():
             raise BadUsage(f"{file} is a folder. Name either files, or one run")
@@ -764,7 +763,7 @@ def trace(
 @lab.command(hidden=True)
 @click.argument("run", metavar="RUN")
 @click.option("--json", "json", is_flag=True, help="Print the results as JSON.")
-@click.option("--steps", type=click.IntRange(min=1), help=STEPS)
+@click.option("--steps", type=click.IntRange(min=1), help=STEPS_HELP)
 def recheck(course: Course, run: str, json: bool, steps: int | None) -> int:
     """The earlier name of `lab linearizable RUN`."""
     from labs.linearizability.files.judging import judge_run
@@ -797,6 +796,7 @@ def demo(opens: bool) -> int:
     return demo.run(opens)
 
 
+# In a student's repository, remove the commands whose code is not there.
 for name, part in STAFF.items():
     if not (Path(__file__).parent / part).exists():
         del lab.commands[name]
@@ -818,12 +818,12 @@ def main() -> NoReturn:
     except OSError as error:
         if error.errno != errno.ENOSPC:
             raise
-        _let_go_of_output()
+        _flush_or_discard_output()
         _fail(f"cannot write: {error.strerror}")
     sys.exit(status)
 
 
-def _let_go_of_output() -> None:
+def _flush_or_discard_output() -> None:
     """Write as much output as possible, and discard the rest. Otherwise Python would try again at its exit."""
     try:
         sys.stdout.flush()
@@ -832,7 +832,8 @@ def _let_go_of_output() -> None:
 
 
 def _fail(text: str) -> NoReturn:
+    """Print an error message, and exit."""
     from labs.support.text import printable
 
-    print(f"lab: {printable(text)}", file=sys.stderr)  # names in it may come from a submission
+    print(f"lab: {printable(text)}", file=sys.stderr)  # the text may contain names from a submission
     sys.exit(BAD_USAGE)

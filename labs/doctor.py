@@ -18,7 +18,7 @@ from typing import Final
 import psutil
 
 from common import platforms
-from labs.building import Announce, NotBuilt
+from labs.building import Announce, NotBuilt, announce_nothing
 from labs.building.for_simulation import toolchain
 from labs.course import go
 from labs.course.submission import own_code
@@ -26,7 +26,7 @@ from labs.processes import busyness, quota
 from labs.sandbox import layers
 
 PRESSURE_SECONDS: Final = 0.2
-"""Seconds for which the load is measured."""
+"""The check of the machine's load measures for this many seconds."""
 RUNTIMES: Final = {"node": "--version", "go": "version"}
 """Programs for servers in other languages, with the argument that makes each print its version."""
 NEEDED: Final = ("Python", "Memory", "Open files", "Go")
@@ -51,12 +51,12 @@ class MachineFact:
     found: str
     """The result of the check, in words."""
     good: bool
-    """False if a part of the harness will not work because of this."""
+    """False if a part of the harness will not work because of this result."""
     follows: str = ""
     """The consequence for a run, if there is one."""
 
 
-def examine(announce: Announce = str) -> list[MachineFact]:
+def examine(announce: Announce = announce_nothing) -> list[MachineFact]:
     """Run all checks. This takes about half a second, plus the time to try Go in the simulation."""
     return [
         _python(),
@@ -83,7 +83,7 @@ def conclusion(facts: list[MachineFact]) -> str:
 
 
 def _fact(what: str, found: str, good: bool, if_bad: str) -> MachineFact:
-    """Return a fact that has the consequence `if_bad` unless it is good."""
+    """Make a `MachineFact`. `if_bad` is the consequence, which is only shown if `good` is false."""
     return MachineFact(what, found, good, "" if good else if_bad)
 
 
@@ -203,15 +203,18 @@ def _timers() -> MachineFact:
 
 
 def _pressure() -> MachineFact:
+    """Measure how busy the machine is: the share of time that other virtual machines take, and that tasks wait."""
     before = busyness.read_counters()
     time.sleep(PRESSURE_SECONDS)
     after = busyness.read_counters()
     if not Path("/proc/stat").exists():
         return MachineFact("Load", "unknown", False, "only delays of the harness itself show that the machine is busy")
     seconds = after.clock - before.clock
-    stolen = (after.stolen - before.stolen) / seconds / (os.cpu_count() or 1)
-    pressed = min(1.0, (after.pressed - before.pressed) / seconds)
-    waiting = f"tasks wait {pressed:.0%} of the time" if Path("/proc/pressure/cpu").exists() else "waiting is unknown"
-    found = f"{stolen:.0%} stolen by other virtual machines, {waiting}"
+    stolen_share = (after.stolen - before.stolen) / seconds / (os.cpu_count() or 1)
+    waiting_share = min(1.0, (after.pressed - before.pressed) / seconds)
+    waiting = "waiting is unknown"
+    if Path("/proc/pressure/cpu").exists():
+        waiting = f"tasks wait {waiting_share:.0%} of the time"
+    found = f"{stolen_share:.0%} stolen by other virtual machines, {waiting}"
     consequence = "tests that fail here are repeated, and may be inconclusive"
-    return _fact("Load", found, stolen <= busyness.MOST_STEAL, consequence)
+    return _fact("Load", found, stolen_share <= busyness.MOST_STEAL, consequence)

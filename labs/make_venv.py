@@ -1,7 +1,10 @@
 """Create a checkout's .venv. ./lab runs this with any Python that it finds, so only the standard library is used here.
 
-The file `stamp` is written last. If it is missing, the installation was interrupted, and .venv is created again from
-the beginning. A lock makes sure that two commands that start together do not install everything twice.
+./lab passes a *stamp*: the path of the checkout, followed by a checksum of the files that list its requirements. The
+stamp is saved in .venv/stamp at the very end. If that file is missing, the installation was interrupted, and .venv is
+created again from the beginning.
+
+A lock makes sure that two commands that start together do not install everything twice.
 """
 
 import fcntl
@@ -15,7 +18,7 @@ from typing import TextIO
 
 
 def main(root: Path, stamp: str) -> int:
-    """Install `root`/.venv, unless it already has this `stamp` and this Python. Return an exit status."""
+    """Install `root`/.venv, unless it was already made with this `stamp` and this Python. Return an exit status."""
     folder = root / ".venv"
     try:
         if folder.is_symlink() and not _is_free_or_ours(root, folder):
@@ -52,7 +55,7 @@ def _take(lock: TextIO) -> None:
 
 
 def _works(folder: Path) -> bool:
-    """Whether .venv has its command, runs the same Python as this process, and still finds its packages."""
+    """Whether .venv has the command `lab`, runs the same Python as this process, and still finds its packages."""
     command = [str(folder / "bin" / "python"), "-Ic", "import pip, sys; print(sys.version)"]
     try:
         version = subprocess.check_output(command, stderr=subprocess.DEVNULL, text=True)
@@ -62,12 +65,13 @@ def _works(folder: Path) -> bool:
 
 
 def _make(root: Path, folder: Path) -> None:
+    """Install the packages. First create .venv anew, unless its old stamp shows that it belongs to this checkout."""
     started = time.monotonic()
     python = folder / "bin" / "python"
     can_be_updated = (folder / "stamp").exists() and _read(folder / "stamp").startswith(f"{root} ")
     (folder / "stamp").unlink(missing_ok=True)
     if can_be_updated:
-        # Often only the version has changed, for example after `lab update`.
+        # Often only the project's version number has changed, for example after `lab update`.
         _say("this repository has changed; updating .venv")
     else:
         _say(f"creating .venv with Python {sys.version.split()[0]} (only once; takes about a minute)")
@@ -76,9 +80,9 @@ def _make(root: Path, folder: Path) -> None:
                 shutil.rmtree(entry)
             elif entry.name != "lock":
                 entry.unlink()
-        venv.create(folder, with_pip=True, symlinks=True)  # some Pythons cannot find their library if copied
+        venv.create(folder, with_pip=True, symlinks=True)  # a copy of Python may not find the standard library
     pip = [str(python), "-I", "-m", "pip", "-qq", "--disable-pip-version-check", "install"]
-    # The packages for staff are large, and most of their modules are never imported. Compiling them takes long.
+    # The packages for staff are large, and most of their modules are never imported. So they are not compiled.
     for name, options in (("requirements.txt", []), ("requirements-staff.txt", ["--no-compile"])):
         if (root / name).exists():
             _say(f"installing the packages in {name}")

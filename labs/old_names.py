@@ -1,7 +1,7 @@
 """Names from earlier releases, which the tests, layouts and scripts of a course's staff may still use.
 
-Servers in the sandbox cannot read the harness. So the old names for solutions are in `common`: `load.py` and
-`links.Watch`.
+The old names that solutions may use are not here, because servers in the sandbox cannot read the harness. They are
+`common/load.py` and `common.links.Watch`.
 """
 
 import sys
@@ -15,8 +15,12 @@ from labs.support.old_modules import MODULES, RENAMED
 
 
 def content(old: str, modules: str) -> dict[str, object]:
-    """Return the names of an old module. A handout has only the helpers of its own labs, so others are skipped."""
-    from labs.course import helpers  # not before it is needed: every process imports this module
+    """Return the content of the old module `old`, by name.
+
+    `modules` lists the modules that have this content now, separated by spaces. If it lists several, those that do not
+    exist are skipped, because a handout has only the helper modules of its own labs.
+    """
+    from labs.course import helpers  # imported late, because every process of the harness imports `old_names`
 
     helpers.install()
     names: dict[str, object] = {}
@@ -24,9 +28,11 @@ def content(old: str, modules: str) -> dict[str, object]:
         try:
             names |= {name: each for name, each in vars(import_module(module)).items() if not name.startswith("__")}
         except ModuleNotFoundError as error:
-            if error.name != module or module == modules:
+            is_only_module = module == modules
+            if error.name != module or is_only_module:
                 raise
-    return names | {name: names[new] for name, new in RENAMED.get(old, {}).items() if new in names}
+    renamed = {old_name: names[new_name] for old_name, new_name in RENAMED.get(old, {}).items() if new_name in names}
+    return names | renamed
 
 
 def fallback(old: str, modules: str) -> Callable[[str], object]:
@@ -46,7 +52,8 @@ class OldModules:
     def find_spec(self, fullname: str, path: object = None, target: object = None) -> "ModuleSpec | None":
         if fullname not in MODULES:
             return None
-        # To inherit from `importlib.abc.Loader`, every process would have to import that large module.
+        # mypy expects a subclass of `importlib.abc.Loader` here. But then every process would have to import the large
+        # module `importlib.abc`.
         return ModuleSpec(fullname, self, is_package=not MODULES[fullname])  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
@@ -58,5 +65,6 @@ class OldModules:
 
 def install() -> None:
     """Make the old modules importable."""
-    # This finder comes first, because a checkout may still have an old package's folder with only a `__pycache__`.
+    # A checkout may still have the folder of an old package, with only a `__pycache__` in it. Python's own finders
+    # would import that folder as an empty package, so this finder comes first.
     sys.meta_path.insert(0, OldModules())

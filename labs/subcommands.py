@@ -27,6 +27,7 @@ def course_options(hidden: bool) -> Callable[[C], C]:
 
 
 def _choose(context: click.Context, option: click.Parameter, value: Any) -> None:
+    """Choose the course that `--edition` or `--course` names. Raises `BadUsage` if the user has given both options."""
     if not value:
         return
     first_option = context.meta.setdefault("course from", option.name)
@@ -37,14 +38,15 @@ def _choose(context: click.Context, option: click.Parameter, value: Any) -> None
 
 def chosen_course() -> Course:
     """Return the course that the options or the environment name, or else the default one. Raises `BadUsage`."""
-    path = os.environ.get(VARIABLE)  # child processes may start in another folder, so `choose` makes it absolute
+    path = os.environ.get(VARIABLE)
+    # `choose` makes the path in this variable absolute, because child processes may start in another folder.
     return choose(Path(path)) if path else inherited_course()
 
 
 class Subcommand(click.Command):
     """A subcommand of `lab`. With `has_course`, its function gets the chosen course as the argument `course`.
 
-    `headings` groups the options in the help. Each heading has their flags, separated by spaces.
+    `headings` groups the options in the help. It maps each heading to the flags below it, separated by spaces.
     """
 
     def __init__(
@@ -54,20 +56,22 @@ class Subcommand(click.Command):
         self.has_course = has_course
         self.headings = headings or {}
         if has_course:
-            course_options(hidden=True)(self)  # `lab --help` shows them once for all commands
+            add_course_options = course_options(hidden=True)  # `lab --help` shows these options once for all commands
+            add_course_options(self)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the options below their headings."""
         if not self.headings:
             super().format_options(ctx, formatter)
             return
-        records = {flag: option.get_help_record(ctx) for option in self.params for flag in option.opts}
+        rows_by_flag = {flag: option.get_help_record(ctx) for option in self.params for flag in option.opts}
         for heading, flags in self.headings.items():
             with formatter.section(heading):
-                formatter.write_dl([record for flag in flags.split() if (record := records[flag])])
+                rows = [rows_by_flag[flag] for flag in flags.split()]
+                formatter.write_dl([row for row in rows if row])  # a hidden option has no row
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """If the command needs a lab and has none, name the labs of the course."""
+        """Parse the arguments. If the argument LAB is missing, the error message lists the labs of the course."""
         try:
             return super().parse_args(ctx, args)
         except click.MissingParameter as error:
@@ -78,7 +82,7 @@ class Subcommand(click.Command):
             raise BadUsage(f"`lab {self.name}` needs the name of a lab. Choose one of {names}") from None
 
     def invoke(self, ctx: click.Context) -> Any:
-        """Call the command's function, with the course if it has one."""
+        """Call the command's function, with the chosen course if `has_course` is true."""
         if self.has_course:
             course = ctx.params["course"] = chosen_course()
             for warning in parameters.warnings(course):
@@ -88,14 +92,17 @@ class Subcommand(click.Command):
 
 
 def _accept_package_as_submission(course: Course, params: dict[str, Any]) -> None:
-    """If `--submission` names the package of one lab, use the folder around it, and by default that package's tests."""
+    """Correct `params` if `--submission` names the package of one lab, such as `mine/lab1_pbservice`.
+
+    The submission is then the parent folder, `mine`. If the user has named no tests, those of this package are chosen.
+    """
     given = params.get("submission")
-    if not given or params.get("sandbox"):  # a sandbox must not open more than the user has named
+    if not given or params.get("sandbox"):  # a sandbox must expose only the folder that the user has named
         return
     from labs.course.submission import submission_around
 
-    if around := submission_around(course, given):
-        params["submission"] = around
+    if parent_folder := submission_around(course, given):
+        params["submission"] = parent_folder
         if params.get("targets") == ():
             params["targets"] = (os.path.basename(os.path.abspath(given)),)
 
@@ -110,7 +117,10 @@ class LabCommand(click.Group):
         self.sections = sections
 
     def invoke(self, ctx: click.Context) -> Any:
-        """End quietly if nobody reads the output any more. Click would exit with 1, as if a test had failed."""
+        """Run the subcommand. End quietly if nobody reads the output any more, as in `lab test | head`.
+
+        In that case, click itself would exit with status 1, as if a test had failed.
+        """
         try:
             return super().invoke(ctx)
         except BrokenPipeError:
@@ -123,5 +133,6 @@ class LabCommand(click.Group):
             available = [name for name in names if name in self.commands]  # a handout has no commands for staff
             if available:
                 with formatter.section(title):
-                    formatter.write_dl([(name, self.commands[name].get_short_help_str(200)) for name in available])
+                    rows = [(name, self.commands[name].get_short_help_str(limit=200)) for name in available]
+                    formatter.write_dl(rows)
         click.Command.format_options(self, ctx, formatter)

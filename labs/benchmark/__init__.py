@@ -5,9 +5,10 @@ Each name in `MEASUREMENTS` is a module, for example `lab bench kvpaxos`. Each r
 
 There are two kinds of measurements. Both print a table and can write a page (`loadpage.py`):
 
-* `load`: Measures a key/value service under load, and compares it with others: `pbservice`, `kvpaxos` and `shardkv`.
-* `figures`: Makes measurements that return one number each. All other modules use this: `start`, `sim`, `checker`,
-  `suites`, `overload`, `disk` and `grading`.
+* `load`: Measures a key/value service under load, and compares it with other systems. `pbservice`, `kvpaxos` and
+  `shardkv` use it.
+* `figures`: For measurements whose results are single numbers, such as the time of a restart. `start`, `sim`,
+  `checker`, `suites`, `overload`, `disk` and `grading` use it.
 
 The other systems, etcd and Redis, are in `peers.py`. They are optional: a system that is not installed is left out.
 

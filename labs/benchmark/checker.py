@@ -32,16 +32,21 @@ CHECK_MS: Final = 300.0
 FILE_MS: Final = 500.0
 """The target for `lab linearizable`, in milliseconds. The file has 100,000 operations."""
 GROWTH: Final = 15.0
-"""The target for ten times as many transactions: at most this many times as long."""
+"""The target: if a history has ten times as many transactions, its check takes at most this many times as long."""
 PORCUPINE: Final = Path(os.environ["LAB_PORCUPINE"]) if "LAB_PORCUPINE" in os.environ else None
 PORCUPINE_MS: Final = {"c10-ok.txt": 0.75, "c50-ok.txt": 182.0, "c50-bad.txt": 38.0}
 """How long Porcupine took for these files, in milliseconds."""
 LONG_ENOUGH: Final = 0.1
 """A measurement takes at least this many seconds. Shorter actions are repeated."""
 WORKLOADS: Final = (("appends, some puts", 10, 0.5, 0.05), ("appends", 1000, 0.5, 0.0), ("puts", 10, 0.5, 0.5))
-"""A description, the number of keys, the share of gets, and the share of puts. The rest are appends."""
+"""Each workload is a description, the number of keys, the share of gets, and the share of puts.
+
+The other operations are appends.
+"""
 LISTS_IN_USE: Final = 10
+"""In a history of list-append transactions, each key holds a list. This many keys are in use at a time."""
 LONGEST_LIST: Final = 32
+"""When a list has this many items, a new key replaces its key."""
 ANSWERED_SHARE: Final = 0.99
 """The share of list-append transactions that get an answer."""
 
@@ -49,8 +54,8 @@ ANSWERED_SHARE: Final = 0.99
 def _schedule(random: Random, clients: int, count: int) -> list[tuple[float, float, float, int, int]]:
     """Choose the times of operations, and return them in the order in which they take effect.
 
-    Each tuple holds the times of the effect, the call and the return, the client, and the number of the operation
-    among those of its client.
+    Each tuple is (time of the effect, time of the call, time of the return, client, number). Each client numbers its
+    own operations from 0.
     """
     effects = []
     for client in range(clients):
@@ -63,7 +68,10 @@ def _schedule(random: Random, clients: int, count: int) -> list[tuple[float, flo
 
 
 def transactions(random: Random, clients: int, count: int, keys: int, swaps: float = 0.0) -> Iterator[Operation]:
-    """Make a strictly serializable history with unique values. An operation reads, writes, or swaps two keys."""
+    """Make a strictly serializable history in which no value is written twice.
+
+    Each transaction reads two keys, writes two keys, or swaps their values. `swaps` is the share of the swaps.
+    """
     names = [f"key {number}" for number in range(keys)]
     values = dict.fromkeys(names, "")
     for _, call, end, client, number in _schedule(random, clients, count):
@@ -93,11 +101,13 @@ def list_appends(random: Random, clients: int, count: int) -> Iterator[Operation
             if random.random() < 0.5:
                 steps.append(MicroOperation("read", encoded(key), list(lists[key])))
             else:
-                lists[key].append(len(lists[key]))
-                steps.append(MicroOperation("append", encoded(key), lists[key][-1]))
+                new_item = len(lists[key])
+                lists[key].append(new_item)
+                steps.append(MicroOperation("append", encoded(key), new_item))
         full_keys = [key for key, items in lists.items() if len(items) >= LONGEST_LIST]
         for key in full_keys:
-            lists[max(lists) + 1] = []
+            new_key = max(lists) + 1
+            lists[new_key] = []
             del lists[key]
         answered_at = end if random.random() < ANSWERED_SHARE else None
         yield transaction(str(client), steps, call, answered_at, {step.key for step in steps})
@@ -170,6 +180,7 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
 
 
 def _search(operations: list[Operation]) -> bool:
+    """Check a history with the search alone, without the checker's faster methods."""
     return all(search(history, Budget(STEP_LIMIT)) is not None for history in by_key(operations).values())
 
 

@@ -28,7 +28,7 @@ from labs.support.paths import runs_folder
 
 CLERKS: Final = 128
 SECONDS: Final = 1.0
-"""The length of each measurement."""
+"""The length of each measurement, in seconds."""
 SYNCS: Final = 50
 """The time of one sync is the median of this many syncs."""
 MANY_KEYS: Final = 100_000
@@ -41,7 +41,7 @@ TARGETS: Final = {f"{LATENCY}, times that of etcd": 1.0, RESTART: 2.0}
 """The greatest value that each of these figures should have."""
 
 Values = defaultdict[tuple[str, str], list[float]]
-"""The measured values. The key is the name of the figure and its unit."""
+"""The measured values. Each key is a pair of a figure's title and its unit."""
 
 
 def measure(options: BenchmarkOptions) -> list[Figure]:
@@ -76,7 +76,7 @@ async def _measure(keeper: ServerStarter, folder: Path, options: BenchmarkOption
         for number in range(options.rounds):
             options.say(f"round {number + 1} of {options.rounds}")
             values["one sync", "ms"].append(1000 * _sync_time(folder))
-            order = systems if number % 2 == 1 else systems[::-1]
+            order = systems if number % 2 == 1 else systems[::-1]  # the systems take turns in going first
             await _compare(order, seconds, values)
             sizes = _unshared_memory(kvpaxos)
             if sizes:
@@ -109,7 +109,7 @@ async def _etcd(stack: AsyncExitStack, folder: Path, options: BenchmarkOptions) 
 
 
 async def _compare(systems: list[System], seconds: float, values: Values) -> None:
-    """Measure the throughput and the latency of each system, and compare them if there are two."""
+    """Add the throughput and the latency of each system to `values`. If there are two systems, add their ratios."""
     puts, latency = {}, {}
     for system in systems:
         many_clerks = await system.run(RunLoad(CLERKS, seconds, "put", VALUE_SIZE, KEYS))

@@ -1,4 +1,4 @@
-"""The command line and the table of measurements whose results are single numbers.
+"""What the measurements with single numbers as results share: their command line, and their table of results.
 
 Each round measures one value. The table shows the median, the smallest and the largest value. If there is a target, it
 also says whether the target was reached. A missed target is not an error.
@@ -29,6 +29,7 @@ class Figure:
     """A measured quantity, with a value for each round."""
 
     what: str
+    """The title of the figure."""
     unit: str
     values: Sequence[float]
     at_least: float | None = None
@@ -71,6 +72,7 @@ class BenchmarkOptions:
 
     rounds: int
     peers: bool
+    """Whether to also measure comparable systems, such as etcd."""
     small: bool
     """Whether to measure as little as possible, only to test that the measurement works."""
     say: Callable[[str], None]
@@ -78,7 +80,7 @@ class BenchmarkOptions:
 
 
 def command(name: str, doc: str, measure: Callable[[BenchmarkOptions], list[Figure]], rounds: int = 3) -> click.Command:
-    """Make the command for a measurement."""
+    """Make the command for a measurement. `doc` is its help text, and `rounds` is the default of `--rounds`."""
 
     @click.command(name=name, help=doc, context_settings={"help_option_names": ["-h", "--help"]})
     @click.option("--rounds", type=click.IntRange(min=1), default=rounds, show_default=True)

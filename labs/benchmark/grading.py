@@ -44,13 +44,14 @@ def _make_class(folder: Path, size: int) -> None:
     rows = ["Student,ID,Section,Lab 1 (7)", "Points Possible,,,20"]
     with zipfile.ZipFile(folder / "download.zip", "w") as download:
         for number in range(1000, 1000 + size):
+            # Canvas names each file after the student, the student's id, the file's id, and the uploaded file.
             download.writestr(f"student_{number}_9{number}_lab1.zip", submission.getvalue())
             rows.append(f"Student {number},{number},A,")
     (folder / "class.csv").write_text("\n".join(rows))
 
 
 def _dry_run(folder: Path) -> tuple[float, float]:
-    """Return the seconds, and the peak memory of the largest process in MiB."""
+    """Run `lab grade --dry-run`. Return its seconds, and the peak memory of its largest process in MiB."""
     words = [sys.executable, "-m", "labs", "grade", f"{folder}/download.zip", "--lab", "lab1", "--dry-run"]
     words += ["--roster", f"{folder}/class.csv", "--out", f"{folder}/out"]
     began = time.perf_counter()

@@ -38,9 +38,13 @@ from labs.support.usage import BadUsage
 
 OPERATIONS: Final[tuple[Kind, ...]] = ("put", "append", "get")
 VALUE_SIZE: Final = 64
+"""The length of each value, in characters."""
 KEYS: Final = 1000
+"""The number of keys that the clerks use."""
 MEMORY_OPERATIONS: Final = 1_000_000
+"""With `--memory`, the servers' memory is measured until this many operations are done."""
 MEMORY_CLERKS: Final = 128
+"""The number of clerks while the memory is measured."""
 WIDTH: Final = 120
 """The width of the table in characters."""
 
@@ -53,7 +57,7 @@ class System(Protocol):
     """The operations that it supports."""
 
     async def run(self, request: RunLoad) -> LoadDone:
-        """Let the clerks of this system send the requests."""
+        """Let the clerks of this system make the load that `request` describes, and return their results."""
 
     def servers(self) -> list[int]:
         """Return the process ids of its servers."""
@@ -62,7 +66,7 @@ class System(Protocol):
         """Return the process ids of its clients."""
 
     async def requests(self) -> int | None:
-        """Return how many requests all these processes have sent so far. None if they are not counted."""
+        """Return how many requests its servers and clients have sent so far. None if requests are not counted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,8 +111,10 @@ class LoadSettings:
     """The settings of a measurement."""
 
     clerks: tuple[int, ...]
+    """The numbers of clerks to try, one after the other."""
     rounds: int
     seconds: float
+    """The length of each sample."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,7 +128,7 @@ class Sample:
     operations_per_second: float
     median_ms: float
     slow_ms: float
-    """The 99th percentile."""
+    """The 99th percentile of the latency."""
     slowest_ms: float
     cpu_us: float
     """Microseconds of processor time for each operation, in all processes including the clerks."""
@@ -160,14 +166,14 @@ class Memory:
     operations: int
     resident: list[float]
     own: list[float]
-    """Only the memory that a server does not share with other processes. Empty if the system does not show it."""
+    """Only the memory that a server does not share with other processes. Empty if it cannot be measured here."""
 
 
 # --- measuring -------------------------------------------------------------------------------------------------------
 
 
 async def measure(systems: Sequence[System], plan: LoadSettings, say: Callable[[str], None]) -> list[Sample]:
-    """Measure all systems in turns. All systems finish one kind of work before the next kind begins."""
+    """Measure the systems in turns: for each number of clerks and each operation, one system after the other."""
     for system in systems:
         say(f"{system.name}: warming up")
         await system.run(RunLoad(max(plan.clerks), 2 * plan.seconds, "put", VALUE_SIZE, KEYS))
@@ -183,7 +189,7 @@ async def measure(systems: Sequence[System], plan: LoadSettings, say: Callable[[
 
 
 async def sample(system: System, request: RunLoad, number: int) -> Sample:
-    """Make one measurement of one system."""
+    """Make one measurement of one system. `number` is the number of the round."""
     pids = [*system.servers(), *system.clients()]
     requests_before = await system.requests()
     cpu_before = _processor_seconds(pids)
@@ -244,12 +250,12 @@ def summarise(samples: Sequence[Sample]) -> list[LoadRow]:
     systems = list(dict.fromkeys(sample.system for sample in samples))
     for operation, clerks, system in sorted(groups, key=_row_order):
         group = groups[operation, clerks, system]
-        theirs: list[Sample] = []
+        peer_samples: list[Sample] = []
         if len(systems) > 1 and system == systems[0]:  # Only the first system is compared, and only with the second.
             peer = systems[1]
             # If the peer has no append, compare with its put.
             peer_operation = operation if (operation, clerks, peer) in groups else "put"
-            theirs = groups[peer_operation, clerks, peer]
+            peer_samples = groups[peer_operation, clerks, peer]
         speeds = [sample.operations_per_second for sample in group]
         message_counts = [sample.messages for sample in group if sample.messages is not None]
         rows.append(
@@ -265,8 +271,8 @@ def summarise(samples: Sequence[Sample]) -> list[LoadRow]:
                 cpu_us=statistics.median(sample.cpu_us for sample in group),
                 messages=statistics.median(message_counts) if message_counts else None,
                 server_megabytes=statistics.median(sample.server_megabytes for sample in group),
-                throughput_ratio=_ratio(group, theirs, lambda sample: sample.operations_per_second),
-                latency_ratio=_ratio(group, theirs, lambda sample: sample.median_ms),
+                throughput_ratio=_ratio(group, peer_samples, lambda sample: sample.operations_per_second),
+                latency_ratio=_ratio(group, peer_samples, lambda sample: sample.median_ms),
             )
         )
     return rows
@@ -403,7 +409,7 @@ def command(service: Service) -> click.Command:
         if curve and not curve[0].own:
             console.print(f"unshared {platforms.MEMORY_UNKNOWN}")
         elif curve:
-            for point in (curve[0], curve[1], curve[-1]):
+            for point in (curve[0], curve[1], curve[-1]):  # before the puts, after the first of them, and at the end
                 own = ", ".join(f"{megabytes:.1f}" for megabytes in point.own)
                 console.print(f"unshared memory of each server after {point.operations:,} operations, in MB: {own}")
         console.print(", ".join(f"{name} {value}" for name, value in facts.items()))

@@ -17,7 +17,7 @@ LOGARITHMIC_ROOM: Final = 1.3
 LINEAR_ROOM: Final = 1.15
 """A linear vertical axis begins at 0, and reaches beyond the largest value by this factor."""
 NAME_HEIGHT: Final = 13
-"""The height of the name of a plotted line, in the same units as `HEIGHT`."""
+"""The height of the label that names a plotted line, in pixels."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +94,7 @@ class Plot:
 
     @property
     def names(self) -> list[tuple[str, float, float]]:
-        """For each line, its name and the coordinates of this label."""
+        """The label of each line: its name, and the x and y at which the name is drawn, near the line's end."""
         ends = [line.points[-1] for line in self.lines]
         xs = [self.across.place(x) for x, _ in ends]
         ys = apart([self.up.place(y) for _, y in ends], NAME_HEIGHT)
@@ -121,11 +121,12 @@ def number(value: float) -> str:
 
 
 def reach(least: float, most: float) -> str:
-    """Format a range. Empty if both ends are the same."""
+    """Format a range of values, such as `1.5-2.25`. Empty if both ends are the same."""
     return "" if least == most else f"{number(least)}-{number(most)}"
 
 
 def _short(value: float) -> str:
+    """Format a value briefly, such as `20 k` or `1.5 M`."""
     if value >= 1e6:
         return f"{value / 1e6:g} M"
     if value >= 1e4:
@@ -134,7 +135,7 @@ def _short(value: float) -> str:
 
 
 def page(*reports: dict[str, Any]) -> str:
-    """Return the page for one or more reports, in the format that `--json` writes."""
+    """Return the HTML page for one or more reports. A report is the data that a measurement writes with `--json`."""
     return render(
         "benchmark/loadpage.html",
         title=f"Measured: {', '.join(report['service'] for report in reports)}",
@@ -167,15 +168,15 @@ def _plots(report: dict[str, Any]) -> list[Plot]:
 def _memory_plot(curve: Sequence[dict[str, Any]]) -> Plot:
     """Plot the average memory of a server. A kind of memory that could not be measured has no line."""
     lines = []
-    for name, kind in (("resident", "resident"), ("not shared", "own")):
-        if all(point[kind] for point in curve):
-            points = [(point["operations"], statistics.mean(point[kind])) for point in curve]
-            lines.append(PlotLine(name, points))
+    for label, field in (("resident", "resident"), ("not shared", "own")):
+        if all(point[field] for point in curve):
+            points = [(point["operations"], statistics.mean(point[field])) for point in curve]
+            lines.append(PlotLine(label, points))
     return Plot("memory of a server, MB", "operations on the same keys", lines, logarithmic=False)
 
 
 def _lines(rows: Sequence[dict[str, Any]], figure: str) -> list[PlotLine]:
-    """Make a line for each system, with one figure for each number of clerks."""
+    """Make a line for each system. Its x is the number of clerks, and its y is the field `figure` of the rows."""
     lines: dict[str, PlotLine] = {}
     for row in rows:
         name = row["system"]

@@ -55,7 +55,7 @@ async def _measure(keeper: ServerStarter, options: BenchmarkOptions) -> list[Fig
         service = RunningService(KVPAXOS, cluster)
 
         async def run(clerks: int) -> Sample:
-            return await sample(service, RunLoad(clerks, seconds, "put", VALUE_SIZE, KEYS), 0)
+            return await sample(service, RunLoad(clerks, seconds, "put", VALUE_SIZE, KEYS), number=0)
 
         async def compare(title: str, trouble: Callable[[], Awaitable[Sample]]) -> Sample:
             """Record which share of the usual throughput remains during `trouble`. Return the sample of that time."""
@@ -80,8 +80,8 @@ async def _measure(keeper: ServerStarter, options: BenchmarkOptions) -> list[Fig
             finally:
                 cluster.untap(follower)
 
+        # Find a follower. Under load, the leader does the most work, so take the server with the least processor time.
         await run(CLERKS)
-        # The leader does the most work, so the server with the least processor time is a follower.
         follower = min(KVPAXOS.servers, key=lambda name: _processor_seconds(cluster.pid(name)))
         for number in range(options.rounds):
             options.say(f"round {number + 1} of {options.rounds}")

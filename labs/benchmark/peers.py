@@ -47,7 +47,7 @@ class NotInstalled(Exception):
 
 
 class Peer:
-    """Another system: its servers, and a load program. Use it as an async context manager.
+    """A system to compare with: its servers, and a load program. Use it as an async context manager.
 
     The load program reads a line for each `RunLoad`, and answers with a line of JSON with the fields of `LoadDone`.
     """
@@ -57,7 +57,7 @@ class Peer:
     """The operations that this system supports. They must have the same guarantees as in the labs' services."""
 
     def __init__(self, say: Callable[[str], None], place: Path | None = None) -> None:
-        """Keep the data in `place`, or in memory if it is None."""
+        """`place` is the folder for the system's data. If it is None, the data is kept in memory."""
         self._say = say
         if place is None and Path("/dev/shm").is_dir():
             place = Path("/dev/shm")
@@ -112,6 +112,7 @@ class Peer:
         raise NotImplementedError
 
     async def _launch(self, name: str, *command: str) -> asyncio.subprocess.Process:
+        """Start a server, or the load program if `name` is "load". The process is killed when this one ends."""
         with (self._folder / f"{name}.log").open("wb") as log:
             return await asyncio.create_subprocess_exec(
                 *command,
@@ -152,17 +153,18 @@ class Etcd(Peer):
         self._say("etcd: building its load program")
         await self._build(go)
         ports = _free_ports(2 * NODES)
-        clients = [f"http://127.0.0.1:{port}" for port in ports[:NODES]]
-        peers = [f"http://127.0.0.1:{port}" for port in ports[NODES:]]
-        members = ",".join(f"node-{number}={peer}" for number, peer in enumerate(peers))
-        for number, (client, peer) in enumerate(zip(clients, peers, strict=True)):
+        # Each node listens at two addresses: one for clients, and one for the other nodes.
+        client_urls = [f"http://127.0.0.1:{port}" for port in ports[:NODES]]
+        peer_urls = [f"http://127.0.0.1:{port}" for port in ports[NODES:]]
+        members = ",".join(f"node-{number}={url}" for number, url in enumerate(peer_urls))
+        for number, (client_url, peer_url) in enumerate(zip(client_urls, peer_urls, strict=True)):
             name = f"node-{number}"
             words = ["--name", name, "--data-dir", str(self._folder / name), "--log-level", "error"]
-            words += ["--listen-client-urls", client, "--advertise-client-urls", client]
-            words += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]
+            words += ["--listen-client-urls", client_url, "--advertise-client-urls", client_url]
+            words += ["--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url]
             words += ["--initial-cluster", members, "--initial-cluster-token", self._folder.name]
             self._nodes.append(await self._launch(name, etcd, *words))
-        leader = await self._leader(clients)
+        leader = await self._leader(client_urls)
         self._load = await self._launch("load", str(self._folder / "program"), leader.removeprefix("http://"))
 
     async def _build(self, go: str) -> None:
@@ -172,15 +174,15 @@ class Etcd(Peer):
         if built.returncode != 0:
             raise NotInstalled(f"its load program does not build: {built.stderr.strip()}")
 
-    async def _leader(self, clients: list[str]) -> str:
+    async def _leader(self, client_urls: list[str]) -> str:
         """Return the address at which clients reach the leader. Raises `TimeoutError`."""
         async with asyncio.timeout(START_LIMIT):
             while True:
-                for client in clients:
+                for url in client_urls:
                     with contextlib.suppress(OSError):
-                        status = await asyncio.to_thread(_status, client)
+                        status = await asyncio.to_thread(_status, url)
                         if status.get("leader", "0") == status["header"]["member_id"]:
-                            return client
+                            return url
                 await asyncio.sleep(CHECK_EVERY)
 
 
@@ -191,7 +193,8 @@ class Redis(Peer):
     operations = ("put", "append", "get")
 
     async def _start(self) -> None:
-        server, compiler = shutil.which("redis-server"), shutil.which("cc") or shutil.which("gcc")
+        server = shutil.which("redis-server")
+        compiler = shutil.which("cc") or shutil.which("gcc")
         if server is None or compiler is None:
             raise NotInstalled(f"redis-server or a C compiler is missing. Install them: {INSTALL_COMMANDS[self.name]}")
         command = [compiler, "-O2", "-o", str(self._folder / "program"), str(HERE / "redis" / "load.c")]
@@ -220,7 +223,7 @@ class Redis(Peer):
                 with contextlib.suppress(OSError):
                     reader, writer = await asyncio.open_connection("127.0.0.1", port)
                     writer.write(b"SET started yes\r\nWAIT 1 200\r\n")
-                    await reader.readline()
+                    await reader.readline()  # the answer to SET
                     answer = await reader.readline()
                     writer.close()
                     if answer == b":1\r\n":  # WAIT reports that one replica has the write
@@ -232,8 +235,9 @@ class Redis(Peer):
         return " ".join(map(str, words)).encode() + b"\n"
 
 
-def _status(client: str) -> dict[str, Any]:
-    request = urllib.request.Request(f"{client}/v3/maintenance/status", data=b"{}")
+def _status(url: str) -> dict[str, Any]:
+    """Ask a node of etcd for its status, which contains its own id and that of the leader."""
+    request = urllib.request.Request(f"{url}/v3/maintenance/status", data=b"{}")
     with urllib.request.urlopen(request, timeout=1.0) as reply:
         status: dict[str, Any] = json.load(reply)
     return status

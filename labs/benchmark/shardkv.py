@@ -48,9 +48,11 @@ from labs.support.text import counted
 PACKAGE: Final = "lab3_shardkv"
 MASTERS: Final = ("sm-0", "sm-1", "sm-2")
 GROUPS: Final = (100, 101)
+"""The ids of the two groups."""
 SETTLED_WITHIN: Final = 20.0
 """Seconds to wait until all shards have arrived at their groups."""
 MOVE_KEYS: Final = 100_000
+"""The number of keys in the shard that moves."""
 MOVE_CLERKS: Final = 32
 """The number of clients that use other shards. Half of them use one group, and half the other."""
 WARM_UP: Final = 2.0
@@ -82,7 +84,7 @@ async def start(cluster: ProcessCluster, groups: Sequence[int]) -> None:
 
 
 async def settled(cluster: ProcessCluster, groups: Sequence[int]) -> None:
-    """Wait until every server has exactly the shards of the newest configuration."""
+    """Wait until every server has exactly the shards that the newest configuration gives to its group."""
     config = await cluster.call("mck", Query(-1))
 
     async def is_settled() -> bool:
@@ -148,8 +150,10 @@ async def measure_moves(cluster: ProcessCluster, moves: int, say: Callable[[str]
     config = await cluster.call("mck", Query(-1))
     first, second = GROUPS
     shard = config.shards.index(first)
-    # The other clients use one shard of each group. These two shards do not move.
+    # The other clients use two shards that do not move: the next shard of the first group, and one of the second group.
     staying = [config.shards.index(first, shard + 1), config.shards.index(second)]
+    # Four load generators: "filler" writes the keys of the moving shard, "user" works in that shard, and the last two
+    # work in the staying shards.
     for name in ("filler", "user", "other-0", "other-1"):
         await cluster.start("load", name, masters=list(MASTERS))
     say(f"move: writing {MOVE_KEYS:,} keys")
@@ -169,18 +173,20 @@ async def measure_move(
     intervals: list[Interval] = []
     finished = asyncio.Event()
 
-    async def others(name: str, other_shard: int) -> None:
+    async def use_other_shard(name: str, other_shard: int) -> None:
         while not finished.is_set():
             began = time.perf_counter()
             done = await run(cluster, name, other_shard, MOVE_CLERKS // 2, INTERVAL)
             intervals.append(Interval(began, time.perf_counter(), done.operations))
 
-    async def user() -> float:
+    async def use_moving_shard() -> float:
+        """Return the seconds that the slowest operation took."""
         done = await run(cluster, "user", shard, 1, WARM_UP + AFTER)  # one long run, so that no operation is missed
         finished.set()
         return done.slowest
 
     async def move() -> tuple[float, float]:
+        """Move the shard. Return the times at which the move began and ended."""
         await cluster.sleep(WARM_UP)
         began = time.perf_counter()
         await cluster.call("mck", Move(shard, target))
@@ -188,7 +194,7 @@ async def measure_move(
         return began, time.perf_counter()
 
     _, _, slowest, (began, ended) = await asyncio.gather(
-        others("other-0", staying[0]), others("other-1", staying[1]), user(), move()
+        use_other_shard("other-0", staying[0]), use_other_shard("other-1", staying[1]), use_moving_shard(), move()
     )
     reply = await cluster.call(servers_of(target)[0], GetShards())
     return MoveResult(
@@ -203,9 +209,9 @@ async def measure_move(
 async def run(
     cluster: ProcessCluster, name: str, shard: int, clerks: int, seconds: float, keys: int | None = None
 ) -> LoadDone:
-    """Let clerks work in one shard.
+    """Let the load generator `name` do puts in one shard, with this many clerks.
 
-    Each measurement begins by writing all keys, so by default there are no more keys than clerks.
+    The generator first writes every key once. To keep that short, there is by default only one key for each clerk.
     """
     load = RunLoad(clerks, seconds, "put", VALUE_SIZE, keys or clerks, prefix_of(shard))
     return await cluster.call(name, load, timeout=None)
@@ -214,7 +220,7 @@ async def run(
 def rate(intervals: Sequence[Interval], began: float, ended: float) -> float:
     """Return the operations per second between these times.
 
-    If an interval is only partly between them, that part counts.
+    If only a part of an interval lies between the two times, the same share of its operations counts.
     """
     count = 0.0
     for interval in intervals:

@@ -22,20 +22,22 @@ from labs.simulation.one_run import Outcome, run
 BASIC: Final = ("test_single_proposer", "test_many_proposers_same_value", "test_many_proposers_different_values")
 """Graded tests of Paxos, from the beginning of the course's `TestBasic`."""
 SEEDS: Final = 200
+"""In each round, each of the basic tests runs with this many seeds."""
 SEEDS_A_SECOND: Final = 100
-"""The target for each of the basic tests."""
+"""The target: each of the basic tests runs at least this many seeds per second."""
 CALLS_A_SECOND: Final = 40_000
-"""The target for the clerks that append."""
+"""The target: while the clerks append, at least this many calls are simulated per second."""
 CLERKS: Final = 10
 APPENDS: Final = 200
 """The number of appends by each clerk."""
 SHORTEST_TIME: Final = 1e-3
-"""A measured time counts as at least this many seconds, because rates are divided by it."""
+"""A measured time counts as at least this many seconds, so that no rate is divided by zero."""
 
 
 async def busy(cluster: Cluster) -> None:
     """Let many clerks append as fast as they can."""
     await _start(cluster)
+    # The names begin with ck-2, because `_start` has started ck-1.
     clerks = [await cluster.clerk(f"ck-{number + 2}", viewserver="vs") for number in range(CLERKS)]
     for number in range(APPENDS):
         await cluster.gather(*(clerk.append(f"key of {clerk.name}", str(number)) for clerk in clerks))
@@ -55,7 +57,7 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
     calls, operations, virtual = [], [], []
     with guard.installed():
         tests = _graded_tests()
-        _run_busy()  # so that the import is not measured
+        _run_busy()  # The first run imports the lab's code, so it is not measured.
         for number in range(options.rounds):
             for name in BASIC:
                 options.say(f"round {number + 1} of {options.rounds}: {name}")
@@ -94,7 +96,7 @@ def _run_busy() -> Outcome:
 
 
 def _seconds_since(began: float) -> float:
-    """Return the processor time since `began`, in seconds. Other programs affect it less than the real time."""
+    """Return the processor time since `began`, in seconds. Other programs affect it less than wall time."""
     return max(time.process_time() - began, SHORTEST_TIME)
 
 

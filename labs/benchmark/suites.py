@@ -17,7 +17,10 @@ from labs.support import paths
 PROCESS_SECONDS: Final = 100.0
 """The target: on two cores, all suites together take at most this many seconds in real processes."""
 SIM_SECONDS: Final = 15.0
-"""The target for one simulated seed of all suites, and for three seeds of an unfinished solution's suite."""
+"""The target: simulating all suites with one seed takes at most this many seconds.
+
+The same target holds for simulating one suite with three seeds, if the solution is unfinished.
+"""
 START_RATIO: Final = 2
 """The target: one short simulated test takes at most this many times as long as an empty test in pytest."""
 UNFINISHED: Final = ("a proposer tries once", "a decision is not told")
@@ -28,6 +31,7 @@ TEXTBOOK_RUNS: Final = {
     "simulated by default": ["--world", "sim"],
     "in processes": [],
 }
+"""The options of `lab test` for each run of the solution in `TEXTBOOK`, by the run's title."""
 
 
 def measure(options: BenchmarkOptions) -> list[Figure]:
@@ -53,7 +57,7 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
 
 
 def _start(options: BenchmarkOptions) -> Figure:
-    """Compare one short simulated test with an empty test in pytest without plugins, in turns."""
+    """Measure the start of `lab test`: compare a short simulated test with an empty test in plain pytest."""
     with tempfile.TemporaryDirectory(prefix="lab-start-") as folder:
         Path(folder, "test_empty.py").write_text("def test_empty(): pass\n")
         environment = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
@@ -71,7 +75,7 @@ def _start(options: BenchmarkOptions) -> Figure:
 
 
 def _unfinished(options: BenchmarkOptions) -> Iterator[Figure]:
-    """Measure the unfinished solutions."""
+    """Measure how long the tests take if a part of the solution is missing, for each mistake in `UNFINISHED`."""
     unfinished = []
     for table in mistakes.load_all(read_course("")).values():
         unfinished += [mistake for mistake in table if mistake.name in UNFINISHED]
@@ -90,7 +94,7 @@ def _unfinished(options: BenchmarkOptions) -> Iterator[Figure]:
 
 
 def _textbook(options: BenchmarkOptions) -> Iterator[Figure]:
-    """Measure a lab 2 with a textbook Paxos, as students have it. Only a checkout has this code."""
+    """Measure a lab 2 with a textbook Paxos, like the one that students write. Only a checkout has this code."""
     folder = paths.root() / TEXTBOOK
     if not folder.is_dir():
         return
@@ -103,7 +107,7 @@ def _textbook(options: BenchmarkOptions) -> Iterator[Figure]:
 
 
 def _run_rounds(words: list[str], rounds: int) -> tuple[list[float], list[int]]:
-    """Run `lab test` once in each round. Return the seconds of each run, and its number of tests that did not pass."""
+    """Run `lab test` once in each round. Return how long each run took, and how many tests did not pass in each."""
     runs = [_run(words) for _ in range(rounds)]
     return [seconds for seconds, _ in runs], [failed for _, failed in runs]
 

@@ -17,9 +17,9 @@ How it works, and why:
 
 * All commands are in one table. The prompt, the help, the buttons of the panel, scripts and saved tests are made from
   it. So everything that can be clicked can also be typed, saved and replayed.
-* Every link has a tap, so the session sees all messages. For example, it can find the leader from their order,
-  although no server reports who the leader is. With `--data` there are no taps, because such a session may last for
-  months.
+* Every link has a tap, which passes its messages through the harness. So the session sees all messages. For example,
+  it can find the leader from the order of the requests, although no server reports who the leader is. With `--data`
+  there are no taps, because such a session may last for months.
 * If an operation has no answer after a second, it continues in the background. Meanwhile the user can repair the
   cluster.
 * If a server stops by itself, the session continues. In a graded test, that would be a failure.

@@ -52,7 +52,9 @@ class SeenLink(msgspec.Struct):
     odds: str = ""
     """A description of the faults that the tap on this link causes."""
     holds: bool = False
+    """Whether the link holds back requests or replies."""
     held: list[Held] = []
+    """The messages that are held back at the moment."""
     requests: int = 0
     """The number of requests since the session began."""
 
@@ -125,11 +127,15 @@ class ServerView:
     """The role of each server and clerk, in the order in which they were started."""
     observed: Mapping[str, Observed]
     links: Mapping[tuple[str, str], Link]
+    """Each link, by the names of its source and its destination. The next two fields have the same keys."""
     held: Mapping[tuple[str, str], list[Held]] = field(default_factory=dict)
+    """The messages that each link holds back."""
     requests: Mapping[tuple[str, str], int] = field(default_factory=dict)
+    """The number of requests on each link since the session began."""
     leaders: Sequence[str] = ()
     operations: Sequence[Operation] = ()
     holding_replies: Collection[tuple[str, str]] = ()
+    """The links that hold back replies."""
     table: Grid | None = None
 
 
@@ -154,7 +160,7 @@ def picture(view: ServerView) -> ClusterPicture:
 
 def _server(view: ServerView, name: str, role: str) -> SeenServer:
     seen = view.observed[name]
-    link_to_itself = view.links.get((name, name))
+    link_to_itself = view.links.get((name, name))  # this link is the server's own socket file
     deaf = link_to_itself is not None and not link_to_itself.up
     return SeenServer(name, role, seen.state, deaf=deaf, is_clerk=role.endswith("clerk"), disk=seen.disk)
 

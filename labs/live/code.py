@@ -26,7 +26,10 @@ def variable(name: str) -> str:
 
 
 def changed_fields(value: Faults | DiskFaults, defaults: Faults | DiskFaults) -> str:
-    """Return the code that makes this value. Fields with their default value are left out."""
+    """Return the code that makes `value`, such as `Faults(delay=0.1)`.
+
+    Fields that are the same as in `defaults` are left out.
+    """
     fields = {name: getattr(value, name) for name in value.__slots__}
     changed = (f"{name}={field!r}" for name, field in fields.items() if field != getattr(defaults, name))
     return f"{type(value).__name__}({', '.join(changed)})"

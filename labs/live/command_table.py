@@ -27,6 +27,7 @@ class TypedCommand:
     arguments: Arguments
 
     def __getitem__(self, name: str) -> str:
+        # Each argument is a list of words. Only an argument with dots in the usage, such as NAMES..., has several.
         return self.arguments[name][0]
 
     def get(self, name: str, otherwise: str) -> str:
@@ -50,7 +51,10 @@ class LiveCommand(grammar.Command):
     """A command for a live cluster."""
 
     in_test: str | Callable[[TypedCommand], str] | None = None
-    """The Python code for this command in a saved test, with arguments in braces, or a function that returns it."""
+    """The Python code for this command in a saved test, such as `cluster.pause({SERVER!r})`.
+
+    The command's arguments replace the names in braces. A function that returns the code is also allowed.
+    """
     recorded: bool = True
     """Whether scripts contain this command. They leave out commands that only show something."""
     uses: Sequence[Callable[..., Any]] = ()
@@ -68,7 +72,7 @@ class CommandSession(LiveSession):
         self.exit_status = PASSED
         """The exit status if the session ends now. It is `FAILED` once a line from a pipe or a file has failed."""
         self.ended_by_panel = asyncio.Event()
-        """The panel sets this when it gets `quit`, typed or in a script."""
+        """The panel sets this event when its user types `quit`, or runs a script that contains `quit`."""
 
 
 def command(usage: str, topic: str, example: str, **more: Any) -> Callable[[Action], LiveCommand]:
@@ -100,7 +104,8 @@ async def carry_out(session: CommandSession, line: str) -> str:
     if not live_command.recorded:
         answer: str = await live_command.action(TypedCommand(session, GivenCommand(0.0, line, []), arguments))
         return answer
-    entry = session.entry(line.strip(), [live_command.name, *split(line)[1:]])
+    words = [live_command.name, *split(line)[1:]]  # the user may have abbreviated the name
+    entry = session.entry(line.strip(), words)
     session.cluster.record("note", "", text=f"> {entry.line}")
     try:
         entry.said = await live_command.action(TypedCommand(session, entry, arguments))
@@ -137,7 +142,7 @@ def complete(session: CommandSession, words: list[str]) -> list[str]:
 
 
 def choices_of(session: CommandSession) -> dict[str, list[str]]:
-    """Return the possible words of each argument."""
+    """Return the words that Tab offers for each argument, by the argument's name in the usage of the commands."""
     names = list(session.starts)
     keys = list(dict.fromkeys(operation.key for operation in session.cluster.history))
     clerks = [*session.clerks, session.new_clerk()] if session.shape.clerk is not None else []

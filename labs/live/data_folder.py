@@ -6,8 +6,8 @@
 | `disks/NAME/` | The files of the server NAME. |
 | `lives/NAME` | How often this server was started before. A server that has lost its files needs this number. |
 | `clients/NAME` | The links with which other programs call the servers. `labs/store.py` uses them. |
-| `net` | A link to the socket files of the running cluster. It leads nowhere if the cluster does not run. |
-| `run` | The run that has used this folder last, and the number (inode) of the folder. |
+| `net` | A symbolic link to the socket files of the running cluster. It leads nowhere if the cluster does not run. |
+| `run` | The id of the run that has used this folder last, and the folder's inode number. A copy has another inode. |
 
 The folder is locked while a cluster uses it. The system removes the lock when `lab up` ends, even if it is killed.
 """
@@ -29,7 +29,7 @@ from labs.support.usage import BadUsage
 
 DESCRIPTION: Final = "cluster.json"
 UNFINISHED: Final = "unfinished.json"
-"""The name of the description until the first start has succeeded."""
+"""The file `cluster.json` has this name until the first start of the cluster has succeeded."""
 CLIENTS: Final = "clients"
 NET: Final = "net"
 
@@ -38,7 +38,7 @@ class Description(msgspec.Struct):
     """The cluster that a folder belongs to."""
 
     command: str
-    """The command that starts it, without `--data`."""
+    """The command that starts the cluster, without `--data`."""
     package: str
     servers: list[str]
     clerk: dict[str, Any]
@@ -62,7 +62,8 @@ class DataFolder:
     def __init__(self, folder: Path, command: str, layout: Layout, run: str) -> None:
         """Lock the folder, and create it if it does not exist.
 
-        Raises `BadUsage` if it cannot be used for this cluster. Then nothing in it has changed.
+        `command` is the command line that starts the cluster, and `run` is the id of this run. Raises `BadUsage` if the
+        folder cannot be used for this cluster. Then nothing in it has changed.
         """
         self.path = folder.absolute()
         names = [step.name for step in layout.opening if isinstance(step, Launch) and not step.is_clerk]
@@ -73,7 +74,7 @@ class DataFolder:
             self._lock = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
                 fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                self.is_new = self._check()
+                self.is_new = self._check_data()
                 self._prepare(run)
             except BaseException:
                 self.close()
@@ -87,8 +88,8 @@ class DataFolder:
         """Unlock the folder."""
         os.close(self._lock)
 
-    def _check(self) -> bool:
-        """Return whether the folder is still without data. Raises `BadUsage` if its data does not fit."""
+    def _check_data(self) -> bool:
+        """Return True if the folder has no data yet. Raises `BadUsage` if this cluster cannot start from its data."""
         stored = read_description(self.path)
         if stored is None:
             if os.listdir(self.path) and not (self.path / UNFINISHED).exists():
@@ -124,14 +125,15 @@ class DataFolder:
             )
 
     def _prepare(self, run: str) -> None:
-        """Create what is missing. Before that, end all servers of an earlier run that was killed."""
+        """Create the missing files and folders. First end any servers that a killed `lab up` has left running here."""
         run_file = self.path / "run"
         inode = str(self.path.stat().st_ino)
         if run_file.exists():
             last_run, _, last_inode = run_file.read_text().partition(" ")
             if last_inode == inode:  # Otherwise, this is a copy of a folder that may still be in use.
                 leftovers.sweep(last_run)
-        if self.is_new:  # Nobody has used the data of a first start that did not succeed.
+        if self.is_new:
+            # A first start that failed may have left files. No client has used their data, so they can be deleted.
             for name in ("disks", "lives", CLIENTS):
                 shutil.rmtree(self.path / name, ignore_errors=True)
             (self.path / UNFINISHED).write_bytes(msgspec.json.format(msgspec.json.encode(self._description)))
@@ -144,7 +146,8 @@ class DataFolder:
             link = self.path / CLIENTS / name
             if not link.is_symlink():
                 link.symlink_to(Path("..", NET, name, name))
-        _sync(self.path / "disks", self.path / "lives", self.path)  # a server syncs only what is inside its folder
+        # Each server syncs only the files inside its own folder, so the folders above it are synced here.
+        _sync(self.path / "disks", self.path / "lives", self.path)
 
     def _disk(self, name: str) -> Path:
         return self.path / "disks" / name
@@ -162,6 +165,7 @@ class DataFolder:
             _sync(self.path / UNFINISHED, self.path.parent)
             (self.path / UNFINISHED).rename(self.path / DESCRIPTION)
             _sync(self.path)  # Without the description, the next start would delete the data.
+        # Replace the link `net` in one step, by renaming a new link.
         draft = self.path / f"{NET}.new"
         draft.unlink(missing_ok=True)
         draft.symlink_to(net.absolute())
@@ -176,7 +180,7 @@ def _make(folder: Path) -> None:
 
 
 def _sync(*paths: Path) -> None:
-    """Make these files, and the names in these folders, survive a power failure."""
+    """Sync files or folders, so that they survive a power failure. For a folder, this saves its list of entries."""
     for path in paths:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
         try:

@@ -15,7 +15,9 @@ from labs.prompt.grammar import BadCommand
 from labs.support.text import counted, shown
 
 SHOWN_HISTORY: Final = 20
+"""The command `history` shows this many of the latest operations."""
 OPERATIONS: Final = "Operations"
+"""The heading in the help for the commands of this module."""
 
 
 def _clerk_name(words: TypedCommand) -> str:
@@ -52,6 +54,7 @@ async def append(words: TypedCommand) -> str:
 
 
 def _stream_code(words: TypedCommand) -> str:
+    """Return the code of `stream` in a saved test."""
     ck = variable(_clerk_name(words))
     return f"stream_{ck} = Stream({ck}, {literal(words['KEY'])})"
 
@@ -70,6 +73,7 @@ async def stream(words: TypedCommand) -> str:
 
 
 def _stop_code(words: TypedCommand) -> str:
+    """Return the code of `stop` in a saved test."""
     # Each line of the command's answer begins with the name of a clerk whose stream was stopped.
     clerks = [line.split()[0] for line in words.entry.said.splitlines()]
     return "\n".join(f"await stream_{variable(clerk)}.stop()" for clerk in clerks)
@@ -104,10 +108,10 @@ async def expect(words: TypedCommand) -> str:
 
     Use `expect` to check a value in a script. If the value is different, the script stops here, and a saved test fails.
     """
-    answer = await get.action(words)
+    answer = await get.action(words)  # carry out the command `get`
     operation = words.entry.operation
     assert operation is not None
-    if not words.entry.awaited:
+    if not words.entry.awaited:  # the answer has not come in time
         raise NotInTime(f"expected {shown(words['VALUE'])}: {answer}")
     if operation.result != words["VALUE"]:
         raise Unexpected(f"expected {shown(words['VALUE'])}, got {shown(operation.result)}")

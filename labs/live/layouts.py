@@ -93,21 +93,23 @@ def shape(
     disks: bool = False,
     submission: Path | None = None,
 ) -> Layout:
-    """Return the layout of a suite, or of a lab's last suite that has one. Raises `BadUsage`.
+    """Return the layout for `lab up NAME`. Raises `BadUsage`.
 
-    If `disks` is true, every server has a disk.
+    `name` is that of a suite or of a lab. For a lab, the last of its suites that has a layout is used. `servers` and
+    `groups` are the sizes that the user has asked for, if any. If `disks` is true, every server has a disk.
     """
     suite, make_layout = _find(course, name)
-    accepted = inspect.signature(make_layout).parameters
+    accepted_arguments = inspect.signature(make_layout).parameters
     sizes = {}
     if servers is not None:
         sizes["servers"] = servers
     if groups is not None:
         sizes["groups"] = groups
     for option in sizes:
-        if option not in accepted:
+        if option not in accepted_arguments:
             raise BadUsage(f"--{option} does not work with {suite.name}. Leave it out")
-    if "parameters" in accepted:
+    if "parameters" in accepted_arguments:
+        # The layout depends on the lab's parameters. A submission that runs as a program may change their defaults.
         program = commands(course, submission).get(suite.package) if submission else None
         defaults = program.parameters() if program else None
         make_layout = partial(make_layout, parameters=course.rules(suite.package, defaults).parameters)
@@ -133,7 +135,7 @@ def _with_disk(step: Launch | str) -> Launch | str:
 
 
 def _find(course: Course, name: str) -> tuple[Suite, Callable[..., object]]:
-    """Return the last suite of this name that has a layout, and the function that makes the layout."""
+    """Of the suites that `name` means, return the last one with a layout, and the function that makes this layout."""
     suites = course.find_suites(name)
     lab = course.known[suites[0].lab]
     if not lab.layout:

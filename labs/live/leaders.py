@@ -13,11 +13,16 @@ from typing import Final
 
 from labs.traces.events import Event
 
-ELECTS: Final = re.compile(r"prepare|vote|elect|phase_?1|p1a", re.IGNORECASE)
-"""The requests of phase 1, or of an election."""
-LEADS: Final = re.compile(r"(?P<retried>accept(?!ed)|phase_?2|p2a)|append_?entries|heartbeat", re.IGNORECASE)
-"""The requests of phase 2. In the group `retried`, a request that equals the previous one counts only once."""
-NEW_ATTEMPT: Final = 1.0
+FIRST_PHASE_NAMES: Final = re.compile(r"prepare|vote|elect|phase_?1|p1a", re.IGNORECASE)
+"""Matches the names of the requests of phase 1, or of an election."""
+SECOND_PHASE_NAMES: Final = re.compile(
+    r"(?P<retried>accept(?!ed)|phase_?2|p2a)|append_?entries|heartbeat", re.IGNORECASE
+)
+"""Matches the names of the requests of phase 2.
+
+If the name matches the part `retried`, a request that equals the previous one is taken as a retry, and is not counted.
+"""
+NEW_ATTEMPT_AFTER: Final = 1.0
 """If a server begins phase 1 after a pause of this many seconds, its earlier attempts no longer count."""
 
 
@@ -29,7 +34,7 @@ class _Attempts:
     first_phase: Counter[str] = field(default_factory=Counter)
     second_phase: Counter[str] = field(default_factory=Counter)
     bodies: dict[str, object] = field(default_factory=dict)
-    """The last request of phase 2 to each peer."""
+    """For each peer, the body of the last request of phase 2 that was sent to it."""
 
 
 class Leadership:
@@ -37,7 +42,7 @@ class Leadership:
 
     def __init__(self, peers: Collection[str]) -> None:
         self.leader = ""
-        """The peer that has last skipped phase 1, or "" if there is none."""
+        """The most recent peer that ran phase 2 without a new phase 1, or "" if no peer leads."""
         self._peers = peers
         self._attempts: dict[str, _Attempts] = {}
 
@@ -47,14 +52,15 @@ class Leadership:
             self.leader = ""
         if event.kind != "request" or event.src not in self._peers or event.dst not in self._peers:
             return
-        if ELECTS.search(event.method):
+        if FIRST_PHASE_NAMES.search(event.method):
             self._first_phase(event)
-        elif match := LEADS.search(event.method):
+        elif match := SECOND_PHASE_NAMES.search(event.method):
             self._second_phase(event, may_be_retry=bool(match["retried"]))
 
     def _first_phase(self, event: Event) -> None:
+        """Count a request of phase 1. If the leader has sent it, that server no longer leads."""
         attempts = self._attempts.get(event.src)
-        if attempts is None or event.src == self.leader or event.t - attempts.last_first_phase_at > NEW_ATTEMPT:
+        if attempts is None or event.src == self.leader or event.t - attempts.last_first_phase_at > NEW_ATTEMPT_AFTER:
             attempts = self._attempts[event.src] = _Attempts(event.t)
         attempts.last_first_phase_at = event.t
         attempts.first_phase[event.dst] += 1
@@ -62,6 +68,7 @@ class Leadership:
             self.leader = ""
 
     def _second_phase(self, event: Event, may_be_retry: bool) -> None:
+        """Count a request of phase 2. Its sender leads if it has run phase 2 more often than phase 1."""
         attempts = self._attempts.get(event.src)
         if attempts is None:
             return

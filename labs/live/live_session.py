@@ -27,9 +27,9 @@ from labs.traces.tables import TableFeed, fields_of
 LOOK_EVERY: Final = 0.25
 """Seconds between two updates of the state of all servers."""
 LOOK_WITHIN: Final = 0.5
-"""Seconds to wait for a server to report its state. Like all time limits, this is multiplied by the patience."""
+"""Seconds to wait for a server to report its state. Like all time limits, this is multiplied by `--patience`."""
 TABLE_COLUMNS: Final = 20
-"""The panel shows this many numbered columns of the state table."""
+"""If the columns of the lab's state table are numbered, the panel shows this many of them."""
 RESTART_AFTER: Final = 2.0
 """With `--data`, a server that has ended by itself is restarted after this many seconds."""
 PATIENCE: Final = 1.0
@@ -47,12 +47,16 @@ class GivenCommand:
     """A command that was carried out."""
 
     began: float
+    """The time on the cluster's clock, in seconds. The same holds for `ended`."""
     line: str
     """The line as it was typed."""
     words: list[str]
     """The words of the line, with the full name of the command."""
     until: list[str] = field(default_factory=list)
-    """A command that waits for the state in which the cluster was at the time of this command."""
+    """The cluster's state when the command began, as the words of a command that waits for this state.
+
+    An example is `until view pb-1 pb-2`. Saved scripts use it. Empty if the lab has no such command.
+    """
     ended: float | None = None
     operation: Operation | None = None
     """The client operation that the command started, if any."""
@@ -87,6 +91,7 @@ class LiveSession:
         """The `Cluster` of real processes."""
         self.shape = shape
         """The `Layout` with which the session began."""
+        # The commands so far, without those that only show something.
         self.entries: list[GivenCommand] = []
         self.hearers: list[Callable[[str], None]] = []
         """These functions are called with a text when something happens without a command, such as a late answer."""
@@ -106,8 +111,8 @@ class LiveSession:
         """How many scripts are running. There can be several, because a script can run another script."""
         self._observed: dict[str, Observed] = {}
         self._refused: set[tuple[str, str]] = set()
-        """Pairs of a server and the name of a request that it has refused. Such requests are not sent again."""
-        self._groups = [Leadership(peers) for peers in shape.peers]
+        """Pairs of a server and the name of a request that it has refused. `look` does not send it this one again."""
+        self._leaderships = [Leadership(peers) for peers in shape.peers]
         self._requests: Counter[tuple[str, str]] = Counter()
         """The number of requests on each link."""
         self.table = TableFeed(shape.table)
@@ -151,13 +156,15 @@ class LiveSession:
 
     async def look(self) -> None:
         """Ask all servers for their state."""
-        for name, text in self.cluster.bury().items():
-            self.say(text)
+        ended_by_themselves = self.cluster.bury()  # a message about each such server, by its name
+        for name, message in ended_by_themselves.items():
+            self.say(message)
             if self.shape.keeps_data:
                 self.cluster.spawn(self._restart(name))
         await asyncio.gather(*(self._look_at(name, launch.role) for name, launch in self.starts.items()))
         self.shape.observer.update(self.cluster.now(), self._observed)
-        self.table.take_changes(0)  # Discard the table's changes. A session does not use them, and they would pile up.
+        # The state table remembers which cells have changed. A session does not need that, and it would pile up.
+        self.table.take_changes(event=0)
 
     async def _restart(self, name: str) -> None:
         """Restart a server that has ended by itself. If this fails, the next `look` tries again."""
@@ -168,6 +175,7 @@ class LiveSession:
                 self.say(f"{name} was restarted")
 
     async def _look_at(self, name: str, role: str) -> None:
+        """Update the known state of one server or clerk."""
         disk = self.cluster.disks[name].faults.in_words() if name in self.cluster.disks else ""
         if not self.cluster.running(name):
             self._observed[name] = Observed("dead", disk=disk)
@@ -180,7 +188,7 @@ class LiveSession:
             await self._ask_all(name, role, seen)
 
     async def _ask_all(self, name: str, role: str, seen: Observed) -> None:
-        """Send a server the observer's requests, and then the other requests that the state table needs."""
+        """Ask a server for its state: first with the requests of the lab's `Observer`, then for the state table."""
         observer_questions = self.shape.observer.questions(role)
         for question in observer_questions:
             await self._ask(name, seen, question, seen.answers)
@@ -208,8 +216,8 @@ class LiveSession:
 
     def _count(self, event: Event) -> None:
         """Count an event of the trace if it is a request, and look for leaders."""
-        for group in self._groups:
-            group.see(event)
+        for leadership in self._leaderships:
+            leadership.see(event)
         if event.kind == "request":
             self._requests[event.src, event.dst] += 1
 
@@ -224,6 +232,7 @@ class LiveSession:
             for dst in self.starts:
                 if self.cluster.may_call(src, dst):
                     links[src, dst] = self.cluster.link(src, dst)
+        leaders = [leadership.leader for leadership in self._leaderships if leadership.leader]
         view = ServerView(
             observer=self.shape.observer,
             now=self.cluster.now(),
@@ -232,7 +241,7 @@ class LiveSession:
             links=links,
             held={(src, dst): self.cluster.held(src, dst) for src, dst in links},
             requests=self._requests,
-            leaders=[group.leader for group in self._groups if group.leader and self.cluster.running(group.leader)],
+            leaders=[leader for leader in leaders if self.cluster.running(leader)],
             operations=self.cluster.history.operations,
             holding_replies=[(src, dst) for src, dst in links if self.cluster.holds_replies(src, dst)],
             table=self.table.grid(TABLE_COLUMNS),
@@ -242,7 +251,7 @@ class LiveSession:
     # --- used by commands --------------------------------------------------------------------------------------------
 
     def entry(self, line: str, words: list[str]) -> GivenCommand:
-        """Record a command."""
+        """Add a command to `entries`, and return its entry."""
         entry = GivenCommand(self.cluster.now(), line, words, self.shape.observer.until())
         self.entries.append(entry)
         return entry
@@ -293,7 +302,10 @@ class LiveSession:
         return self.new_clerk()
 
     async def operate(self, entry: GivenCommand, clerk: str, kind: OperationKind, key: str, value: str | None) -> str:
-        """Let a clerk carry out an operation. After a second without an answer, it continues in the background."""
+        """Let a clerk carry out an operation, and return the text for the user.
+
+        After a second without an answer, the operation continues in the background.
+        """
         ck = await self.free_clerk(clerk)
         text = await record(self, entry, ck, kind, key, value, _describe_answer)
         return text or f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.idle_clerk()}"
@@ -303,7 +315,7 @@ class LiveSession:
     ) -> str:
         """Wait for a task, and return its result, formatted by the function `text`.
 
-        If the task is not done after `PATIENCE` seconds, return "". Its result is then shown when it comes, together
+        If the task is not done after `PATIENCE` seconds, return "". The result is then shown when it comes, together
         with `what`, which describes the request.
         """
 
@@ -336,7 +348,10 @@ async def record(
     value: str | None,
     as_text: Callable[[Operation], str],
 ) -> str:
-    """Begin an operation, and add it to the history. Return its answer as text, or "" if it has no answer yet."""
+    """Let the clerk `ck` begin an operation, which it adds to the history, and wait briefly for the answer.
+
+    Return the answer as formatted by `as_text`, or "" if there is no answer yet.
+    """
     clerk = ck.name
     calls: dict[str, Callable[[], Coroutine[Any, Any, str | None]]] = {
         "get": lambda: ck.get(key),

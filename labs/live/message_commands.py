@@ -27,7 +27,8 @@ async def send(words: TypedCommand) -> str:
     session, name = words.session, words.server()
     request = read_request(requests_of(session.shape.lab), words["MESSAGE"], words.arguments.get("FIELDS", []))
     if session.shape.clerk is not None and isinstance(request, Get | Put | Append):
-        # Without this operation in the history, `check` could not explain the answers to later ones.
+        # Record the request as an operation in the history. Otherwise, a later Get could return a value that nobody
+        # seems to have written, and the command `check` would fail.
         ck = await session.free_clerk(name) if name in session.clerks else Clerk(session.cluster, name)
         value = None if isinstance(request, Get) else request.value
         answer = await record(session, words.entry, ck, _kind_of(request), request.key, value, _reply)
@@ -66,7 +67,7 @@ async def messages(words: TypedCommand) -> str:
 
 
 def read_request(requests: Mapping[str, type[Request[Any]]], name: str, words: list[str]) -> Request[Any]:
-    """Return the request with this name, with one word for each field. Raises `BadCommand`."""
+    """Make a request of the type `name`. `words` are the values of its fields, as typed. Raises `BadCommand`."""
     if name not in requests:
         raise BadCommand(f"there is no request {shown(name)}. Choose one of {', '.join(requests)}")
     request_type = requests[name]
@@ -79,6 +80,7 @@ def read_request(requests: Mapping[str, type[Request[Any]]], name: str, words: l
 
 
 def _read_field(field: msgspec.structs.FieldInfo, word: str) -> object:
+    """Convert a typed word to the type of the field. Raises `BadCommand`."""
     if field.type is str:
         return word
     if field.type is bytes:
@@ -87,12 +89,13 @@ def _read_field(field: msgspec.structs.FieldInfo, word: str) -> object:
         try:
             return msgspec.json.decode(word, type=field.type)
         except msgspec.DecodeError:
-            return msgspec.convert(word, field.type)  # a string without quotes, as for `str | None`
+            return msgspec.convert(word, field.type)  # not JSON: try it as a string, as in a field `str | None`
     except msgspec.ValidationError:
         kind = inspect.formatannotation(field.type)
         raise BadCommand(f"{field.name.upper()} must be of the type {kind}, in JSON, not {shown(word)}") from None
 
 
 def _usage(request: type[Request[Any]]) -> str:
+    """Return the name and the fields of a request, such as `Put KEY VALUE`."""
     arguments = [name.upper() for name in request.__struct_fields__]
     return " ".join([request.__name__, *arguments])

@@ -14,6 +14,7 @@ from labs.prompt.grammar import BadCommand
 from labs.support.text import shown
 
 NETWORK: Final = "Network"
+"""The heading in the help for the commands of this module."""
 
 
 @command("cut SRC DST", NETWORK, "cut $B $A", in_test="cluster.cut({SRC!r}, {DST!r})")
@@ -42,6 +43,7 @@ async def join_link(words: TypedCommand) -> str:
 
 
 def _partition_code(words: TypedCommand) -> str:
+    """Return the code of `partition` in a saved test."""
     parts = [literal(part) for part in parts_of(words.arguments["NAMES"])]
     return f"cluster.partition({', '.join(parts)})"
 
@@ -56,7 +58,7 @@ async def partition(words: TypedCommand) -> str:
     parts = parts_of(words.arguments["NAMES"])
     for part in parts:
         for name in part:
-            known(words.session, name)
+            known(words.session, name)  # raises `BadCommand` for an unknown name
     if len(parts) < 2:
         raise BadCommand("name at least two parts, with | between them, as in: partition a b | c")
     words.session.cluster.partition(*parts)
@@ -164,7 +166,7 @@ async def untap(words: TypedCommand) -> str:
     if "SRC" in words.arguments:
         src = words.server("SRC")
         cluster.release(src, dst)
-        cluster.tap(dst, sources=[src])
+        cluster.tap(dst, sources=[src])  # a tap without faults replaces the old one
     else:
         for src in words.session.starts:
             if src != dst:
@@ -205,10 +207,10 @@ async def release(words: TypedCommand) -> str:
     src, dst = _pair(words)
     messages = words.session.cluster.held(src, dst)
     requests = sum(not message.is_reply for message in messages)
-    replies = ", and the held replies back" if any(message.is_reply for message in messages) else ""
+    about_replies = ", and the held replies back" if any(message.is_reply for message in messages) else ""
     words.session.cluster.release(src, dst)
     amount = "1 request is" if requests == 1 else f"{requests} requests are"
-    return f"{amount} sent from {src} to {dst}{replies}"
+    return f"{amount} sent from {src} to {dst}{about_replies}"
 
 
 @command("held", NETWORK, "held", recorded=False)
@@ -256,12 +258,12 @@ async def drop(words: TypedCommand) -> str:
 
 
 async def _deliver_or_drop(words: TypedCommand, action: Callable[[str, str, int], None], outcome: str) -> str:
-    """Apply `action` to the held message that the command names. The answer ends with `outcome`."""
+    """Apply `action` to the held message that the command names. The answer for the user ends with `outcome`."""
     src, dst = _pair(words)
     number = words.number("NUMBER", least=1)
     cluster = words.session.cluster
     if cluster.link(src, dst).held or cluster.holds_replies(src, dst):
-        await held_request(cluster, src, dst, number)  # in a script, the message may not be there yet
+        await held_request(cluster, src, dst, number)  # in a script, the message may not have been sent yet
     is_reply = any(each.is_reply for each in cluster.held(src, dst) if each.number == number)
     try:
         action(src, dst, number)

@@ -1,7 +1,7 @@
 """The panel: a page in the browser that shows a live cluster and sends it the same commands as the terminal.
 
-It can only be reached from this machine, at an address with a secret token. Other pages in the same browser cannot use
-it: every request must name the panel's own host, and every WebSocket must come from the panel's own page. Texts from
+The panel can only be reached from this machine, at an address with a secret token. Other pages in the browser cannot
+use it: every request must name the panel's host, and every WebSocket must come from the panel's own page. Texts from
 servers and clients are sent as JSON and never inserted as HTML, so they cannot run scripts in the page.
 """
 
@@ -31,7 +31,7 @@ SHOW_EVERY: Final = 0.25
 KEPT_EVENTS: Final = 30_000
 """When a page is opened, it gets this many of the newest events of the trace."""
 KEPT_LINES: Final = 500
-"""When a page is opened, it gets this many of the newest lines of the transcript."""
+"""When a page is opened, it gets this many of the newest lines of the transcript (commands and answers)."""
 MOST_BYTES: Final = 64 * 1024
 """The greatest size of a message from the page."""
 HEARTBEAT: Final = 20.0
@@ -74,12 +74,15 @@ class Panel:
         self._session = session
         self._header = recorder.header
         self._pages: set[web.WebSocketResponse] = set()
+        """The WebSocket of each open page."""
         self._events: deque[tuple[Event, list[Role]]] = deque(maxlen=KEPT_EVENTS)
+        """The newest events of the trace. Each comes with the servers' labels, such as "primary", that it changed."""
         self._unsent: list[tuple[Event, list[Role]]] = []
         """Events that were not sent to the pages yet."""
         self._transcript: deque[dict[str, Any]] = deque(maxlen=KEPT_LINES)
         self._files = _files()
         self._hosts: set[str] = set()
+        """The values that a request's Host header may have."""
         self._runner: web.AppRunner | None = None
         self._updating: asyncio.Task[None] | None = None
         self._encode = msgspec.json.Encoder().encode
@@ -103,7 +106,8 @@ class Panel:
         self._runner = web.AppRunner(app, access_log=None)
         await self._runner.setup()
         await web.TCPSite(self._runner, "127.0.0.1", 0).start()
-        port = self._runner.addresses[0][1]
+        address = self._runner.addresses[0]
+        port = address[1]
         self._hosts = {f"127.0.0.1:{port}", f"localhost:{port}"}
         self._updating = asyncio.create_task(self._update_pages())
         return f"http://127.0.0.1:{port}/?token={self.token}"
@@ -193,6 +197,7 @@ class Panel:
         return {"picture": self._session.picture(), "choices": choices_of(self._session)}
 
     async def _answer(self, socket: web.WebSocketResponse, text: str) -> None:
+        """Answer a message from a page. `text` should be an `Ask` in JSON."""
         try:
             ask = msgspec.json.decode(text, type=Ask)
         except msgspec.DecodeError as error:
@@ -208,6 +213,7 @@ class Panel:
         await self._send(socket, answer)
 
     async def _carry_out(self, line: str) -> dict[str, Any]:
+        """Carry out a command from a page, and return the fields for the answer."""
         first_new = len(self._session.entries)
         try:
             answer = await scripts.carry_out_or_quit(self._session, line)
@@ -219,14 +225,15 @@ class Panel:
         except Trouble as error:
             answer = str(error)
             failed = True
-        # A recorded command reaches the page with the transcript. The page itself shows the answer to any other.
+        # If the session has recorded the command, the page gets its answer as a line of the transcript. Otherwise, the
+        # page must show the answer that is returned here.
         recorded = any(entry.line == line.strip() for entry in self._session.entries[first_new:])
         return {"said": answer, "failed": failed, "recorded": recorded}
 
     # --- updates -----------------------------------------------------------------------------------------------------
 
     def _on_event(self, event: Event) -> None:
-        event_with_roles = (event, self._session.table.take_roles(0))
+        event_with_roles = (event, self._session.table.take_roles(event=0))  # `_with_roles` sets the real index
         self._events.append(event_with_roles)
         self._unsent.append(event_with_roles)
 
@@ -271,7 +278,10 @@ class Panel:
 
 
 def _with_roles(events: Sequence[tuple[Event, list[Role]]]) -> dict[str, Any]:
-    """Return events for a page, and the labels that they give to the lines of the diagram."""
+    """Return the fields `events` and `roles` of a message to a page.
+
+    A role is a new label for a server's line in the sequence diagram. It gets the index of its event in `events`.
+    """
     roles = []
     for index, (_, new_roles) in enumerate(events):
         roles += [role._replace(event=index) for role in new_roles]

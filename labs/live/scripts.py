@@ -45,7 +45,8 @@ class ScriptLine:
 def lines_of(entries: Sequence[GivenCommand]) -> Iterator[ScriptLine]:
     """Yield the commands of a session, with the pauses between them.
 
-    If the cluster's state changed during a pause, the script waits for that state instead (see `Observer.until`).
+    A pause usually becomes a line such as `wait 0.5`. But if the cluster's state changed during the pause, the line
+    waits for the new state instead, as in `until view pb-1 pb-2`. Each entry has such a line in its field `until`.
     """
     previous: GivenCommand | None = None
     last_until: list[str] = []  # the last line that waits for a state
@@ -61,7 +62,8 @@ def lines_of(entries: Sequence[GivenCommand]) -> Iterator[ScriptLine]:
                 yield ScriptLine(["wait", f"{pause:.1f}"])
         yield ScriptLine(entry.words, entry)
         previous = entry
-        if entry.words[:2] == entry.until[:2]:  # The user gave such a command, for example `until view`.
+        user_waited_for_state = entry.words[:2] == entry.until[:2]  # for example, both begin with `until view`
+        if user_waited_for_state:
             last_until = entry.words
 
 
@@ -114,7 +116,7 @@ class _Test:
         return target
 
     def line(self, line: ScriptLine) -> None:
-        """Add a line of the script."""
+        """Add the code that repeats a line of the script."""
         parsed = find(self.session.commands, joined(line.words))
         assert parsed is not None
         live_command, arguments = parsed
@@ -124,12 +126,12 @@ class _Test:
         elif entry.operation is not None:
             self._operation(entry, entry.operation, arguments)
         elif line.words == ["until", "answered"]:
-            self._finish(wait_for_all=True)
+            self._finish_late_tasks(wait_for_all=True)
         elif entry.request is not None:
             self._message(entry, arguments)
         elif callable(live_command.in_test):
             if "CLERK" in live_command.usage and self.session.shape.clerk is not None:
-                self.clerk(arguments.word("CLERK", FIRST_CLERKS[0]))
+                self.clerk(arguments.word("CLERK", FIRST_CLERKS[0]))  # the test must start the clerk before using it
             self.add(live_command.in_test(TypedCommand(self.session, entry, arguments)))
         elif live_command.in_test:
             values = {name: arguments.word(name) for name in arguments}
@@ -138,10 +140,12 @@ class _Test:
             self.add(f"# {live_command.name} is left out, because this command has no `in_test`")
 
     def _spawn(self, entry: GivenCommand, call: str) -> None:
+        """Add a line that runs the code `call` as a late task, in the background."""
         self.late.append(entry)
         self.add(f"late_{len(self.late)} = cluster.spawn({call})")
 
     def _message(self, entry: GivenCommand, arguments: Arguments) -> None:
+        """Add the code for a request that the user has sent with `send`."""
         server = literal(arguments.word("SERVER"))
         if entry.awaited:
             call = f"cluster.call({server}, {entry.request!r})"
@@ -150,6 +154,7 @@ class _Test:
             self._spawn(entry, f"cluster.call({server}, {entry.request!r}, timeout=None)")
 
     def _operation(self, entry: GivenCommand, operation: Operation, arguments: Arguments) -> None:
+        """Add the code for a Get, Put or Append."""
         name = operation.client
         ck = self.clerk(name) if name in self.session.clerks else f"Clerk(cluster, {literal(name)})"
         key = literal(operation.key)
@@ -162,10 +167,11 @@ class _Test:
         else:
             self.add(f"await asking.{operation.op}({ck}, {key_and_value})")
 
-    def _finish(self, wait_for_all: bool = False) -> None:
-        """Add a line for each late task. It waits for the task if that was answered in the session, or cancels it.
+    def _finish_late_tasks(self, wait_for_all: bool = False) -> None:
+        """Add a line for each late task, which either waits for the task or cancels it.
 
-        With `wait_for_all`, only the tasks that can never be answered are cancelled.
+        The test waits for the tasks whose commands were answered in the session. With `wait_for_all`, it also waits
+        for the others, unless they can never be answered.
         """
         for number, entry in enumerate(self.late, 1):
             if entry.answered or (wait_for_all and not entry.abandoned):
@@ -176,7 +182,7 @@ class _Test:
 
     def text(self) -> str:
         """Return the content of the file."""
-        self._finish()
+        self._finish_late_tasks()
         if any("asking." in line for line in self.body):
             self.body.insert(0, "asking = Asking(cluster)")
         body = "\n".join(f"    {each}" for each in self.body)
@@ -213,6 +219,7 @@ def _importable_names(session: CommandSession) -> dict[str, list[str]]:
 
 
 _STRING: Final = re.compile(r'"(\\.|[^"])*"')
+"""A string literal in double quotes."""
 _NAME: Final = re.compile(r"(?<![.\w])\w+")
 """A word that does not follow a dot, and so is not an attribute."""
 _FILE: Final = '''"""A session of `lab up {suite}`, saved as a test: `lab test FILE`, or with `--world sim`.
@@ -295,7 +302,7 @@ async def run_(words: TypedCommand) -> str:
 
 
 async def carry_out_or_quit(session: CommandSession, line: str) -> str:
-    """Like `carry_out`, but raise `Quit` for the words that leave the prompt. They are not in the table of commands."""
+    """Like `carry_out`, but raise `Quit` for `quit` and its synonyms, which are not in the table of commands."""
     if line.strip() in LEAVE:
         raise Quit
     return await carry_out(session, line)

@@ -11,7 +11,9 @@ from labs.prompt.grammar import BadCommand
 from labs.support.text import shown
 
 LOG_LINES: Final = 20
+"""By default, the command `log` shows this many lines."""
 SERVERS: Final = "Servers"
+"""The heading in the help for the commands of this module."""
 
 
 @command("status", SERVERS, "status", recorded=False)
@@ -81,7 +83,7 @@ async def restart(words: TypedCommand) -> str:
     """
     name = words.server()
     cluster = words.session.cluster
-    cluster.bury()
+    cluster.bury()  # a server that has just ended by itself now counts as dead
     if cluster.running(name):
         raise BadCommand(f"{name} is running. Kill it first")
     await cluster.restart(name)
@@ -100,6 +102,7 @@ DISK_FAULTS: Final = {
 
 
 def _disk_code(words: TypedCommand) -> str:
+    """Return the code of the command `disk` in a saved test."""
     server, state = literal(words["SERVER"]), words["STATE"]
     if state in DISK_FAULTS:
         return f"cluster.disturb_disk({server}, {changed_fields(DISK_FAULTS[state], SOUND)})"

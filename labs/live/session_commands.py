@@ -11,6 +11,7 @@ ANSWERED_WITHIN: Final = 20.0
 CHECK_EVERY: Final = 0.02
 """Seconds between two checks of `until answered`."""
 LONGEST_WAIT: Final = 600.0
+"""The command `wait` accepts at most this many seconds."""
 
 
 @command("wait SECONDS", SESSION, "wait 1", in_test="await cluster.sleep({SECONDS})")

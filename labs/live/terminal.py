@@ -15,13 +15,17 @@ from labs.support.text import counted
 from labs.support.usage import FAILED
 
 HISTORY: Final = ".up-history"
+"""The file with the lines that the user has typed earlier, for the arrow keys."""
 COLOURS: Final = {"running": "ansigreen", "paused": "ansiyellow", "dead": "ansired"}
 SIGNS: Final = {"running": "●", "paused": "‖", "dead": "✕"}
 """The sign for each state of a server, for users who cannot tell the colours apart."""
 
 
 async def ask(session: CommandSession, needs_quit: bool) -> int:
-    """Carry out the user's commands until they leave (for `needs_quit`, see `converse`). Return the exit status."""
+    """Carry out the user's commands until the user leaves. Return the exit status.
+
+    If `needs_quit` is true, the end of a file or pipe with commands does not end the session. It must say `quit`.
+    """
     session.hearers.append(show)
     # Answers can arrive while the user types. `patch_stdout` prints them above the prompt.
     with patch_stdout() if at_terminal() else contextlib.nullcontext():
@@ -41,7 +45,7 @@ async def do(session: CommandSession, line: str) -> bool:
         answer = await carry_out(session, line)
     except Trouble as error:
         show(f"! {error}")
-        if not at_terminal():  # At a terminal, the user has seen the error, so it does not count.
+        if not at_terminal():  # At a terminal, the user has seen the error, so it does not affect the exit status.
             session.exit_status = FAILED
         return False
     if answer:

@@ -84,7 +84,8 @@ def run(options: UpOptions) -> int:
     run = Run.begin(None if options.out is None else str(options.out))
     data = _open_data(options, layout, run)
     if data is not None:
-        # The layout's commands run only once, because their effect is part of the data.
+        # The layout's opening starts servers and gives commands. The effect of these commands is saved in the data, so
+        # they run only at the first start.
         layout.opening = [step for step in layout.opening if data.is_new or isinstance(step, Launch)]
         layout.keeps_data = True
     run.make_folder()
@@ -109,19 +110,23 @@ def run(options: UpOptions) -> int:
 
 
 def commands_of(course: Course, layout: Layout) -> list[LiveCommand]:
-    """Return all commands of a cluster. An abbreviation means the first one that fits, so scripts rely on the order."""
+    """Return all commands of a cluster.
+
+    Their order matters to scripts, because an abbreviated name means the first command that it fits.
+    """
+    # A lab without Get, Put and Append still gets the command `check` if it has its own check of histories.
     own_check = [key_value.check] if course.rules(layout.suite.package).check else []
     operations = key_value.COMMANDS if layout.clerk is not None else own_check
     session_commands = (wait, until_answered, scripts.save_, scripts.run_, help_, experiments)
     faults = [_with_names(each, layout) for each in (*server_commands.COMMANDS, *network_commands.COMMANDS)]
-    own = [each for each in layout.commands if isinstance(each, LiveCommand)]
-    if len(own) < len(layout.commands):
+    lab_commands = [each for each in layout.commands if isinstance(each, LiveCommand)]
+    if len(lab_commands) < len(layout.commands):
         raise BadUsage(f"each of the commands in the layout of {layout.suite.name} needs the decorator @command")
-    return [*operations, *faults, *own, send, messages, *session_commands]
+    return [*operations, *faults, *lab_commands, send, messages, *session_commands]
 
 
 def _with_names(live_command: LiveCommand, layout: Layout) -> LiveCommand:
-    """Replace $A and $B in a command's example by the last two servers of this cluster, or else by clerks."""
+    """Replace $A and $B in a command's example by the cluster's last two servers. If it has fewer, use clerks."""
     launches = [step for step in reversed(layout.opening) if isinstance(step, Launch)]
     servers = [launch.name for launch in launches if not launch.is_clerk]
     clerks = [launch.name for launch in launches if launch.is_clerk]
@@ -130,6 +135,7 @@ def _with_names(live_command: LiveCommand, layout: Layout) -> LiveCommand:
 
 
 def _open_data(options: UpOptions, layout: Layout, run: Run) -> DataFolder | None:
+    """Lock the folder that `--data` names. Return None without this option. Raises `BadUsage`."""
     if options.data is None:
         return None
     if not layout.durable:
@@ -193,7 +199,8 @@ async def _run_session(
             return FAILED
         except Trouble as error:
             show(f"the cluster could not be started: {error}")
-            if all(map(cluster.running, cluster.names)):  # otherwise the error already shows why a server has ended
+            # If a server has ended, the error already shows why. Otherwise, show what the servers are waiting for.
+            if all(cluster.running(name) for name in cluster.names):
                 show(stuck.summary(await stuck.describe(cluster)))
             return FAILED
         finally:
@@ -204,7 +211,7 @@ async def _run_session(
 
 
 async def _until_quit(options: UpOptions, session: CommandSession) -> int:
-    """Take commands until they end, or until the panel ends the session. Return the exit status."""
+    """Carry out commands until the user ends the session, at the prompt or in the panel. Return the exit status."""
     taking_commands = asyncio.create_task(_take_commands(options, session))
     ended_by_panel = asyncio.create_task(session.ended_by_panel.wait())
     try:
@@ -212,7 +219,7 @@ async def _until_quit(options: UpOptions, session: CommandSession) -> int:
     finally:
         ended_by_panel.cancel()
         taking_commands.cancel()
-        await asyncio.wait([taking_commands])  # The prompt must restore the terminal.
+        await asyncio.wait([taking_commands])  # Give the prompt time to restore the terminal's settings.
     if taking_commands.cancelled():
         return session.exit_status
     return taking_commands.result()
@@ -236,7 +243,7 @@ async def _check_answers(session: CommandSession) -> None:
     cluster = session.cluster
 
     async def read_each_shard() -> None:
-        for digit in "0123456789":
+        for digit in "0123456789":  # the first character of a key decides its shard
             await ck.get(digit)
 
     if not await cluster.finishes(cluster.spawn(read_each_shard()), ANSWERS_WITHIN * cluster.patience):
