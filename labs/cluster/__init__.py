@@ -3,12 +3,13 @@
 A graded test is a coroutine, `async def test_x(cluster)`. It runs unchanged with real processes (`labs/processes`)
 and in the simulation (`labs/simulation`). Tests import all this from `labs.testing`.
 
-* `cluster`: The interface that both worlds implement: servers, clerks and calls. It builds on `timing`, `recording`
-  and `links`, and raises the `errors`.
+* `cluster`: The interface that both worlds implement: servers, clerks and calls. Its base classes are in `timing`,
+  `recording` and `links`, and its exceptions in `errors`.
 * `faults`: The odds that a message is lost, delayed, duplicated or reordered.
 * `traps`: Catch a single request or reply, and release, drop or repeat it later.
-* `sweep`: Stops each step of a solution in turn. Each of these runs is an episode. `episodes` names and orders them,
-  `episode_trap` stops the step of one episode, and `playlist` chooses the episodes to play.
+* `sweep`: Runs a test many times, and stops another kind of message (a *step*) each time. Each such run is an
+  *episode*. `episodes` names and orders the episodes, `episode_trap` stops the step of one episode, and `playlist`
+  chooses the episodes to play.
 * `grading`: The `@graded` decorator, with a test's part, points and time limit, and common assertions.
 * `last_look`: Asks the servers for their state after a test, for the lab's table.
 * `subjects`: Lets a test say what a failure is about.
@@ -17,10 +18,10 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
 * `stored_files`: Decides which changes to a disk's files survive when the server dies.
 * `operations`: Gets, puts and appends by clerks that must be answered in time.
 * `actors`: Background tasks of a test.
-* `attack`: Random faults at any moment, even several at once. During an attack, a test can only check safety.
+* `attack`: Random faults at any moment, even several at once. A test can then only check that no answer is wrong.
 * `storm`: Random faults, one after the other, while a majority of the servers stays alive.
 * `stuck`: Reports what every server was waiting for when a test ran out of time.
-* `log_warnings`: Finds the warnings in the logs that a failure shows.
+* `log_warnings`: Finds warnings in the servers' logs, to show them with a failure.
 
 How it works, and why:
 

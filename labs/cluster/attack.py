@@ -2,8 +2,8 @@
 
 A storm (`labs/cluster/storm.py`) causes only faults that a service promises to survive. An attack also causes other
 faults. So during an attack, a test may only check that no answer is wrong. After the attack, all servers and links work
-again. `killed` lists the servers that have lost their memory. A test uses this to decide whether the service must
-answer.
+again. `killed` lists the servers that have lost their memory. From this list, a test decides whether the service
+must answer.
 
 If servers have disks, a killed server also loses unsynced data, and disks become slow or fail.
 """
@@ -49,6 +49,7 @@ class Attack:
             kinds.append("disk")
         if lost_disks:
             kinds.append("lose disk")
+        # Each attack uses only a random subset of the kinds.
         self._kinds = random.sample(kinds, random.randint(1, len(kinds)))
         self._pace = random.choice(PACES)
         self._immortal = random.choice(["", *servers]) if len(servers) > 1 else ""
@@ -85,9 +86,9 @@ class Attack:
             return [kind, seconds, name, asdict(self._draw_disk_faults(name))]
         if kind == "pause":
             return [kind, seconds, random.choice(self.servers)]
-        ends = ["", *self.cluster.names]  # "" stands for every server and clerk
-        src = random.choice(ends)
-        dst = random.choice(ends)
+        names = ["", *self.cluster.names]  # "" stands for every server and clerk
+        src = random.choice(names)
+        dst = random.choice(names)
         if kind == "disturb":
             return [kind, seconds, src, dst, self.draw_odds().as_dict()]
         return [kind, seconds, src, dst]
@@ -129,11 +130,11 @@ class Attack:
             case ["pause", _, name] if cluster.running(name) and name not in self._paused:
                 self._paused.add(name)
                 cluster.pause(name)
-            case ["cut", _, *ends]:
-                for link in self._links(*ends):
+            case ["cut", _, *src_and_dst]:
+                for link in self._links(*src_and_dst):
                     cluster.cut(*link)
-            case ["hold", _, *ends]:
-                for link in self._links(*ends):
+            case ["hold", _, *src_and_dst]:
+                for link in self._links(*src_and_dst):
                     cluster.hold(*link)
             case ["disturb", _, src, dst, odds]:
                 for source, target in self._links(src, dst):
@@ -161,6 +162,7 @@ class Attack:
             await cluster.restart(name)
 
     async def _end_faults(self, until: float) -> None:
+        """End the faults that are due to end at the time `until` or earlier."""
         over = [fault for end, fault in self._ends if end <= until]
         self._ends = [(end, fault) for end, fault in self._ends if end > until]
         for fault in over:
@@ -174,11 +176,11 @@ class Attack:
             case ["pause", _, name] if name in self._paused:
                 self._paused.discard(name)
                 cluster.resume(name)
-            case ["cut", _, *ends]:
-                for link in self._links(*ends):
+            case ["cut", _, *src_and_dst]:
+                for link in self._links(*src_and_dst):
                     cluster.join(*link)
-            case ["hold", _, *ends]:
-                for link in self._links(*ends):
+            case ["hold", _, *src_and_dst]:
+                for link in self._links(*src_and_dst):
                     cluster.release(*link)
             case ["disturb", _, src, dst, _]:
                 for source, target in self._links(src, dst):

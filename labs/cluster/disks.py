@@ -21,7 +21,7 @@ SYNC_SECONDS: Final = (0.0005, 0.002)
 ODDS_KEPT: Final = (0.0, 0.0, 0.0, 0.0, 0.1, 0.5, 0.9, 1.0)
 """The odds that an unsynced change survives completely. One of these values is drawn each time a server dies.
 
-In half of the cases, everything is lost. So it does not help to write something many times instead of a sync.
+In half of the cases, everything is lost. So a server cannot avoid a sync by writing its data many times.
 """
 ODDS_TORN: Final = 0.4
 """If a change does not survive completely, this is the probability that a part of its data survives."""
@@ -140,12 +140,12 @@ class ServerDisk:
         return False
 
     def attach(self, sleep: Callable[[float], Awaitable[None]], access: float = 0.0) -> "MemoryDisk":
-        """Return the disk for a server that is starting. Each access takes `access` seconds."""
+        """Return the disk for a server that is starting. Each access waits for `access` seconds, with `sleep`."""
         self.life = MemoryDisk(self, sleep, access)
         return self.life
 
     def server_died(self) -> bool:
-        """Decide which unsynced changes survive the server's death. Return whether the test caused the death."""
+        """Decide which unsynced changes survive the server's death. Return whether the test had made the disk fail."""
         if self.life is None:
             return False
         is_excused = self.life.is_excused
@@ -163,6 +163,7 @@ class ServerDisk:
         return is_excused
 
     def _draw(self, change: Change, odds: float) -> Fate:
+        """Draw how much of an unsynced change survives. `odds` is the probability that all of it does."""
         random = self._random
         if random.random() < odds:
             return KEPT
@@ -179,6 +180,7 @@ class ServerDisk:
                 self.tell(f"bit {bit % 8} of byte {bit // 8} of {name} is flipped", is_fault=True)
 
     def _draw_bit(self, near: bytes) -> list[str | int]:
+        """Draw the name of a file and the number of a bit in it. Prefer files that contain the bytes `near`."""
         # Choose the file first. Otherwise, the bit would almost always be in the largest file, which may be useless.
         names = [name for name in self.files.names() if self.files.read(name)]
         if not names:
@@ -211,7 +213,7 @@ class MemoryDisk:
         self.failure = ""
         """The reason why a change or sync has failed, or an empty string. After that, every change and sync fails."""
         self.is_excused = False
-        """Whether the test has caused this failure. Then the server may end by itself."""
+        """Whether a fault that the test has set is the cause of `failure`. If so, the server is allowed to stop."""
         self.is_closed = False
         """Whether the server is being killed."""
         self._disk = disk
@@ -247,7 +249,8 @@ class MemoryDisk:
         now = disk.now()
         self._busy_until = max(now, self._busy_until) + disk.sync_seconds()
         await self._sleep(self._busy_until - now)
-        while disk.now() < disk.hangs_until and not self.is_closed:  # the test may change this time
+        # Sleep in short steps, because the test may change `hangs_until` in the meantime.
+        while disk.now() < disk.hangs_until and not self.is_closed:
             await self._sleep(SYNC_SECONDS[1])
         self._check()
         if disk.faults.sync_fails:

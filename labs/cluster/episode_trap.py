@@ -1,4 +1,9 @@
-"""Recognize the steps of a sweep among the messages, and stop the step of one episode."""
+"""Recognize the steps of a sweep among the messages, and stop the step of one episode.
+
+A *step* is a kind of message, such as the first Put from a clerk to the primary. While the step is stopped, the test
+runs a *meanwhile*, such as a restart of the primary. A server *stalls* if all messages between it and the other
+replicas of its group are held back. `episodes.py` lists the kinds of trap.
+"""
 
 import asyncio
 from collections import Counter
@@ -12,17 +17,17 @@ from labs.cluster.traps import Message
 BEAT: Final = 0.01
 """Seconds that a server gets to react to a message, before the next ones arrive."""
 BLOCKED_AFTER: Final = 1.0
-"""If an action or the start of a server has not ended after this many seconds, it waits for a stopped message."""
+"""If a sweep's action or a server's start takes this many seconds, we assume that it waits for a stopped message."""
 
 
 class Roles(Protocol):
     """The methods of a `Stage` that name the roles and groups of its servers."""
 
     def role(self, name: str) -> str:
-        """Return what episodes call a server or a clerk."""
+        """Return the name that a server or a clerk has in episodes, such as "the primary"."""
 
     def callee_role(self, caller: str, callee: str) -> str:
-        """Return what episodes call the callee of this caller."""
+        """Return the name that `callee` has in episodes when `caller` calls it."""
 
     def group(self, name: str) -> Sequence[str]:
         """Return all replicas of a server's group."""
@@ -36,7 +41,7 @@ class StepCounter:
         self._counts: Counter[tuple[str, str, str, bool]] = Counter()
 
     def step_of(self, message: Message) -> Step | None:
-        """Count a message, and return its step. Return None if one of its ends has no role."""
+        """Count a message, and return its step. Return None if its caller or its callee has no role."""
         caller = self._roles.role(message.src)
         callee = self._roles.callee_role(message.src, message.dst)
         if not (caller and callee):
@@ -50,7 +55,8 @@ class StepCounter:
 class EpisodeTrap:
     """The trap of one episode.
 
-    When the step comes, the trap calls `on_step` with its message, and with the server that stalls, or "" if none does.
+    When the episode's step comes, the trap calls `on_step`. The arguments are the step's message and the name of the
+    server that stalls, which is "" if no server does.
     """
 
     def __init__(
@@ -69,7 +75,10 @@ class EpisodeTrap:
         self._trap = cluster.trap_if(self._catches, holds=episode.trap != "copied")
 
     async def release(self) -> None:
-        """Let the messages of the step arrive, then other replies, and then the requests that could bring news."""
+        """Let the held messages go on: first those of the step, then other replies, and last the other requests.
+
+        These requests come last because they could tell a server what has changed in the meantime.
+        """
         self.is_released = True
         if not self._trap.held:
             self.repeat()
@@ -91,7 +100,7 @@ class EpisodeTrap:
         self._trap.drop()
 
     def repeat(self) -> None:
-        """If the episode has a late request or a copy, deliver it once more."""
+        """If the episode's trap is "late" or "copied", deliver the caught requests once more."""
         if self._episode.trap in ("late", "copied"):
             self._trap.repeat()
 
@@ -103,6 +112,7 @@ class EpisodeTrap:
         return True
 
     def _wants(self, message: Message) -> bool:
+        """Whether the episode stops this message. It stops the step, and then similar messages or those of a stall."""
         if self._step is None:
             self._look_for_the_step(message)
         if self._step is None:
@@ -133,7 +143,10 @@ class EpisodeTrap:
         self.arisen.set()
 
     def _is_like_the_step(self, message: Message) -> bool:
-        """Whether this is the step, or the same request by the same caller: a retry, or one to another server."""
+        """Whether a message has the step's caller, method and direction.
+
+        This is true for the step itself, for a retry, and for the same request to another server.
+        """
         step = self._step
         return step is not None and _kind(message) == _kind(step)
 
@@ -146,10 +159,11 @@ class EpisodeTrap:
         return self._episode.step.callee in map(word, roles)
 
     def _blocks_a_start(self, message: Message) -> bool:
-        """Whether a meanwhile has waited too long for the caller of this message to start.
+        """Whether this message must go on, because its caller is still starting and has taken too long.
 
-        A server may call others before it serves. Its calls are stopped like any others at first, because the harness
-        cannot tell them from those just after it has begun to serve. If it still does not serve, they go on.
+        A meanwhile may start a server, and this server may call others before it serves. The harness cannot tell these
+        calls from calls just after the start, so at first it stops them like any others. If the server still does not
+        serve after `BLOCKED_AFTER` seconds, this method releases them.
         """
         cluster = self._cluster
         began = cluster.starting.get(message.src)

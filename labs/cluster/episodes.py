@@ -1,7 +1,8 @@
 """The episodes of a sweep: their names, their description in words, and their order.
 
-An episode is one choice from each of three lists: a step of the solution, a trap for it, and what happens meanwhile.
-Its name has all three, so the name is enough to play it again.
+An episode has three parts: a *step* (a kind of message that the solution sends), a *trap* that stops this step, and a
+*meanwhile* (a function that runs while the step is stopped). The name of an episode contains all three parts, so the
+name is enough to play the episode again.
 """
 
 import re
@@ -22,7 +23,7 @@ TRAPS: Final = {
 STALLED: Final = ". All messages between this server and its group are held back until then"
 """This is added to the description of an episode in which a server stalls."""
 OUTAGE: Final = "the_caller_is_cut_off_for_ten_seconds"
-"""The name of the meanwhile that drops the held step. It is only combined with "held": other traps add nothing."""
+"""The name of the meanwhile that drops the stopped message. Only the trap "held" uses it: others would add nothing."""
 LONGEST_WORD: Final = 60
 _NAME: Final = re.compile(r"([^:]+):([^:]+):([^:]+):(request|reply):([1-9]\d{0,5}):(?P<trap>\w+):(\w+)")
 """The name of an episode: caller, callee, method, direction, number, trap and meanwhile."""
@@ -107,14 +108,17 @@ class Episode(NamedTuple):
 
 
 def routine_steps(of_action: Collection[Step], idle: Collection[Step], is_needed: Callable[[Step], bool]) -> set[Step]:
-    """Return the steps that are only idle traffic, given those seen during the action and in the idle service.
+    """Return the steps that are only background traffic, such as Pings.
 
-    A race decides whether an idle message is sent during the action, and which of several replicas sends it. So a
+    `of_action` has the steps that were seen during the sweep's action, and `idle` those seen while the service was
+    idle.
+
+    A race decides whether a background message is sent during the action, and which of several replicas sends it. So a
     request is routine for all roles if any server has sent it while the service was idle.
 
-    But some idle replicas agree on empty operations, with the same requests as for real ones. `is_needed` returns true
-    if the action cannot end unless a step's caller calls its callee. If all steps between these two roles look like
-    idle traffic, the action must use them, too. So they are not routine.
+    There is one exception. In some solutions, idle replicas agree on empty operations, with the same requests as for
+    real operations. So all steps between two roles may look like background traffic, although the action needs one role
+    to call the other. `is_needed` says whether it does. If so, these steps are not routine.
     """
     idle_methods = {step.method for step in idle}
     steps = {*of_action, *idle}
@@ -124,10 +128,10 @@ def routine_steps(of_action: Collection[Step], idle: Collection[Step], is_needed
 
 
 def in_order(weights: Mapping[Episode, float], title: str) -> list[Episode]:
-    """Return the episodes in the order in which a sweep plays them, heavy ones first. Leave out those of weight 0.
+    """Return the episodes in the order in which a sweep plays them, highest weight first. Leave out those of weight 0.
 
-    Of the episodes with the same step and trap, the second gets two thirds of its weight, the third half, and so on. So
-    the order soon reaches every step.
+    Of the episodes with the same step and trap, the first keeps its weight, the second keeps 2/3 of its weight, the
+    third 2/4, and so on. So every step gets an episode early in the order.
 
     With real processes, one run may learn a step that another run does not. That never reorders the other episodes,
     because ties are broken by a checksum of the name. The checksum includes the test's `title`, so that similar sweeps
@@ -144,5 +148,5 @@ def in_order(weights: Mapping[Episode, float], title: str) -> list[Episode]:
     scores = {}
     for group in by_step_and_trap.values():
         for rank, episode in enumerate(group):
-            scores[episode] = weights[episode] / (2 + rank)
+            scores[episode] = weights[episode] / (2 + rank)  # 1/2, 1/3, 1/4, … are in the ratio 1, 2/3, 2/4, …
     return sorted(scores, key=lambda each: sort_key(each, scores[each]))

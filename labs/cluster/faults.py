@@ -1,7 +1,7 @@
 """The odds that a message is lost, delayed, duplicated or reordered.
 
 In both worlds, this module uses the seed to decide what happens to each message. A tap or the simulated network then
-carries it out.
+carries out that decision.
 """
 
 from dataclasses import asdict, dataclass, field
@@ -19,7 +19,7 @@ class Fate(NamedTuple):
     """The delay in seconds of each copy that reaches the server. Empty if the request is lost."""
     reply_lost: bool
     reply_delay: float
-    """Seconds."""
+    """The delay of the reply, in seconds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,7 @@ class Faults:
 
     @property
     def simplest(self) -> Fate:
-        """Return what happens to a request if no faults occur, except those that always occur."""
+        """Return what happens to a request if only those faults occur whose odds are 1, and the fixed delay."""
         if self.request_lost >= 1.0:
             return LOSE
         delays = self._delays(is_duplicated=self.duplicate >= 1.0)
@@ -83,13 +83,14 @@ class Faults:
         return ", ".join(phrases) or "no faults"
 
     def as_dict(self) -> dict[str, Any]:
-        """Return the fields as JSON. The usual window is left out, so that saved runs keep their digests."""
+        """Return the fields as JSON. A default `reorder_window` is left out, so that saved runs keep their digests."""
         fields = asdict(self)
         if self.reorder_window == REORDER_WINDOW:
             del fields["reorder_window"]
         return fields
 
     def _held_back(self, random: Random) -> float:
+        """Draw the delay that reorders a message, in seconds. Return 0 if the message is not reordered."""
         return random.random() * self.reorder_window if random.random() < self.reorder else 0.0
 
 
@@ -97,7 +98,7 @@ class Faults:
 class Slowdown:
     """Delays each request and each reply on some links by at least 10 ms.
 
-    When it is over, the messages that have not arrived yet are lost, and so are all later ones.
+    Once `is_over` is set, the messages that have not arrived yet are lost, and so are all later ones.
     """
 
     delay: ClassVar[float] = 0.01
@@ -114,8 +115,10 @@ LOSE: Final = Fate((), False, 0.0)
 NONE: Final = Faults()
 """No faults. A tap with these odds only counts requests."""
 WATCHING: Final = Faults()
-"""Equal to `NONE`, but the simulation draws no random numbers for it. It must draw them for `NONE`, because saved runs
-depend on that."""
+"""No faults, like `NONE`. But for a tap with `WATCHING`, the simulation does not call `draw`.
+
+For a tap with `NONE`, it must call `draw`, because saved runs depend on the random numbers that this uses up.
+"""
 UNRELIABLE: Final = Faults(request_lost=0.1, reply_lost=0.2)
 """The unreliable network of the original course: 10 % of requests are lost, then 20 % of the remaining replies."""
 EVIL: Final = Faults(request_lost=0.1, reply_lost=0.2, duplicate=0.1, reorder=0.2)

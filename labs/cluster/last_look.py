@@ -1,4 +1,4 @@
-"""After a test, ask the servers the questions of the lab's state table. The replies go into the trace's verdict."""
+"""After a test, ask the servers for their state, to complete the lab's state table. The trace stores the replies."""
 
 import asyncio
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""The links between servers: their state, and the faults that a test causes. The two worlds carry them out."""
+"""The links between servers: their state, and the faults that a test causes. Each world applies these faults."""
 
 import math
 from abc import abstractmethod
@@ -31,7 +31,10 @@ ONE_WAY: Final = 0.05
 """Seconds between the two steps of `Cluster.reconnect`."""
 
 ReplyCheck = Callable[[str, str | None, bytes | msgspec.Raw], None]
-"""Gets the name of the caller, and the error and the encoded result of a reply. Raises `ForbiddenReply`."""
+"""A function that checks a reply. It gets the caller's name, the error and the encoded result.
+
+It raises `ForbiddenReply` if the reply is not allowed.
+"""
 
 
 class Link(msgspec.Struct, frozen=True):
@@ -72,9 +75,9 @@ class Links(Recording):
         They also apply to servers that are started later.
         """
         self._usual_tap: Faults | None = None
-        """The tap that all other new links get."""
+        """The odds of faults on a new link to a server that is not in `_taps`. None means that it gets no tap."""
         self._catchers: list[Catcher] = []
-        """Both worlds offer each message on a tapped link to these."""
+        """The functions that may stop a message. Each message on a tapped link is offered to them in turn."""
         self._traps: list[Trap] = []
         self._holding: set[tuple[str, str, bool]] = set()
         """The links that hold messages back, each with True for replies or False for requests."""
@@ -83,6 +86,7 @@ class Links(Recording):
         self._held_ever: Counter[tuple[str, str]] = Counter()
         """For each link, how many messages it has held since the run began."""
         self._restricted: dict[str, ReplyCheck] = {}
+        """For each server that was given to `restrict`, the function that checks its replies."""
         self._forbidden = ""
         """A message about the first reply that was not allowed."""
 
@@ -116,7 +120,7 @@ class Links(Recording):
         self._restricted[name] = check
 
     def _check_reply(self, src: str, dst: str, error: str | None, result: bytes | msgspec.Raw) -> None:
-        """Check a reply of dst to src. The network calls this, so a failure is raised later, by `check`."""
+        """Check a reply of dst to src. Only note a forbidden reply, so that `check` can raise it in the test."""
         if dst in self._restricted and not self._forbidden:
             try:
                 self._restricted[dst](src, error, result)
@@ -332,6 +336,7 @@ class Links(Recording):
         self._take(src, dst, number).drop()
 
     def _take(self, src: str, dst: str, number: int) -> Message:
+        """Remove a message from those that a link holds, and return it. Raises `ValueError` if it is not held."""
         held = self._held.get((src, dst), {})
         if number not in held:
             numbers = ", ".join(map(str, held)) or "none"
@@ -340,7 +345,10 @@ class Links(Recording):
         return message
 
     def _set_holding(self, src: str, dst: str, replies: bool, holds: bool) -> None:
-        """Let a link hold its requests or its replies, or else release them."""
+        """Let a link begin to hold messages back or, if `holds` is false, release them.
+
+        `replies` says whether this applies to the link's replies or to its requests.
+        """
         key = src, dst, replies
         was_holding = key in self._holding
         if holds == was_holding:
@@ -421,6 +429,7 @@ class Links(Recording):
                 self._relink(other, name)
 
     def _change(self, src: str, dst: str, **changes: Any) -> None:
+        """Set some fields of a `Link`, and apply the new state. Do nothing if `may_call` forbids this link."""
         old = self._links[src, dst]
         new = msgspec.structs.replace(old, **changes)
         if new.tap is None:  # without a tap, nothing can hold requests back

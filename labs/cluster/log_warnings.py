@@ -1,4 +1,7 @@
-"""Find the warnings in the servers' logs that a failure must show, such as a field that the Go kit cannot send."""
+"""Find warnings in the servers' logs, to show them with a failure.
+
+For example, the Go kit warns about a field of a message that it cannot send.
+"""
 
 import re
 from collections.abc import Iterable

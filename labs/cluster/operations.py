@@ -15,9 +15,9 @@ T = TypeVar("T")
 ANSWER_WITHIN: Final = 10.0
 """Seconds within which an operation must be answered if no fault prevents it."""
 STALLED: Final = 30.0
-"""In an unhurried test, a service that has worked may answer nothing for this many seconds."""
+"""In a test that is marked `unhurried`, a service that has answered before may be silent for this many seconds."""
 STARVED: Final = 120.0
-"""In an unhurried test, an operation may take this many seconds while the service answers others."""
+"""In such a test, one operation may take this many seconds, as long as the service answers other operations."""
 A_WHILE: Final = 1.0
 """Seconds for which a test waits to see that an operation is not answered."""
 A_LONG_WHILE: Final = 5.0

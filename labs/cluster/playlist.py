@@ -1,6 +1,7 @@
 """Choose the episodes that a sweep plays, and count them. Real processes and the simulation both use this loop.
 
-The invariant: an episode counts only if it arose, that is, if its step was stopped and its meanwhile ran.
+The invariant: an episode counts only if it arose, that is, if the message that it names was stopped, and
+the events that it plans for that time (its meanwhile) took place.
 """
 
 import math
@@ -49,6 +50,8 @@ class Tally(msgspec.Struct):
 
 def play(order: Sequence[str], size: int, run: Callable[[str], EpisodeRun], tries: int, seed: int = 1) -> Tally:
     """Run episodes until `size` of them have arisen, or one does not pass.
+
+    `order` has the names of all episodes, and `run` plays one of them.
 
     The order is divided into blocks of `size` episodes. Seed 1 plays the first block, seed 2 the second, and so on.
     After the last block, the next seed plays the first one again. An episode that does not arise in any of its `tries`

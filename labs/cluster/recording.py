@@ -45,7 +45,7 @@ class Recording(Timing):
         self.recorded_until = 0.0
         """The time when the recording was stopped."""
         self.last_messages: dict[str, LastMessage] = {}
-        """`seen.last` at the end of the test. Afterwards, the questions of the harness may cause more messages."""
+        """A copy of `seen.last` from the end of the test, before the harness's questions cause more messages."""
         self.history = History()
         """The operations of all clerks so far."""
         self.history.on_event = self._record_operation
@@ -80,6 +80,7 @@ class Recording(Timing):
             self.recorder = None
 
     def _record_operation(self, number: int, operation: Operation) -> None:
+        """Record that a clerk's operation has begun or ended. The history calls this in both cases."""
         if operation.return_ is not None:
             self.last_answer = self.now()
         if self.recorder is None:

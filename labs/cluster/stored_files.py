@@ -18,20 +18,21 @@ from common.links import check_name
 
 MAX_UNSYNCED: Final = 10_000
 MAX_UNSYNCED_BYTES: Final = 2 * CAPACITY
-"""If there are more unsynced changes than this, or if they contain more bytes, the disk fails.
+"""The limits for the number of unsynced changes, and for their bytes. If either is exceeded, the disk fails.
 
-A real system would write the oldest to the disk. But then a server could make empty changes instead of a sync.
+A real system would write the oldest changes to the disk instead. But then a server could make its data durable
+without a sync, by making many empty changes.
 """
 MAX_SURVIVING_BYTES: Final = 4 * CAPACITY
 """If the files have more bytes than this after a death, the disk loses all of them.
 
-When only some renames of a file survive, it has several names, and each name gets a copy. With thousands of renames, a
-server could fill the harness's memory.
+When only some renames of a file survive, the file has several names, and each name gets a copy. With thousands of
+renames, a server could fill the harness's memory.
 """
 
 
 class DataChange(NamedTuple):
-    """`data` was added at the end of a file. This end was at the position `at`."""
+    """`data` was added at the end of a file, which had `at` bytes before."""
 
     file: int
     at: int
@@ -45,6 +46,7 @@ class NameChange(NamedTuple):
     """
 
     files: dict[str, int | None]
+    """For each changed name, the number of its new file, or None if the name was removed."""
     nameless: int | None = None
     """The file that this change deletes or replaces, if there is one."""
 
@@ -102,7 +104,7 @@ class Files:
                         self.contents.setdefault(number, bytearray())
 
     def forget(self, change: Change) -> None:
-        """If this change left a file without a name, delete that file. This must be the latest change."""
+        """If this change left a file without a name, delete that file. Call this right after `apply(change)`."""
         if isinstance(change, NameChange) and change.nameless is not None:
             self.size -= len(self.contents.pop(change.nameless, b""))
 
@@ -118,7 +120,9 @@ class StoredFiles:
         self.unsynced: deque[Change] = deque()
         self._unsynced_bytes = 0
         self._seen = Files()
+        """The files as the server sees them, with all changes."""
         self._durable = Files()
+        """The files with only the synced changes."""
         self._last_file = 0
         """The number of the latest file. Files are numbered from 1."""
 
@@ -169,7 +173,7 @@ class StoredFiles:
 
     def sync(self, until: int) -> None:
         """Make all changes up to number `until` durable. `self.changes` is the number of the latest change."""
-        while self.changes - len(self.unsynced) < until:
+        while self.changes - len(self.unsynced) < until:  # the difference is the number of synced changes
             change = self.unsynced.popleft()
             self._durable.apply(change)
             self._durable.forget(change)
@@ -222,6 +226,7 @@ class StoredFiles:
             raise DiskFailed(f"the disk is full: {self.size} of {self.capacity} bytes are used, and {more} more needed")
 
     def _create(self, name: str, old: int | None) -> None:
+        """Give `name` to a new, empty file. `old` is the number of the file that has this name now, if there is one."""
         if old is None and len(self._seen.names) >= MAX_FILES:
             raise DiskFailed(f"the disk is full: it has {MAX_FILES} files, which is the limit")
         self._last_file += 1

@@ -48,17 +48,17 @@ class Storm:
         self.deaths = deaths
         """The number of deaths. A majority of each group must survive, so without `restarts`, there is a limit."""
         self.restarts = restarts
-        self._dead: dict[str, float] = {}
+        self._restart_times: dict[str, float] = {}
         """The killed servers that will be restarted, each with the time of its restart."""
         self.slowness = slowness
         """The time between two faults is multiplied by this."""
         self.random = Random(f"storm {cluster.seed}")
-        self._asleep: dict[str, float] = {}
+        self._wake_times: dict[str, float] = {}
         """The paused servers, with the time when each continues."""
         draws = [self._partition, self._cut, self._heal, self._weather, self._pause]
         self._odds: dict[Callable[[], Fault], float] = {draw: self.random.random() ** 2 for draw in draws}
         """The methods that draw one kind of fault, each with its weight. The trace shows their names."""
-        self._deaths: list[float] = []
+        self._death_times: list[float] = []
         """The times at which servers will be killed, in order."""
 
     @property
@@ -74,7 +74,7 @@ class Storm:
         mix = ", ".join(f"{draw.__name__.strip('_')} {odds:.2f}" for draw, odds in self._odds.items())
         self.cluster.record("note", "", text=f"storm: {mix}, {self.deaths} deaths")
         end = self.cluster.now() + seconds
-        self._deaths = sorted(end - self.random.uniform(0.0, seconds) for _ in range(self.deaths))
+        self._death_times = sorted(end - self.random.uniform(0.0, seconds) for _ in range(self.deaths))
         while self.cluster.now() < end:
             self.cluster.check()  # after a crash, there may be no server left that the storm may kill
             self._wake(until=self.cluster.now())
@@ -104,10 +104,11 @@ class Storm:
                 cluster.tap(name, Faults(**details[0]))
         elif kind == "pause" and details[0] in self._dispensable():
             name, seconds = details
-            self._asleep[name] = cluster.now() + seconds
+            self._wake_times[name] = cluster.now() + seconds
             cluster.pause(name)
         elif kind == "kill" and cluster.running(details[0]):
             name = details[0]
+            # If the group would lose its majority, first bring back the paused servers, and then the dead ones.
             if name not in self._dispensable():
                 self._wake(until=float("inf"))
             if self.restarts and name not in self._dispensable():
@@ -115,11 +116,11 @@ class Storm:
             await cluster.kill(name)
             if self.restarts:
                 seconds = details[1]
-                self._dead[name] = cluster.now() + seconds
+                self._restart_times[name] = cluster.now() + seconds
 
     def _draw(self) -> Fault:
-        if self._deaths and self._deaths[0] <= self.cluster.now():
-            self._deaths.pop(0)
+        if self._death_times and self._death_times[0] <= self.cluster.now():
+            self._death_times.pop(0)
             return self._kill()
         [draw] = self.random.choices(list(self._odds), weights=list(self._odds.values()))
         return draw()
@@ -134,7 +135,7 @@ class Storm:
         return ["cut", *self.random.sample(self.servers, 2)] if len(self.servers) > 1 else []
 
     def _heal(self) -> Fault:
-        return ["partition", self.servers]
+        return ["partition", self.servers]  # a partition with only one group joins all links
 
     def _weather(self) -> Fault:
         """Draw new odds of message faults, for the links to all servers."""
@@ -144,7 +145,7 @@ class Storm:
             reply_lost=random.uniform(0.0, MOST_LOSS),
             duplicate=random.uniform(0.0, MOST_DUPLICATION),
             reorder=random.uniform(0.0, MOST_REORDERING),
-            delay=random.choice([0.0, 0.0, random.uniform(0.0, LONGEST_DELAY)]),  # in one of three cases
+            delay=random.choice([0.0, 0.0, random.uniform(0.0, LONGEST_DELAY)]),  # usually no delay
         )
         return ["weather", faults.as_dict()]
 
@@ -168,21 +169,23 @@ class Storm:
         """Return the servers that may fail now. If any one of them fails, a majority of its group is still active."""
         dispensable: list[str] = []
         for group in self.groups:
-            awake = [name for name in group if self.cluster.running(name) and name not in self._asleep]
+            awake = [name for name in group if self.cluster.running(name) and name not in self._wake_times]
             if len(awake) - 1 > len(group) // 2:
                 dispensable += awake
         return dispensable
 
     async def _restart(self, until: float) -> None:
-        due = [name for name, restart_at in self._dead.items() if restart_at <= until]
+        """Restart the killed servers whose restart is due at the time `until` or earlier."""
+        due = [name for name, restart_at in self._restart_times.items() if restart_at <= until]
         for name in due:
-            del self._dead[name]
+            del self._restart_times[name]
             await self.cluster.restart(name)
 
     def _wake(self, until: float) -> None:
-        due = [name for name, wake_at in self._asleep.items() if wake_at <= until]
+        """Resume the paused servers whose pause ends at the time `until` or earlier."""
+        due = [name for name, wake_at in self._wake_times.items() if wake_at <= until]
         for name in due:
-            del self._asleep[name]
+            del self._wake_times[name]
             self.cluster.resume(name)
 
 

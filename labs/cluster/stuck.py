@@ -1,9 +1,10 @@
 """Report what every server was doing when a test ran out of time: who waits for whom, and which links were cut.
 
 Each server provides a snapshot of its unanswered calls and its tasks (`common/snapshot.py`). The report begins with
-the lines at which clerks wait, and with the cycle if servers wait for each other in one. The harness also asks every
-running server for its state, with the `QUESTIONS` among its lab's messages. A server refuses the requests that it does
-not know.
+the lines of code at which clerks wait. If servers wait for each other in a cycle, that cycle comes next.
+
+The harness also asks every running server for its state. For this, a lab lists some requests as `QUESTIONS` among its
+messages. Each server gets all of them, and refuses those that it does not know.
 
 The first paragraph of the report is added to the failure message. The whole report is saved as `stuck.txt`, beside the
 logs of the run.
@@ -42,7 +43,7 @@ MOST_SERVERS: Final = 6
 MOST_SUSPECTS: Final = 2
 MOST_CLERKS: Final = 2
 MOST_CLERK_PLACES: Final = 3
-"""These six limits keep the first paragraph of the report short."""
+"""Limits for the lists in the first paragraph of the report, which has to be short."""
 AWAITS_HANDLER: Final = "_wait"
 """The name of the harness's function that awaits a handler, in both worlds."""
 LOCKS: Final = os.path.join("asyncio", "locks.py")
@@ -170,14 +171,16 @@ def _longest_waits_first(snapshots: Mapping[str, Snapshot]) -> list[Wait]:
 
 
 def _waiting_handlers(snapshot: Snapshot) -> Counter[str]:
-    """Return how many handlers of a server wait, for each name of a request."""
+    """Count the waiting handlers of a server, by the name of their request."""
     return Counter(task.name for task in snapshot.tasks[:MOST_READ] if _is_handler(task))
 
 
 def _lasts(wait: Wait, handlers: int, is_for_ever: bool) -> bool:
-    """Whether a call may be part of a deadlock: its handler waits, and has done so for long.
+    """Whether a call may be part of a deadlock, because the callee's handler has waited for a long time.
 
-    A caller with a short timeout never waits long. But then the handlers of its earlier tries still wait, too.
+    `handlers` is the number of the callee's waiting handlers for this kind of request. A caller with a short timeout
+    never waits long, but it tries again, and the handlers of its tries pile up. So several handlers also count as a
+    long wait.
     """
     return handlers > 1 or (handlers == 1 and (is_for_ever or wait.seconds >= LASTING))
 
@@ -226,7 +229,7 @@ def _without_clerks(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> dict
 
 
 def _clerks(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
-    """Describe where clerks wait while they handle a request of the test, the outermost line first.
+    """Describe the lines of code at which clerks wait while they handle a request of the test, outermost call first.
 
     Clerks that wait at the same lines with the same request share one description.
     """
@@ -288,7 +291,7 @@ class _WaitingHandler(NamedTuple):
 def _unanswered(snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
     """Describe where the servers' handlers wait. Handlers that wait for a lock come first.
 
-    Another handler may hold this lock while it waits for something else.
+    They often show the problem: another handler may hold the lock while it waits for something else.
     """
     counts: Counter[_WaitingHandler] = Counter()
     for name, snapshot in snapshots.items():
@@ -304,7 +307,7 @@ def _unanswered(snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
 def _suspects(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
     """If a goroutine of a server waits for a mutex, describe the server's background tasks.
 
-    One of them may hold the mutex. Go does not record which.
+    One of these tasks may hold the mutex, but Go does not record which one.
     """
     for name, snapshot in snapshots.items():
         if _awaits_mutex(snapshot):
@@ -320,7 +323,7 @@ def _awaits_mutex(snapshot: Snapshot) -> bool:
 def _deepest_first(snapshot: Snapshot) -> list[Task]:
     """Order goroutines so that the holder of a mutex tends to come first. Python's tasks keep their order.
 
-    The holder has come further than those that queue behind it.
+    The holder has come further than the goroutines that wait for the mutex, so its stack is usually deeper.
     """
 
     def rank(task: Task) -> tuple[bool, int]:
@@ -375,7 +378,7 @@ def cuts(cluster: Cluster) -> list[str]:
     is_up = {pair: cluster.link(*pair).up for pair in pairs}
     callees = {dst for _, dst in pairs}
     reachable = {dst for src, dst in pairs if is_up[src, dst]}
-    deaf = callees - reachable
+    deaf = callees - reachable  # the servers that nobody can call
     groups: dict[tuple[str, ...], list[str]] = {}  # servers that cannot call the same others share a line
     for src in names:
         unreachable = tuple(dst for dst in names if dst not in deaf and not is_up.get((src, dst), True))
@@ -393,7 +396,7 @@ def cuts(cluster: Cluster) -> list[str]:
 
 
 _STACKS: Final = re.compile(r"^(?:Current thread|Thread) 0x.*\n(?:  .*\n?)*", re.MULTILINE)
-"""A traceback in the log of a busy server. The harness asked for it, so it is not the server's last message."""
+"""A traceback that the harness has made a busy server print. It does not count as the server's own output."""
 
 
 _MARK: Final = re.compile(r"[\d. ]*--- ")
@@ -405,7 +408,10 @@ def _log_lines(cluster: Cluster, name: str) -> list[str]:
 
 
 def _last_action(cluster: Cluster, name: str) -> str:
-    """Describe the last message of a server. If it is unknown or belongs to a lower layer, describe the last output."""
+    """Describe the last message of a server, or else the last line that it has printed.
+
+    The printed line is used if the message is unknown, or belongs to a lab that this lab builds on.
+    """
     if name in cluster.last_messages:
         _, _, request, _ = cluster.last_messages[name]
         if is_of_layer_below(request, cluster.package):

@@ -19,7 +19,7 @@ POLL: Final = 0.02
 BACK_OFF_AFTER: Final = 2.0
 """Seconds after which a simulated wait may check less often. Most waits that take so long will fail."""
 BACK_OFF: Final = 0.2
-"""The pause between two checks is then this share of the time since `BACK_OFF_AFTER`."""
+"""After `BACK_OFF_AFTER`, the pause between two checks is this fraction of the time that has passed since then."""
 CHECK_EVERY: Final = 0.1
 """While a test waits for a task, it checks this often whether a server has ended, in seconds."""
 

@@ -1,7 +1,8 @@
 """Traps: catch a request or a reply on its way, and decide later what happens to it.
 
-Both worlds offer each message on a tapped link to the cluster's catchers. Everything else is in this module, so a trap
-means the same in the simulation, in real processes and in the sandbox.
+A *catcher* is a function that may take a message out of the network, and each trap has one. Both worlds offer each
+message on a tapped link to the cluster's catchers. The rest of the logic is in this module, so a trap means the same
+in the simulation, in real processes and in the sandbox.
 """
 
 import asyncio
@@ -12,7 +13,7 @@ from typing import Final
 from labs.cluster.timing import Timing
 
 MOST_CAUGHT: Final = 2000
-"""How many messages a trap or a link holds. Further ones are lost, because a longer list would block the harness."""
+"""A trap or a link holds at most this many messages. Further ones are lost: a longer list would block the harness."""
 
 
 class Message(ABC):

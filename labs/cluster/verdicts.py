@@ -92,7 +92,7 @@ def _cause(error: Exception, cluster: Cluster) -> Cause:
 
 
 def _traceback(error: Exception) -> str:
-    """Return the traceback of a crash. It has the lines of the harness only if one of them has raised the error."""
+    """Return the traceback of a crash. Leave out the harness's lines, unless the harness has raised the error."""
     innermost = traceback.extract_tb(error.__traceback__)[-1]
     return own_traceback(error) if is_own_code(innermost.filename) else "".join(traceback.format_exception(error))
 
@@ -133,7 +133,7 @@ def _own_frames(error: BaseException | None) -> Iterator[Frame]:
 
 
 def _disputed(verdict: linearizability.Verdict) -> Subject:
-    """Return the wrong answer and the writes that prove it wrong."""
+    """Return the subject of a history that is not linearizable: the clerk, the key, and the written values involved."""
     if not verdict.operations:
         return Subject(key=verdict.key or "")
     wrong = verdict.operations[0]

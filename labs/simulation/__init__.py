@@ -3,8 +3,10 @@
 * `event_loop`: An asyncio event loop whose clock jumps to the next timer.
 * `network`: The simulated processes, and the messages between them.
 * `sim_cluster`: The cluster of a graded test, in the simulation.
-* `go_cluster`, `go_process`, `go_child`: The same for servers in Go. Each is a real process in lock step with the loop.
-* `job`: A test with its seeds and settings. `one_run` runs it with one seed.
+* `go_cluster`, `go_process`, `go_child`: The cluster for servers in Go. Each of these servers is a real process, and
+  takes turns with the event loop.
+* `job`: A test with its seeds and settings.
+* `one_run`: Runs a job with one seed.
 * `choices`: The random choices of a run, as a list that can be saved and replayed.
 * `workers`, `worker`: Run many seeds in child processes. `workers` is the harness's part, and `worker` the child's.
 * `breakpoints`, `line_coverage`: Pdb and coverage.py for simulated servers.
@@ -23,7 +25,7 @@ How it works, and why:
 * Messages are encoded and decoded as on a real connection. So servers cannot share objects by accident, and a message
   with a wrong type is refused here, too.
 * A killed server stops as after SIGKILL: none of its code runs again, not even a `finally` block.
-* A submission's code is imported in a child process, never in the harness. But it shares that process with the test,
-  so it could forge the result. That is why `lab grade` uses real processes.
+* A submission's code is imported in a child process, never in the harness. But the submission shares that process
+  with the test, so it could forge the result. That is why `lab grade` uses real processes.
 * Most of a run's time is spent in `event_loop` and `network`, so some of their code is written for speed.
 """

@@ -14,7 +14,10 @@ from labs.simulation.event_loop import SimLoop
 
 
 class _LineEditor:
-    """Reads lines from the terminal, with editing and a history. Python's readline only works on standard input."""
+    """Reads lines from the terminal, with editing and a history.
+
+    Python's `readline` module cannot do this here, because it only works on standard input.
+    """
 
     def __init__(self, keys: TextIO, screen: TextIO) -> None:
         from prompt_toolkit import PromptSession  # slow to import
@@ -26,13 +29,17 @@ class _LineEditor:
     def readline(self) -> str:
         """Return the next line, or "" after Ctrl-D or Ctrl-C."""
         try:
-            return self._session.prompt("(Pdb) ", in_thread=True) + "\n"  # this thread has the simulation's event loop
+            # The prompt needs a thread of its own, because the current thread runs the simulation's event loop.
+            return self._session.prompt("(Pdb) ", in_thread=True) + "\n"
         except (EOFError, KeyboardInterrupt):
             return ""
 
 
 class _Prompt(pdb.Pdb):
-    """Pdb on the user's terminal. It steps over the harness, and its commands may do what servers must not."""
+    """Pdb on the user's terminal.
+
+    It steps over the code of the harness. The guard is off at the prompt, so the user's commands may use real time.
+    """
 
     def __init__(self, loop: SimLoop, keys: TextIO, screen: TextIO) -> None:
         super().__init__(
@@ -80,6 +87,7 @@ class Breakpoints:
             yield
 
     def _stop(self, *_arguments: Any, **_options: Any) -> None:
+        """Show the prompt of Pdb, or end the run if there is no terminal. This replaces Python's `breakpoint()`."""
         loop = guard.current_loop()
         if loop is None:
             return

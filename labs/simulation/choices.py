@@ -20,8 +20,9 @@ import msgspec
 T = TypeVar("T")
 
 DELAY: Final = "delay of "
+"""The beginning of `Choice.of` for the delay of a message."""
 FATE: Final = "fate of "
-"""The beginning of `Choice.of`: `DELAY` for the delay of a message, `FATE` for the fate of a request."""
+"""The beginning of `Choice.of` for the fate of a request: whether it or its reply is lost, duplicated or late."""
 DISK: Final = "disk of "
 """The beginning of `Choice.of` for a disk: how long a sync takes, which data is lost, or which bit flips."""
 LOCK: Final = "lock of "
@@ -51,7 +52,7 @@ class Choice(msgspec.Struct, omit_defaults=True):
 class Choices:
     """Makes the choices of one run: at random or, if there is a schedule, according to it.
 
-    If a choice is in `instead`, it always gets the outcome from there.
+    `instead` lists choices with a fixed outcome, which overrides both the random outcome and the schedule.
     """
 
     def __init__(
@@ -67,7 +68,7 @@ class Choices:
         self._counts: defaultdict[str, int] = defaultdict(int)
 
     def choose(self, of: str, draw: Callable[[], T], simplest: T, place: str = "") -> T:
-        """Make the next choice of this kind."""
+        """Make the next choice about `of`, and return its outcome. `draw` returns a random outcome."""
         number = self._counts[of]
         self._counts[of] += 1
         value = draw()  # always draw, so that later draws from the same generator do not change
@@ -82,4 +83,5 @@ class Choices:
 
 
 def _values(choices: Iterable[Choice]) -> dict[tuple[str, int], Any]:
+    """Return the outcome of each choice, by its `of` and its number."""
     return {(choice.of, choice.number): choice.value for choice in choices}

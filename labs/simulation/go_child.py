@@ -19,20 +19,20 @@ import psutil
 from labs.simulation import guard
 
 MOST_BUSY: Final = 5.0
-"""A server may use this many seconds of processor time without becoming idle. Waiting for a core does not count."""
+"""A server may use this many seconds of processor time without becoming idle. After that, it counts as hanging."""
 LOOK_EVERY: Final = 0.25
 """Real seconds between two looks of the watchdog, which checks whether the process hangs."""
 LOOKS_ASLEEP: Final = 8
-"""A server is blocked in a system call if it sleeps in the middle of a step for this many looks in a row."""
+"""If the watchdog finds a process asleep this many times in a row, the process is blocked in a system call."""
 LAST_WORDS_WITHIN: Final = 10.0
-"""While a server that hangs prints its stacks, wait for this many real seconds for each piece of the text."""
+"""Real seconds to wait for each piece of output while a hanging server prints its stacks."""
 READ_SIZE: Final = 1 << 16
 """The most bytes that are read from the process at once."""
 
 _HEADER: Final = struct.Struct(">2sccqI")
 """The header of a frame: two zero bytes, the source, the kind, a number, and the length of the body."""
 _LOCKSTEP: Final = b"L"
-"""The source of all frames except those with printed text, which Go's runtime writes."""
+"""The value of the header's field "source" in the kit's frames. Go's runtime uses another value, for printed text."""
 _PRINTED_BEGINS: Final = b"\0\0PB"
 """The first bytes of the header that Go's runtime writes before printed text."""
 
@@ -74,7 +74,7 @@ class Hangs(Exception):
 
     def __init__(self, is_asleep: bool) -> None:
         self.is_asleep = is_asleep
-        """Whether it is blocked in a system call. Otherwise it computes."""
+        """Whether the process is blocked in a system call. Otherwise it keeps computing."""
 
 
 def frame(kind: Kind, number: int = 0, body: bytes = b"") -> bytes:
@@ -83,7 +83,7 @@ def frame(kind: Kind, number: int = 0, body: bytes = b"") -> bytes:
 
 
 class GoChild:
-    """A running program. It ends with `stop`, or when this process does."""
+    """The running program of a Go server. It ends when `stop` is called, or when the simulation's process ends."""
 
     def __init__(self, words: Sequence[str], folder: str, environment: Mapping[str, str]) -> None:
         with guard.suspended():
@@ -103,14 +103,14 @@ class GoChild:
         self._poll.register(self._output, select.POLLIN)
         self._unread = bytearray()
         self._next_look = 0.0
-        self._busy_since: float | None = None
+        self._used_at_first_look: float | None = None
         """The processor time of the process at the watchdog's first look since the process was last idle."""
         self._used_at_last_look = 0.0
         self._looks_asleep = 0
         self.note_idle()
 
     def send(self, frames: bytes) -> None:
-        """Write to the process. If it has ended, `receive` says so."""
+        """Write to the process. If it has ended, do nothing: the next `receive` raises `Ended`."""
         unsent = memoryview(frames)
         with suppress(BrokenPipeError):
             while unsent:
@@ -127,7 +127,8 @@ class GoChild:
 
     def note_idle(self) -> None:
         """Tell the watchdog that all goroutines wait for something."""
-        self._next_look, self._busy_since = perf_counter() + LOOK_EVERY, None
+        self._next_look = perf_counter() + LOOK_EVERY
+        self._used_at_first_look = None
 
     def _take_frame(self) -> Frame | None:
         """Remove the first frame from the unread bytes, and return it. Return None if it is not complete yet."""
@@ -154,7 +155,7 @@ class GoChild:
     def _look(self) -> None:
         """Raise `Hangs` if the process has slept or computed for too long."""
         self._next_look = perf_counter() + LOOK_EVERY
-        with suppress(psutil.Error):  # if it has ended, so has its output
+        with suppress(psutil.Error):  # if the process has ended, `_read` will notice the end of its output
             process = psutil.Process(self._process.pid)
             times = process.cpu_times()
             used = times.user + times.system
@@ -163,15 +164,15 @@ class GoChild:
             else:
                 self._looks_asleep = 0
             self._used_at_last_look = used
-            if self._busy_since is None:
-                self._busy_since = used
+            if self._used_at_first_look is None:
+                self._used_at_first_look = used
             if self._looks_asleep >= LOOKS_ASLEEP:
                 raise Hangs(is_asleep=True)
-            if used - self._busy_since > MOST_BUSY:
+            if used - self._used_at_first_look > MOST_BUSY:
                 raise Hangs(is_asleep=False)
 
     def last_stacks(self) -> str:
-        """Make a process that hangs print the stacks of its goroutines, which ends it. Return them."""
+        """End a hanging process with SIGQUIT, and return the stacks of its goroutines, which Go then prints."""
         with suppress(Ended):
             self._process.send_signal(signal.SIGQUIT)
             while self._poll.poll(1000 * LAST_WORDS_WITHIN):

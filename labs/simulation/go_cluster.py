@@ -13,7 +13,7 @@ from labs.traces.shapes import loaded_shapes
 
 
 class GoCluster(SimCluster):
-    """Only the servers differ from those of a `SimCluster`. The network, the faults and the choices are the same."""
+    """A `SimCluster` whose servers are written in Go. The network, the faults and the choices are the same."""
 
     def __init__(self, program: GoProgram, *settings: Any) -> None:
         """`settings` are the arguments of `SimCluster`."""
@@ -24,7 +24,8 @@ class GoCluster(SimCluster):
 
     def _load_roles(self) -> None:
         if self.recorder is not None:
-            # These are the shapes of the tests' messages. Go's messages need none: they contain their field names.
+            # A shape gives the trace the field names of a message. Only the tests' messages need shapes, because
+            # Go's messages contain their field names.
             self.shapes = loaded_shapes()
 
     def close(self) -> None:
@@ -58,7 +59,10 @@ class GoCluster(SimCluster):
         return self._processes[name].heap()
 
     async def snapshot(self, name: str) -> Snapshot:
-        """Return only the state, as for a real process. Graded tests assume that a server with tasks is in Python."""
+        """Return only whether the server is running, paused or killed, as for a real process in Go.
+
+        The snapshot must have no tasks, because graded tests assume that a server with tasks is written in Python.
+        """
         if not self.running(name):
             return Snapshot("killed")
         return Snapshot("paused" if name in self._paused else "running")

@@ -1,8 +1,8 @@
 """A simulated server in Go. It is a real process with one thread, in lock step with the event loop.
 
 In each step, the process gets one event and the time. It runs until all its goroutines are blocked, and reports the
-messages that they have sent and the time of its next timer. The loop waits meanwhile, so real time plays no part. The
-other end is the package `lockstep` in `labs/course/go/simulation/kit`.
+messages that they have sent and the time of its next timer. The loop waits meanwhile, so real time plays no part. In
+the process, this is done by the package `lockstep` in `labs/course/go/simulation/kit`.
 """
 
 import asyncio
@@ -28,18 +28,18 @@ from labs.simulation.go_child import MOST_BUSY, Ended, GoChild, Hangs, Kind, fra
 from labs.simulation.network import NOTHING, USUAL_DELAY, Network, SimCall, SimProcess
 
 SHORTEST_SLEEP: Final = 1_000_000
-"""An idle process wakes after this many nanoseconds at the earliest, as on Linux.
+"""An idle process sleeps for at least this many nanoseconds, as on Linux.
 
 Otherwise, a loop with `time.Sleep(10)` would need a hundred million steps for each second.
 """
 OVERSLEEP: Final = 10_000
-"""A timer fires this many nanoseconds late. Code may rely on more time having passed than it has slept."""
+"""A timer fires this many nanoseconds late. Code may assume that a sleep takes a little longer than it asked for."""
 LATE: Final = (0.001, 0.003)
 VERY_LATE: Final = (0.003, 0.020)
-"""The shortest and the longest delay of a goroutine before a Lock, in seconds."""
+"""Some goroutines are delayed before a Lock, to provoke races. These are the ranges of the delay, in seconds."""
 ODDS_OF_VERY_LATE: Final = 0.1
 MOST_LAST_LINES: Final = 10
-"""If a server ends without a panic, its message has this many of the lines that it printed in its last step."""
+"""If a server ends without a panic, the failure shows at most this many lines of the output of its last step."""
 
 _INSTEAD: Final = {
     "file": ("used the file {}", "keep the data in memory, and print with the package log"),
@@ -48,7 +48,7 @@ _INSTEAD: Final = {
 }
 """For each thing that no seed can repeat: what the server did, and what it should do."""
 _LAST_WORDS: Final = (b"panic: ", b"fatal error: ")
-"""Go's runtime writes each of these as a frame of its own. The log starts a new line for it, if necessary."""
+"""The beginnings of Go's crash reports. Each arrives as a frame of its own, and starts a new line in the log."""
 _ERROR: Final = re.compile(r"^(panic|fatal error): .*?(?=\n\n|\n\[signal |\Z)", re.MULTILINE | re.DOTALL)
 _read_call = msgspec.msgpack.Decoder(tuple[Any, Any, msgspec.Raw]).decode
 _read_response = msgspec.msgpack.Decoder(ResponseFrame).decode
@@ -57,7 +57,7 @@ _read_lock = msgspec.msgpack.Decoder(tuple[str, str]).decode
 
 @cache
 def _request_type(method: str) -> type[Request[Any]]:
-    """Return a request with this name, because the network knows a method by its type."""
+    """Return a class of requests with the name `method`, because the network identifies a method by its class."""
     return type(method, (Request,), {})
 
 
@@ -72,7 +72,7 @@ class GoProcess(SimProcess):
         self._child: GoChild | None = None
         self._lateness = Random(f"{world.seed} {name} {incarnation} locks")
         self._due = 0
-        """The time of the next timer of the process, or 0."""
+        """When the next timer of the process is due, in nanoseconds on the process's clock. 0 means no timer."""
         self._timer: SimHandle | None = None
         self._printed = bytearray()
         """The output that is not in the log yet."""
@@ -128,16 +128,18 @@ class GoProcess(SimProcess):
         """Run the timers that are due."""
         loop = self.world.loop
         if when < loop.now:
-            # The process was paused. A message that has come meanwhile goes first, and then races with the timers.
+            # The process was paused. Queue this call again, so that messages from the pause are delivered first.
             self._timer = loop.call_at(loop.now, self._wake, loop.now, context=self.context)
             return
         self._due = 0
         self._step(Kind.TIMER)
 
     def _step(self, kind: Kind, message: bytes = b"") -> None:
+        """Give the process one event, and let it run until all its goroutines are blocked."""
         self._exchange(self._links() + frame(kind, self._now(), message))
 
     def _now(self) -> int:
+        """Return the virtual time as the clock of the process shows it, in nanoseconds."""
         return EPOCH + round(self.world.loop.now * 1e9)
 
     def _links(self) -> bytes:
@@ -168,7 +170,7 @@ class GoProcess(SimProcess):
         return self._goroutines_in(text.decode(errors="replace"))
 
     def heap(self) -> int:
-        """Return the bytes of all objects that are in use."""
+        """Return the total size of all objects that are in use, in bytes."""
         size, _ = self._exchange(frame(Kind.HEAP))
         return size
 
@@ -197,6 +199,7 @@ class GoProcess(SimProcess):
         return 0, b""
 
     def _follow(self, child: GoChild) -> tuple[int, bytes]:
+        """Act on the frames of the process until it waits again. The result is that of `_exchange`."""
         while self.alive:
             kind, number, body = child.receive()
             if kind == Kind.PRINTED:
@@ -217,6 +220,7 @@ class GoProcess(SimProcess):
         return 0, b""
 
     def _act(self, kind: str, number: int, body: bytes) -> None:
+        """Carry out what a frame from the process asks for, such as a call or a reply."""
         match kind:
             case Kind.REPLIES:
                 reply = _read_response(body)
@@ -237,6 +241,7 @@ class GoProcess(SimProcess):
                 self._refuse(*body.decode(errors="replace").split("\0", maxsplit=2))
 
     def _call(self, number: int, server: str | bytes, method: str | bytes, params: msgspec.Raw) -> None:
+        """Send a request of this process through the simulated network."""
         loop = self.world.loop
         if not isinstance(server, str) or server not in self.world.processes:  # such as "", for no backup
             lost = response_frame(number, LOST, NOTHING)
@@ -248,6 +253,7 @@ class GoProcess(SimProcess):
         call.future.add_done_callback(partial(self._call_ended, number), context=self.context)
 
     def _set_timer(self, due: int) -> None:
+        """Wake the process at the time `due` of its own clock, instead of the time set before. 0 means never."""
         if due == self._due:
             return
         if self._timer is not None:
@@ -259,7 +265,7 @@ class GoProcess(SimProcess):
             self._timer = self.world.loop.call_at(when, self._wake, when, context=self.context)
 
     def _choose_lateness(self, site: str, place: str) -> None:
-        """Tell the process how long to delay a goroutine before a Lock. The process decides for which calls it asks."""
+        """Tell the process how long to delay a goroutine before a Lock. The process asks only at some Locks."""
         assert self._child
         shortest, longest = VERY_LATE if self._lateness.random() < ODDS_OF_VERY_LATE else LATE
         drawn = self._lateness.uniform(shortest, longest)
@@ -282,7 +288,7 @@ class GoProcess(SimProcess):
     # --- wrong code --------------------------------------------------------------------------------------------------
 
     def _report_crash(self) -> None:
-        """Report a process that has ended. Of its stacks, only the solution's lines of the first one are kept."""
+        """Report a process that has ended. After a panic, show only the solution's lines in the first stack."""
         status = self.stop_child()
         printed = self._take_printed()
         errors = list(_ERROR.finditer(printed))
@@ -306,6 +312,7 @@ class GoProcess(SimProcess):
         self.end_by_itself(reason.partition("\n")[0], "\n".join([*last_lines, report]))
 
     def _refuse(self, kind: str, name: str, stack: str) -> None:
+        """End the run because the server has used a file, a socket or another program. See `_INSTEAD` for `kind`."""
         action, instead = _INSTEAD[kind]
         where = stacks.where(self._goroutines_in(stack))
         self._halt(

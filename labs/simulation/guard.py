@@ -61,7 +61,10 @@ def _in_run() -> bool:
 
 
 def in_editor() -> bool:
-    """Whether an editor's debugger controls this process. It needs clocks, threads and sockets, so they are allowed."""
+    """Whether an editor's debugger controls this process.
+
+    Such a debugger needs clocks, threads and sockets, so the guard then allows them.
+    """
     return "pydevd" in sys.modules
 
 
@@ -72,7 +75,7 @@ def current_loop() -> SimLoop | None:
 
 @contextmanager
 def suspended() -> Iterator[None]:
-    """Allow everything inside this `with` block."""
+    """Turn the guard off inside this `with` block, so that real time, threads and processes may be used."""
     global _active
     before, _active = _active, None
     try:
@@ -104,6 +107,7 @@ _EVENTS: Final = {
     "os.system": USE_CLUSTER,
     "os.kill": USE_CLUSTER,
 }
+"""The audit events that end a run, each with the hint about what to use instead."""
 
 
 def _audit(event: str, _arguments: tuple[Any, ...]) -> None:
@@ -140,6 +144,8 @@ def _clock(original: Callable[..., Any], name: str, scale: int) -> Callable[...,
 
 
 def _forbidden(original: Callable[..., Any], what: str, instead: str) -> Callable[..., Any]:
+    """Return a replacement for `original` that ends the run, unless the module `logging` calls it."""
+
     def function(*arguments: Any, **options: Any) -> Any:
         if _active is not None:
             calling_module = sys._getframe(1).f_globals.get("__name__", "")
@@ -182,6 +188,8 @@ _GuardedDatetime.__name__ = _GuardedDatetime.__qualname__ = "datetime"
 
 
 def _seed(original: Callable[..., None]) -> Callable[..., None]:
+    """Return a replacement for `Random.seed` that ends the run if no seed is given."""
+
     def seed(self: random.Random, a: Any = None, version: int = 2) -> None:
         if a is None and _active is not None:
             forbid("random.Random() without a seed", USE_RANDOM)
@@ -219,7 +227,7 @@ def _replacements() -> Iterator[tuple[Any, str, Any]]:
 
 
 def _unawaited(original: Callable[[Any], None]) -> Callable[[Any], None]:
-    """Replace the function that Python calls when it deletes a coroutine that was never awaited."""
+    """Return a replacement for Python's warning about a coroutine that was never awaited. It ends the run."""
 
     def unawaited(coroutine: Any) -> None:
         if _active is None:
@@ -227,7 +235,8 @@ def _unawaited(original: Callable[[Any], None]) -> Callable[[Any], None]:
             return
         origin = getattr(coroutine, "cr_origin", None)
         where = ""
-        for file, line, function in origin or ():
+        if origin:
+            file, line, function = origin[-1]
             where = f" It was created at {place(file, line, function)}"
         _active.loop.halt(
             ForgottenAwait(
@@ -259,16 +268,19 @@ def installed() -> Iterator[None]:
             setattr(owner, name, function)
 
 
-def _output(otherwise: Any) -> Output:
-    """Return standard output and error for runs. Outside a run, the text goes to the stream `otherwise`."""
+def _output(real_stream: Any) -> Output:
+    """Return a stream that replaces `sys.stdout` and `sys.stderr`.
+
+    During a run, the stream passes its text to `_print`. At other times, the text goes to `real_stream`.
+    """
 
     def write(text: str) -> None:
         if _active is None:
-            otherwise.write(text)
+            real_stream.write(text)
         else:
             _print(text)
 
-    return Output(write, otherwise.fileno)
+    return Output(write, real_stream.fileno)
 
 
 def _print(text: str) -> None:
@@ -296,8 +308,11 @@ def _write(original: Callable[[int, Any], int]) -> Callable[[int, Any], int]:
 
 
 def capture_output() -> None:
-    """Replace the standard streams before a lab is imported, because a handler of `logging` keeps the one it finds."""
-    if isinstance(sys.stdout, TextIOWrapper):  # a server can still reach it, as `sys.__stdout__`
+    """Replace `sys.stdout` and `sys.stderr` for good.
+
+    Call this before a lab is imported, because a handler of `logging` keeps the stream that it finds when it is made.
+    """
+    if isinstance(sys.stdout, TextIOWrapper):  # a server can still reach the old stream, as `sys.__stdout__`
         sys.stdout.reconfigure(errors="backslashreplace")
     sys.stdout = sys.stderr = _output(sys.stderr)
 
@@ -334,7 +349,9 @@ def _alarm(loop: SimLoop) -> Iterator[None]:
         own = own_frame(frame)
         if own is None or _active is None:
             return  # the harness itself waits, for example for the user of a debugger or for a Go server
-        if loop.is_halted:  # the code has caught the error below, and still does not wait
+        if loop.is_halted:
+            # The code has caught the `Runaway` from an earlier call of this function, and still blocks the loop.
+            # This signal makes the whole process write a traceback and end.
             signal.raise_signal(signal.SIGVTALRM)
         where = place(own.f_code.co_filename, own.f_lineno, own.f_code.co_name)
         error = Runaway(f"{running_name()} does not go on at {where}\n{BLOCKED}")

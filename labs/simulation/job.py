@@ -27,7 +27,9 @@ class SimJob(msgspec.Struct):
     All jobs of a worker must have the same folders, because imported modules stay in the process.
     """
     patience: float = 1.0
+    """The time limits of the test are multiplied by this."""
     limit: float = LIMIT
+    """The limit for the virtual time of each run, in seconds."""
     folder: str | None = None
     """The folder for the traces of failed seeds, as `<seed>/trace.jsonl`. If it is None, no traces are saved."""
     header: Header | None = None
@@ -35,7 +37,7 @@ class SimJob(msgspec.Struct):
     histories: list[int] = []
     """The outcomes of these seeds include the history of the run, even if it passed."""
     longest_history: int | None = None
-    """A passed run's history is left out all the same if it has more than about this many bytes."""
+    """The history of a passed run is left out if it has more than about this many bytes, even for `histories`."""
     digests: bool = True
     """Whether every outcome needs a digest. A run without one is faster."""
     first_twice: bool = False
@@ -54,12 +56,15 @@ class SimJob(msgspec.Struct):
     until_failure: bool = False
     """Whether to leave out the seeds after the first one that fails."""
     terminal: str | None = None
-    """The device for the prompt of `breakpoint()`. If it is empty, a breakpoint is an error. If None, it is skipped."""
+    """The terminal device for the prompt of `breakpoint()`.
+
+    With "", a breakpoint is an error. With None, breakpoints are skipped.
+    """
     note_output: bool = False
     """Whether the outcomes include all that the servers wrote."""
     coverage: list[str] = []
     """To measure coverage: the run's folder, and then the folders with the code."""
     episode: str = ""
-    """If the test is a sweep, the only episode to play. By default, each seed plays its part of the order."""
+    """If the test is a sweep, the only episode to play. By default, each seed plays its share of the episodes."""
     go: GoProgram | None = None
     """The servers, if they are written in Go."""

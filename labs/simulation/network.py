@@ -2,7 +2,7 @@
 
 A message is sent as the bytes that a real connection would carry. So processes share no objects, and a message with a
 wrong type is refused as in the real world. Each message has its own delay, so messages can overtake each other. Each
-link has its own random numbers, whose seed consists of the run's seed and the two names.
+link has its own random numbers, whose seed consists of the run's seed and the names of the link's two ends.
 """
 
 import asyncio
@@ -57,7 +57,7 @@ CONTROL_DELAY: Final = 0.0001
 """The delay of a message between the harness and a server, in seconds."""
 
 LARGE: Final = MAX_FRAME // 2
-"""The length of a frame is checked only if its parameters or its result have more bytes than this."""
+"""Only parameters or results with more bytes than this are checked against `MAX_FRAME`, the limit for a message."""
 NOTHING: Final = encode(None)
 """The encoded result of a response that reports an error."""
 
@@ -111,14 +111,17 @@ class SimProcess:
 
     def crash(self, error: BaseException) -> None:
         """End the process because of an exception in its own code."""
-        if not self.alive or isinstance(error, SimulationError):  # this error has ended the whole run
+        if not self.alive or isinstance(error, SimulationError):  # a `SimulationError` ends the whole run
             return
         text = own_traceback(error)
         self.write(text)
         self.end_by_itself(encodable("".join(traceback.format_exception_only(error)).strip()), text)
 
     def end_by_itself(self, reason: str, details: str) -> None:
-        """End the process although the test has not killed it. The trace gets `reason`, and the failure `details`."""
+        """End the process although the test has not killed it.
+
+        `reason` is a short text for the trace. `details` is the text for the test's failure, such as a traceback.
+        """
         self.world.add_to_digest("crash", self.name)
         self.world.record("crash", self.name, reason)
         self.end()
@@ -179,7 +182,7 @@ class SimProcess:
                 loop.create_task(self._wait(call, outcome), name=call.request.__name__, context=self.context.copy())
             elif isinstance(outcome, asyncio.Future):
                 loop.skip_number()
-                if loop.is_idle():
+                if loop.is_idle():  # then `call_soon` would run this next anyway
                     self._reply_when_done(call, outcome)
                 else:
                     loop.call_soon(self._reply_when_done, call, outcome, context=self.context)
@@ -189,6 +192,7 @@ class SimProcess:
             self._fail_to_reply(call, error)
 
     async def _wait(self, call: "SimCall[Any]", outcome: Awaitable[Any]) -> None:
+        """Await a handler, and send its reply. `labs/cluster/stuck.py` recognizes handlers by this method's name."""
         try:
             result = self._encoded(call, await outcome)
         except Exception as error:
@@ -203,6 +207,7 @@ class SimProcess:
             outcome.add_done_callback(partial(self._finish, call), context=self.context)
 
     def _finish(self, call: "SimCall[Any]", outcome: "asyncio.Future[Any]") -> None:
+        """Send the reply of a handler that has returned a future. The future is done now."""
         if outcome.cancelled():
             return
         try:
@@ -220,6 +225,7 @@ class SimProcess:
             self.crash(error)
 
     def _encoded(self, call: "SimCall[Any]", outcome: Any) -> bytes:
+        """Encode the result of a handler, and check that it fits into one message."""
         assert self.methods is not None
         result = self.methods.encode_reply(call.request, outcome)
         if len(result) > LARGE:
@@ -248,6 +254,7 @@ class SimCall(msgspec.Struct, Generic[R], eq=False):
     reply_lost: bool = False
     reply_delay: float = 0.0
     silent: bool = False
+    """Whether the caller has to wait for its timeout if the request or the reply is lost."""
     timer: SimHandle | None = None
     id: int = 0
     """The number of this call in the trace, or 0 if nothing is recorded."""
@@ -298,7 +305,7 @@ class Network:
         self.counted: Counter[tuple[str, str]] = Counter()
         """The number of requests that passed the tap on each link."""
         self.counted_bytes: Counter[tuple[str, str]] = Counter()
-        """The size of their params."""
+        """The total size of these requests' parameters, in bytes."""
         self.messages = 0
         self.seen = MessageCounts()
         self.choices: Choices | None = None
@@ -313,8 +320,8 @@ class Network:
         self._lost_replies: dict[SimProcess, tuple[int, type[Request[Any]]]] = {}
         """The processes, such as clerks, that may repeat a request because its reply was lost.
 
-        When the reply was lost, the process was carrying out a request from the test. The value contains the number of
-        that request, and the type of the message that may be repeated.
+        For example, the test asks a clerk for a Put, the clerk calls a server, and the server's reply is lost. The
+        value then has the number of the test's request, and the type of the clerk's request.
         """
         self._calls = 0
 
@@ -397,7 +404,7 @@ class Network:
         if control:
             self._send(call, CONTROL_DELAY)
             return call
-        self.seen.last[src.name] = loop.now, False, method, dst
+        self.seen.last[src.name] = loop.now, False, method, dst  # False: not a reply
         if self.recorder is not None:
             self.record_call(call, "request", params)
         if self._lost_replies:
@@ -440,6 +447,7 @@ class Network:
         return None if call.control else self.slowdowns.get((call.src.name, call.dst_name))
 
     def _arrive_slowly(self, call: SimCall[Any], slowdown: Slowdown) -> None:
+        """Deliver a request that a `Slowdown` has delayed. If the slowdown is over by now, lose the request."""
         if slowdown.is_over:
             assert call.dst is not None
             call.dst.incoming.pop(call.number, None)
@@ -449,6 +457,7 @@ class Network:
             self._arrive(call)
 
     def _send_through_tap(self, call: SimCall[Any], faults: Faults) -> None:
+        """Send a request over a link with faults, which may lose, delay or duplicate it."""
         src, dst = call.src.name, call.dst_name
         if faults is WATCHING:
             self._send(call, self.delay(src, dst))
@@ -461,8 +470,8 @@ class Network:
             self._lose(call)
             return
         call.reply_lost, call.reply_delay = fate.reply_lost, fate.reply_delay
-        for held_back in fate.copies:
-            self._send(call, held_back + self.delay(src, dst))
+        for extra_delay in fate.copies:
+            self._send(call, extra_delay + self.delay(src, dst))
 
     def _fate(self, src: str, dst: str, faults: Faults) -> Fate:
         random = self.random(src, dst)
@@ -503,7 +512,7 @@ class Network:
         if self.recorder is not None:
             self.record_call(call, "reply", result, error or "")
         if not call.control:
-            self.seen.last[process.name] = self.loop.now, True, call.request, call.src.name
+            self.seen.last[process.name] = self.loop.now, True, call.request, call.src.name  # True: a reply
             self.on_reply(call.src.name, process.name, error, result)
         if call.reply_lost:
             self._digest_reply("lose reply", call, result, error)
@@ -529,6 +538,7 @@ class Network:
             self.loop.call_at(late, self._return_slowly, call, result, error, slowdown, context=call.src.context)
 
     def _return_slowly(self, call: SimCall[Any], result: bytes, error: str | None, slowdown: Slowdown) -> None:
+        """Deliver a reply that a `Slowdown` has delayed. If the slowdown is over by now, lose the reply."""
         if slowdown.is_over:
             self.record_call(call, "lose reply")
             self._lose(call)
@@ -563,7 +573,7 @@ class Network:
 
 
 class SimMessage(Message):
-    """A request, or its reply with the result and the error, while it passes a tap."""
+    """A request or a reply while it passes a tap. For a reply, `reply` has the encoded result and the error."""
 
     def __init__(self, network: Network, call: SimCall[Any], reply: tuple[bytes, str | None] | None = None) -> None:
         super().__init__(call.src.name, call.dst_name, call.request.__name__, reply is not None)
@@ -625,10 +635,10 @@ class SimHost:
             await asyncio.sleep(0)
             return
         loop = self._process.world.loop
-        over: SimFuture[None] = SimFuture(loop=loop)
-        timer = loop.call_at(loop.now + seconds, wake, over)
+        wake_up: SimFuture[None] = SimFuture(loop=loop)
+        timer = loop.call_at(loop.now + seconds, wake, wake_up)
         try:
-            await over
+            await wake_up
         finally:
             timer.cancel()
 

@@ -48,7 +48,7 @@ class VariableValues(msgspec.Struct):
 
 
 _known: dict[str, tuple[int, list[_Namespace]]] = {}
-"""For each package, how many modules were imported at the last search for variables, and the result of that search."""
+"""The cache of `snapshot`: for each package, the length of `sys.modules` at the last search, and its namespaces."""
 
 
 def snapshot(package: str) -> VariableValues:
@@ -68,7 +68,7 @@ def changes(before: VariableValues, after: VariableValues) -> list[str]:
     changed = [
         name for name, content in after.contents.items() if name in before.contents and before.contents[name] != content
     ]
-    if before.spaces is not after.spaces:
+    if before.spaces is not after.spaces:  # otherwise `snapshot` has found that no variable was assigned
         old = {space.name: space.variables for space in before.spaces}
         for space in after.spaces:
             if space.name not in old:
@@ -81,6 +81,7 @@ def changes(before: VariableValues, after: VariableValues) -> list[str]:
 
 
 def _spaces(package: str) -> Iterator[_Namespace]:
+    """Yield the namespaces of a package's modules, and those of the package's classes and objects in these modules."""
     for name, module in list(sys.modules.items()):
         if name == package or name.startswith(package + "."):
             yield _Namespace(name, vars(module))

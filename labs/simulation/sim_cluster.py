@@ -34,7 +34,7 @@ R = TypeVar("R")
 START_SECONDS: Final = 0.002
 """Seconds until a new process runs."""
 DISK_ACCESS: Final = 0.0001
-"""Seconds that a server waits for a reply of its disk, except for a sync, which takes longer."""
+"""Seconds that an access to a disk takes. A sync takes longer."""
 AFTERWARDS: Final = 10.0
 """After a run, the harness may ask the servers for their state. This is the time limit in virtual seconds."""
 
@@ -84,7 +84,7 @@ class SimCluster(Cluster):
             self.shapes = shapes_of_solution(roles)
 
     def close(self) -> None:
-        """Free what the run has used outside of this process. Servers in Python use nothing."""
+        """Free the run's resources outside of this process. Only servers in Go have such resources."""
 
     def stop_recording(self) -> None:
         super().stop_recording()
@@ -93,9 +93,10 @@ class SimCluster(Cluster):
     def afterwards(self, coroutine: Coroutine[Any, Any, R]) -> R:
         """Run a coroutine after the end of the run, to ask the servers for their state. The test does not continue.
 
-        The coroutine may take `AFTERWARDS` seconds. Raises its exception, or a `SimulationError`.
+        The coroutine may take `AFTERWARDS` seconds. This method raises the coroutine's exception, or a
+        `SimulationError`.
         """
-        self._loop.stop_owner(None)
+        self._loop.stop_owner(None)  # the owner None is the test
         self._loop.limit = self._loop.now + AFTERWARDS
         self._harness = SimProcess("the harness", 0, self.network, [])  # the old process was stopped with the test
         return self._harness.context.copy().run(self._loop.run_until_complete, coroutine)
@@ -110,9 +111,9 @@ class SimCluster(Cluster):
 
     async def sleep(self, seconds: float) -> None:
         self.check()
-        over: asyncio.Future[None] = self._loop.create_future()
-        timer = self._loop.call_later(seconds, wake, over)
-        await self._unless_stopped(over, timer)
+        wake_up: asyncio.Future[None] = self._loop.create_future()
+        timer = self._loop.call_later(seconds, wake, wake_up)
+        await self._unless_stopped(wake_up, timer)
 
     async def _unless_stopped(self, future: "asyncio.Future[R]", timer: SimHandle | None) -> R:
         """Wait for `future`. If a server ends by itself in the meantime, raise `ServerStopped` at once."""
@@ -219,7 +220,8 @@ class SimCluster(Cluster):
         return attach(ServerStopped(self._crash_message), Subject(servers=(self._crashed_server,)))
 
     def _on_crash(self, process: SimProcess, traceback: str) -> None:
-        if self._disk_after_death(process.name):
+        test_made_disk_fail = self._disk_after_death(process.name)
+        if test_made_disk_fail:
             return  # a server has to stop when its disk has failed
         if self._crash_message is None:
             role, _, _ = self._started[process.name]
@@ -314,6 +316,7 @@ _NOT_COUNTED: Final = (
     SimLoop,
     asyncio.Future,
 )
+"""The types of the objects that `deep_size` leaves out."""
 
 
 def deep_size(roots: list[Any]) -> int:

@@ -7,9 +7,10 @@ from labs.course.tracebacks import is_own_code, own_lines
 
 
 def describe(errors: Iterable[tuple[str, str]]) -> str:
-    """Describe one of these pairs of server and traceback in one paragraph. Return "" if there is none.
+    """Describe the first exception that has passed through a solution's code. Return "" if there is none.
 
-    Failed calls come last, because a server may leave those behind on purpose.
+    `errors` has the server's name and the traceback for each exception. A `CallFailed` is chosen only if there is no
+    other exception, because a server may ignore a failed call on purpose.
     """
 
     def is_failed_call(error: tuple[str, str]) -> bool:

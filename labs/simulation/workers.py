@@ -24,15 +24,15 @@ from labs.support.environment import for_servers
 from labs.support.paths import python_path
 
 ENDS_IN_A_ROW: Final = 3
-"""If this many seeds in a row end the worker process, the others are not tried: they would probably end it, too."""
+"""If this many seeds in a row end the worker process, the other seeds are skipped: they would probably end it, too."""
 REAL_LIMIT: Final = 120.0
 """The limit for the real time of one seed, in seconds."""
 MANY_SEEDS: Final = 10
 """If a test runs with at least this many seeds, the first seed runs twice, to check that both runs are the same."""
 SHARE: Final = 16
-"""If there are several processes, each gets at most this many seeds at a time."""
+"""Several processes divide the seeds of a job into shares. A share has at most this many seeds."""
 SHARES_PER_PROCESS: Final = 4
-"""The shares are made small enough that there are at least this many for each process, if there are enough seeds."""
+"""If a job has enough seeds, it is divided into at least this many shares for each process."""
 READ_SIZE: Final = 1 << 20
 """The most bytes that are read from a child process at once."""
 LONGEST_LAST_WORDS: Final = 4000
@@ -51,7 +51,7 @@ _early: list["_WorkerProcess"] = []
 
 
 def start_early() -> None:
-    """Start a process for the next `SimWorker`. It imports the simulation while this process imports pytest."""
+    """Start a process for the next `SimWorker`, so that it can load the simulation while the harness loads pytest."""
     _early.append(_WorkerProcess())
     _early[-1].start()
 
@@ -67,6 +67,7 @@ class SimWorker:
         self.real_limit = real_limit
         self._processes = [_early.pop() if _early else _WorkerProcess() for _ in range(processes)]
         self._path: list[str] | None = None
+        """The `SimJob.path` of the latest jobs."""
         self.deadline = math.inf
         """At this time of `time.monotonic`, all runs are stopped, and they give no outcome."""
 
@@ -125,7 +126,7 @@ class SimWorker:
                 return
 
     def _work(self, path: list[str], waiting: deque[SimJob], more: Iterator[SimJob]) -> Generator[_Result, None, None]:
-        """Run the jobs in `waiting`, and then those in `more`. They all have this module path.
+        """Run the jobs in `waiting`, and then those in `more`. `path` is the `SimJob.path` of all these jobs.
 
         If the generator is closed early, stop the processes.
         """
@@ -149,7 +150,7 @@ class SimWorker:
             raise
 
     def _collect(self, waiting: deque[SimJob]) -> Iterator[_Result]:
-        """Wait for the next outcomes. If a process dies, its other seeds go back to `waiting`."""
+        """Wait for the next outcomes. If a process dies, the seeds that it has not begun go back to `waiting`."""
         busy = [process for process in self._processes if process.todo]
         next_time_limit = min(process.since + self.real_limit for process in busy)
         seconds_left = min(self.deadline, next_time_limit) - time.monotonic()
@@ -177,11 +178,11 @@ class SimWorker:
 
 
 class _FatalSeeds:
-    """The seeds at which a worker process died. Seeds are successive if they are neighbours in the list of seeds."""
+    """The seeds at which a worker process died. Seeds are "in a row" if they follow each other in the job's list."""
 
     def __init__(self, seeds: list[int]) -> None:
         self.in_a_row = False
-        """Whether a worker died at `ENDS_IN_A_ROW` successive seeds. If so, the remaining seeds are not tried."""
+        """Whether a worker died at `ENDS_IN_A_ROW` seeds in a row. If so, the remaining seeds are not tried."""
         self._index_of = {seed: index for index, seed in enumerate(seeds)}
         self._fatal_indices: set[int] = set()
 
@@ -239,7 +240,7 @@ class Child:
         status = self._process.wait()
         self._errors.seek(0)
         printed = self._errors.read().decode(errors="replace")[-LONGEST_LAST_WORDS:]
-        if status == -signal.SIGVTALRM:
+        if status == -signal.SIGVTALRM:  # the guard ends the process with this signal if code blocks the event loop
             return f"{BLOCKED}\n{own_lines(printed)}"
         return f"the simulation's process ended (exit status {status})\n{printed}"
 
