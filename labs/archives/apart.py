@@ -1,4 +1,4 @@
-"""Run a function in a separate process with limits, so that a harmful file that it reads cannot harm the grader."""
+"""Run a function in a separate process with limits, so that a harmful archive cannot bring down the grader."""
 
 import errno
 import os

@@ -20,13 +20,14 @@ from labs.course.submission import FILE
 _NEEDED: Final = re.compile(
     r"(?P<repository>(.*/)?\.git)/(?P<file>HEAD|packed-refs|refs/heads/.+|objects/(pack|[0-9a-f]{2})/[\w.-]+)"
 )
+"""Matches the files that git needs to find the last commit."""
 _SKIPPED: Final = re.compile(r"(^|/)(\.venv|venv|__pycache__|__MACOSX|\.builds|\.git/(hooks|logs|lfs|modules))(/|$)")
 
 
 def last_commit(source: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
-    """Return the time in ISO format, or "" if there is no commit. Raises `SubmissionRefused` if it cannot be read.
+    """Return the time of a submission's last commit in ISO format, or "" if it has none. Raises `SubmissionRefused`.
 
-    The arguments are as for `unpacking.take`. With several repositories, the latest time counts.
+    `unpacking.take` explains the arguments. If the submission has several repositories, the latest time counts.
     """
     trusted = trusted or source.parent
     if not only and (clone := _clone_around(source, trusted)):
@@ -44,7 +45,10 @@ def last_commit(source: Path, only: tuple[str, ...] = (), trusted: Path | None =
 
 
 def _clone_around(source: Path, trusted: Path) -> Path | None:
-    """Return `repos/ann` for a submission such as `repos/ann/mine`. The staff's own repository does not count."""
+    """Return the git clone that contains a submission, such as `repos/ann` for `repos/ann/mine`, or None.
+
+    Only folders below `trusted` count, so that a repository of the staff is never taken for the student's.
+    """
     for folder in Path(os.path.abspath(source)).parents:
         if trusted in folder.parents and os.path.lexists(folder / ".git"):
             return folder
@@ -52,19 +56,22 @@ def _clone_around(source: Path, trusted: Path) -> Path | None:
 
 
 class _Copies:
-    """Collects the files of repositories in a folder."""
+    """Copies the references and objects of a submission's git repositories into a scratch folder."""
 
     def __init__(self, folder: Path) -> None:
         self.repositories: dict[tuple[Path, str], Path] = {}
-        """The folder of each copy, by the source of the repository and its path in this source."""
+        """The folder of each copy. A key is the folder or archive that has the repository, and the path of `.git`."""
         self.has_pointer = False
-        """Whether there is a file `.git`, as in a submodule or a worktree."""
+        """Whether some `.git` is a file that points to a repository elsewhere, as in a submodule or a worktree."""
         self._folder = folder
         self._archive_count = 0
         self._bytes = 0
 
     def add(self, source: Path, only: tuple[str, ...], depth: int) -> None:
-        """Copy the repositories in a folder or an archive. Open inner archives only if it has no code itself."""
+        """Copy the repositories in `source`, which is a folder or an archive.
+
+        If `source` has no code, also search the archives inside it, up to `depth` levels deep.
+        """
         inner_archives = []
         has_code = False
         for item in unpacking.entries(source, only, _SKIPPED):

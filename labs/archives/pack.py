@@ -43,6 +43,7 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
         parts, warnings = _parts_for_python(course, submission, suite.package)
     if unused_work:
         warnings.append(unused_work)
+    # "Own" means that the command comes from the student's lab.toml, and not from our kit for Go.
     has_own_command = command is not None and not command.kit
     has_own_build = bool(command and command.build and not command.kit)
     with TemporaryDirectory() as scratch:
@@ -81,7 +82,7 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
 
 
 def _parts_for_command(command: SubmissionCommand, package: str, top_names: set[str]) -> tuple[set[str], list[str]]:
-    """Return the files and folders to pack, and warnings. `top_names` are those at the top of the submission."""
+    """Return the files and folders to pack, and warnings. `top_names` are the entries of the submission's folder."""
     try:
         program = built(command, announce=print)
         code = program.folder
@@ -108,7 +109,10 @@ def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.Item]:
 
 
 def _parts_for_python(course: Course, submission: Path, package: str) -> tuple[set[str], list[str]]:
-    """Return the files and folders at the top of a submission that a package needs, and their syntax errors."""
+    """Return the files and folders to pack for a Python package, and a warning for each file with a syntax error.
+
+    Beginning with the package, follow the imports to other files and folders at the top of the submission.
+    """
     parts: set[str] = set()
     errors: list[str] = []
     modules = {package, *course.borrows(package)}
@@ -150,7 +154,7 @@ def _write(files: Iterable[unpacking.Item], archive: Path) -> list[str]:
             changed_at = min(max(item.time, sources.EPOCH), time.time())  # neither very old nor in the future
             info = zipfile.ZipInfo(item.name, time.localtime(changed_at)[:6])
             info.external_attr = item.mode << unpacking.ZIP_MODE_SHIFT
-            with content:  # one byte too many is enough for `_check` to refuse the archive
+            with content:  # a huge file is cut off just above the limit, so `_check` still refuses the archive
                 zipped.writestr(info, content.read(unpacking.MOST_BYTES + 1), zipfile.ZIP_DEFLATED)
     return warnings
 

@@ -19,14 +19,14 @@ from labs.support.paths import python_path
 
 
 def without_products(command: SubmissionCommand, code: Path) -> sources.SourceFiles:
-    """Return the files to hand in, given the folder in which they were built.
+    """Return a submission's files without the products of its build. `code` is the folder in which it was built.
 
-    A path that is compiled or in `.gitignore` may still be needed, like a library. So it is left out only if the build
-    makes it again when it is missing.
+    Compiled files and those in `.gitignore` are suspected to be products. But the build may need such a file, for
+    example a library. So a suspect is left out only if a build without it makes it again.
     """
     copy = sources.read(command)
     times = copy.times()
-    written = set()
+    written = set()  # the files that the build has made or changed
     for file in code.rglob("*"):
         name = file.relative_to(code)
         if file.is_file() and file.stat().st_mtime != times.get(name):
@@ -36,7 +36,7 @@ def without_products(command: SubmissionCommand, code: Path) -> sources.SourceFi
     # First build without all suspects. If that fails, leave out only those that the build has written.
     for left_out in (suspects, suspects & written):
         if left_out.isdisjoint(_with_parents(written)):
-            break
+            break  # the build has written none of these paths, so they are not its products
         after_build = _made_from(command, copy.without(left_out))
         if after_build is not None:
             products = left_out & after_build
@@ -77,7 +77,11 @@ def _made_from(command: SubmissionCommand, copy: sources.SourceFiles) -> set[Pat
 
 
 def in_sandbox(course: Course, suite: Suite, unpacked: Path, original: Path) -> list[str]:
-    """Run the suite's first test as the grader would. Return a warning if it passes only in the `original` folder."""
+    """Run the suite's first test on the `unpacked` archive, in the sandbox, as the grader would.
+
+    Return a warning if the code cannot be built or loaded there, or if the test fails there but passes in the student's
+    `original` folder without the sandbox.
+    """
     from labs.runner.selection import select  # students in Python need not wait for this import
 
     test = select(course, [suite.name])[0]

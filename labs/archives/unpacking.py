@@ -44,7 +44,7 @@ ENDINGS: Final = (".zip", ".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tar.
 OTHER_ENDINGS: Final = (".rar", ".7z", ".tar.zst")
 """Archives that cannot be unpacked here. They are recognised so that students get a clear message."""
 EVERY_PART: Final = ("",)
-"""With this value for `only`, `items` returns the files of all students in the download of a class."""
+"""Pass this as `only` to `items` or `entries` to get the files of all students in the download of a class."""
 ZIP_MODE_SHIFT: Final = 16
 """A zip archive keeps the mode of a file in the upper half of its 32-bit `external_attr`."""
 _ZIP_ENCRYPTED: Final = 0x1
@@ -87,11 +87,15 @@ def stem(file: Path) -> str:
 
 
 def take(course: Course, source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
-    """Copy or unpack `source` into the new folder `target`. If `only` is not empty, take only these parts.
+    """Copy or unpack `source` into the new folder `target`.
 
-    The staff have made the path `trusted`, which is by default the folder of `source`. Links below it are refused.
+    If `source` is the download of a class, `only` names the parts of one student: the paths of files and folders in the
+    download, each with a slash at its end. If `only` is empty, take everything.
 
-    Return a text about files that were left out and other copies of a lab, or "". Raises `SubmissionRefused`.
+    `trusted` is the beginning of the path `source` that the staff have made, by default the folder of `source`. The
+    rest of the path must not contain a symbolic link.
+
+    Return a remark that names left-out files and second copies of a lab, or "". Raises `SubmissionRefused`.
     """
     trusted = trusted or source.parent
     with opened(source, source if only else trusted) as place:
@@ -178,8 +182,11 @@ def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
 def entries(source: Path, only: tuple[str, ...] = (), skipped: re.Pattern[str] = LEFT_OUT) -> Iterator[Item]:
     """Return the files and folders in a folder or an archive. If `only` is not empty, return only those in these parts.
 
-    Some programs on Windows write backslashes for slashes into an archive. The download of a class is not read in
-    this way, because a student with a backslash in the name could then put files into the part of another student.
+    Paths that match `skipped` are left out.
+
+    Some programs on Windows write backslashes for slashes into an archive, so we read a backslash as a slash. We do not
+    do this in the download of a class, that is, if `only` is given. There, a student with a backslash in the name could
+    put files into the part of another student.
     """
     if source.is_dir():
         return _in_folder(str(source), only, skipped)
@@ -196,8 +203,8 @@ def entries(source: Path, only: tuple[str, ...] = (), skipped: re.Pattern[str] =
 def _begins_like_zip(file: Path) -> bool:
     """Whether a file has the first bytes of a zip archive.
 
-    Such a file can also be a valid tar archive. The student whose file comes first in the zip of a whole class could
-    use this trick. The tar archive would then decide which files everybody has handed in.
+    Such a file must be read as a zip archive, even if it is also a valid tar archive. The student whose file comes
+    first in the zip of a whole class could make the download look like a tar archive, and so choose everybody's files.
     """
     with file.open("rb") as content:
         return content.read(len(_ZIP_SIGNATURE)) == _ZIP_SIGNATURE
@@ -218,7 +225,7 @@ def _safe_name(name: str) -> str:
 def _in_folder(
     path: str, only: tuple[str, ...], skipped: re.Pattern[str], above: str = "", parent: int | None = None
 ) -> Iterator[Item]:
-    """Yield the files and folders below a folder. Their names begin with `above`.
+    """Yield the files and folders below a folder. `above` is put before each of their names.
 
     `parent` is the descriptor of the folder that contains `path`, or None for the top folder.
 
@@ -232,7 +239,8 @@ def _in_folder(
         yield Item(above or Path(path).name, stat.S_IFREG, partial(_fail, error))
         return
     try:
-        for entry in _names_in(folder, () if above else only):
+        is_top = not above
+        for entry in _names_in(folder, only if is_top else ()):
             name = above + readable(entry)
             if not _is_wanted(name, only, skipped):
                 continue
@@ -241,14 +249,17 @@ def _in_folder(
                 yield from _in_folder(entry, only, skipped, f"{name}/", folder)
             else:
                 yield Item(name, status.st_mode, partial(_read, entry, folder), status.st_mtime)
-        if above:
+        if not is_top:
             yield Item(above.removesuffix("/"), stat.S_IFDIR, lambda: None)
     finally:
         os.close(folder)
 
 
 def _names_in(folder: int, only: tuple[str, ...]) -> list[str]:
-    """Return the names in an open folder. Avoid listing a whole class to find the parts of one student."""
+    """Return the names in an open folder, or just those that `only` asks for, if all of them exist.
+
+    The shortcut avoids listing the folder of a whole class once for each student.
+    """
     wanted = {part.partition("/")[0] for part in only}
     if wanted and all(os.access(name, os.F_OK, dir_fd=folder) for name in wanted):
         return sorted(wanted)
@@ -280,7 +291,7 @@ def _in_tar(file: Path, separator: str) -> Iterator[Item]:
             mode = kind | (member.mode & 0o777)
             name = _safe_name(member.name.replace(separator, "/"))
             yield Item(name, mode, partial(archive.extractfile, member), member.mtime)
-        while archive.fileobj and archive.fileobj.read(2**20):  # the checksum is only checked at the end
+        while archive.fileobj and archive.fileobj.read(2**20):  # read to the end, where the checksum is checked
             pass
 
 
@@ -305,12 +316,14 @@ class _ZipIndex:
 
 
 _indexes: Final[dict[tuple[int, ...], _ZipIndex]] = {}
+"""The table of contents that `remember` has kept, under the identity of its zip file."""
 
 
 def remember(download: Path) -> None:
     """Keep the table of contents of a zip file, so that `take` does not read it again for each student.
 
-    The processes of `apart` inherit it. Call this only after such a process has read the file within its limits.
+    The processes that `apart` forks inherit the table. This function reads the file without any limits, so call it only
+    after one of those processes has read the file successfully.
     """
     _indexes.clear()
     if _begins_like_zip(download):
@@ -327,7 +340,7 @@ def _in_zip(file: Path, separator: str, only: tuple[str, ...]) -> Iterator[Item]
     index = _indexes.get(_identity(file)) if is_for_one_student else None
     with file.open("rb") as content:
         archive = index.archive if index else zipfile.ZipFile(content)
-        archive.fp = content  # processes must not share a position in the file
+        archive.fp = content  # an inherited archive needs its own open file, so that processes share no position in it
         members = index.below(only) if index else archive.infolist()
         for info in members:
             if info.flag_bits & _ZIP_ENCRYPTED:
@@ -370,7 +383,7 @@ class _Tree:
         folder.mkdir(parents=True)
 
     def add(self, new_items: Iterable[Item], below: str = "") -> None:
-        """Write these files, and note those that are left out.
+        """Write these files, with `below` before their names. Note the files that are left out.
 
         Raises `SubmissionRefused` if there are too many, or if they are too large.
         """
@@ -400,7 +413,7 @@ class _Tree:
                     self._empty_folder_count += missing
 
     def leave_out(self, name: str, reason: str, first: bool = False) -> None:
-        """Note that a file is not used. Only the first few notes are shown."""
+        """Note that a file is not used. Only the first few notes are shown, so `first` makes sure that this one is."""
         note = f"{shown_part(name)} ({reason})"
         if first:
             self._left_out.insert(0, note)
@@ -472,9 +485,10 @@ def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
     nearest = sorted((folder, name) for folder, name in candidates.items() if rank(folder) == best)
     folders = [folder for folder, _ in nearest]
     new_names = {name for _, name in nearest}
-    if not any(new_names) and (tops := _with_given_labs(course, tree)):
+    needs_renaming = any(new_names)
+    if not needs_renaming and (tops := _with_given_labs(course, tree)):
         return [(Path(os.path.commonpath([*tops, *folders])), "")]
-    if len(new_names) < len(nearest):
+    if len(new_names) < len(nearest):  # two folders would get the same name
         raise SubmissionRefused(f"it has labs in several folders ({_listed(folders, tree)}): hand in one of them")
     return nearest
 
@@ -502,7 +516,10 @@ def _listed(folders: list[Path], tree: Path) -> str:
 
 
 def _with_given_labs(course: Course, tree: Path) -> set[Path]:
-    """Return the folders in which `lab test` would find the labs that have given files. Raises `SubmissionRefused`."""
+    """Return the top folder of each lab for which the staff give their own skeleton (see `labs.course.given`).
+
+    The labs are found in the same way as by `lab test`. Raises `SubmissionRefused`.
+    """
     try:
         files_by_package = given.own_files(course.given, tree)
     except BadUsage as error:
@@ -545,9 +562,10 @@ def _official_folders(course: Course, tree: Path) -> list[Path]:
 
 
 def _check_unused(course: Course, tree: _Tree, parts: Iterable[str], used: list[Path]) -> None:
-    """Refuse a submission if a lab in one of its parts would not be graded. Note the parts that were not unpacked.
+    """Check those of a student's `parts` of a download that contain none of the folders `used` for grading.
 
-    Somebody could have put a file with the name of this student beside the real one. Staff have to notice that.
+    If such a part has a lab, refuse the submission. If it has an archive, note that this is left out. Somebody else
+    could have handed in a file under this student's name, and staff have to notice that.
     """
     if not used:
         return

@@ -36,6 +36,7 @@ _ERROR: Final = re.compile(
 _PATH_OF_PLACE: Final = re.compile(r"(?<![\w./+-])[\w./+-]++(?=:\[?\d|: In )")
 """Matches the path in "main.c:12", "Main.java:[12,5]" and "main.c: In function"."""
 _QUOTED_SOURCE: Final = re.compile(r"\s*\d* \|")
+"""Matches a line in which a compiler quotes the source, such as "  12 | int x;"."""
 _LACK: Final = re.compile(
     # a program
     r": [\w.+-]+: ([Cc]ommand )?not found$|\] Error 127$|bad interpreter|no such command|linker `\S+` not found"
@@ -59,10 +60,14 @@ _SANITIZER: Final = re.compile(rb"__(?:a|t|m|l|hwa)san_init\b")
 
 
 def with_own_paths(output: str, code: Path, copy: SourceFiles, submission: Path) -> str:
-    """Return the output as plain text, in which each place in a file has a path that the student can open."""
+    """Return a build's output without colours, and with paths that the student can open.
+
+    The build has run on `copy`, in the folder `code`. Its paths are replaced by those in the folder `submission`.
+    """
     own = {name.as_posix(): name for name in copy.files if (submission / name).is_file()}
+    # A compiler that runs in a subfolder prints only the end of a path. So list the files under each of their endings.
     endings: dict[str, list[Path]] = {}
-    for name in own.values():  # a compiler may run in a subfolder
+    for name in own.values():
         for skipped in range(len(name.parts)):
             endings.setdefault("/".join(name.parts[skipped:]), []).append(name)
 
@@ -93,17 +98,17 @@ def excerpt(output: str) -> str:
     if len(lines) <= MOST_LINES:
         return shortened(output)
     shown = []
-    expected = 0
+    next_number = 0
     for number in _numbers_to_show(lines):
-        if number > expected:
-            shown.append(f"… {counted(number - expected, 'line')} left out")
+        if number > next_number:
+            shown.append(f"… {counted(number - next_number, 'line')} left out")
         shown.append(lines[number])
-        expected = number + 1
+        next_number = number + 1
     return shortened("\n".join(shown))
 
 
 def _numbers_to_show(lines: list[str]) -> list[int]:
-    """Choose the lines for the excerpt of a long output. Without errors, these are its beginning and its end."""
+    """Return the numbers of the lines for an excerpt. If no line shows an error, take the first and last lines."""
     numbers = range(len(lines))
     near_errors: set[int] = set()
     for number, line in enumerate(lines):
@@ -129,7 +134,11 @@ def lack_of_machine(status: int, output: str) -> str:
 
 
 def misfit_of_roles(output: str) -> str:
-    """If Go has found errors only in the kit's files, which the student does not have, explain them. Else return ""."""
+    """Explain a failed Go build whose errors are all in `kit/main`. Return "" for any other output.
+
+    The files in `kit/main` are ours, and call the student's code. So an error there means that this code does not have
+    the names or types that they expect.
+    """
     errors = re.findall(r"^(\S+\.go):\d+(?::\d+)?: (.*(?:\n\t.*)*)", output, re.MULTILINE)
     if not errors or not all(file.startswith("kit/main/") for file, _ in errors):
         return ""
@@ -157,7 +166,7 @@ def about_line_ends(script: Path) -> str:
 
 
 def about_copy(copy: SourceFiles, output: str) -> str:
-    """Name the files in the output that the student has but the copy lacks, or return ""."""
+    """If the build's output complains about files that we left out of the copy, say so. Otherwise return ""."""
     complaints = [line for line in output.split("\n") if re.search(r"(?i)no such|no rule|can.?t|cannot", line)]
     words = set(re.findall(r"[\w.+-]+", " ".join(complaints)))
     missing = [str(name) for name in copy.left_out if name.name in words]

@@ -12,20 +12,27 @@ from labs.support.files import remove_tree
 KEPT: Final = 10
 """How many builds a folder keeps, besides those that are in use."""
 _MARKER: Final = "in-use"
-"""Each process that uses a build has a shared lock on this file."""
+"""Each process that uses a build has a shared lock on the file with this name in the build's folder."""
+_LAST_USED: Final = "lock"
+"""The time of this file in a build's folder shows when the build was last used. A running build may also lock it."""
+_GATE: Final = "gate"
+"""A process locks this file, beside the builds, while it claims a build or deletes old ones."""
 
 _locked: dict[Path, int] = {}
-"""The open marker of each build that this process uses. The system unlocks them when it ends, even if it is killed."""
+"""The descriptor of the marker of each build that this process uses. The locks end with the process."""
 
 
 @contextmanager
 def claimed(place: Path) -> Iterator[None]:
-    """Make the folder of a build. Unless the `with` block raises an exception, keep it until this process ends."""
-    with exclusive(place.parent / "gate"):
+    """Make the folder of a build, and protect it from being deleted until this process ends.
+
+    If the `with` block raises an exception, the protection ends at once.
+    """
+    with exclusive(place.parent / _GATE):
         place.mkdir(exist_ok=True)
         marker = os.open(place / _MARKER, os.O_RDWR | os.O_CREAT, 0o666)
         fcntl.flock(marker, fcntl.LOCK_SH)
-        (place / "lock").touch()  # `_prune` reads the time of the last use from this file
+        (place / _LAST_USED).touch()
     try:
         yield
     except BaseException:
@@ -50,10 +57,11 @@ def exclusive(lock: Path) -> Iterator[None]:
 
 
 def _prune(builds: Path) -> None:
-    """Delete all but the builds that were used last. The lock `gate` keeps others from claiming one meanwhile."""
-    with exclusive(builds / "gate"):
-        newest_first = sorted(builds.glob("*/lock"), key=lambda file: -file.stat().st_mtime_ns)
-        for lock in newest_first[KEPT:]:
-            with suppress(BlockingIOError), (lock.parent / _MARKER).open("wb") as marker:
-                fcntl.flock(marker, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                remove_tree(lock.parent)
+    """Delete the builds in this folder, except for the `KEPT` most recently used ones and those that are in use."""
+    with exclusive(builds / _GATE):
+        newest_first = sorted(builds.glob(f"*/{_LAST_USED}"), key=lambda file: -file.stat().st_mtime_ns)
+        for timestamp_file in newest_first[KEPT:]:
+            place = timestamp_file.parent
+            with suppress(BlockingIOError), (place / _MARKER).open("wb") as marker:
+                fcntl.flock(marker, fcntl.LOCK_EX | fcntl.LOCK_NB)  # raises `BlockingIOError` if the build is in use
+                remove_tree(place)

@@ -27,7 +27,7 @@ _CHANGED: Final = Path("_changed")
 """The folder with the files of the overlay. Go ignores a folder whose name begins with an underscore."""
 _HELPER: Final = "./prepare"
 _BUILD: Final = ("go", "build", f"{go.TAGS},faketime", f"-overlay={_CHANGED}/overlay.json", "-ldflags=-s -w")
-"""Without symbols for a debugger, the linker is quicker. Stacks still have their files and lines."""
+"""`-s -w` leaves out the symbols for a debugger, so the linker is quicker. Stacks still have their files and lines."""
 _ENVIRONMENT: Final = {"LC_ALL": LOCALE, **go.BUILD_ENVIRONMENT, "CGO_ENABLED": "0"}  # C would need a second thread
 _FIRST_TIME: Final = "Preparing {} for the simulation. The first time, this can take a minute."
 
@@ -92,7 +92,7 @@ def _does_not_fit(name: str, why: str) -> str:
 
 
 def _copy(files: dict[Path, bytes], replaced: dict[Path, bytes]) -> sources.SourceFiles:
-    """Return a copy with these files, in which the compiler reads other content for the `replaced` ones."""
+    """Return the files for a build: `files`, and an overlay that makes Go read new content for the `replaced` paths."""
     places = {name: _CHANGED / name.relative_to(name.anchor) for name in replaced}
     listing = json.dumps({"Replace": {str(name): str(place) for name, place in places.items()}})
     files = files | {places[name]: text for name, text in replaced.items()}

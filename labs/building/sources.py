@@ -1,8 +1,9 @@
 """The copy of a submission with which a build begins.
 
-An old product must never take the place of its source, but a library that comes without source must stay. So we leave
-out only what is certainly a product. Other compiled files become older than all source, and a build that has a rule for
-them makes them again. The remaining files keep the order of their times, as `make` would see it in the submission.
+A submission may contain the products of an earlier build, such as `main.o`. The new build must not use these instead of
+the source. But a library that comes without source must stay. So we leave out only files that are certainly products.
+Other compiled files get an older time than all source files, so a build that has a rule for them makes them again. The
+remaining files keep the order of their times, because `make` depends on it.
 """
 
 import hashlib
@@ -52,7 +53,7 @@ class SourceFiles:
     files: dict[Path, SourceFile] = field(default_factory=dict)
     folders: list[Path] = field(default_factory=list)
     left_out: list[Path] = field(default_factory=list)
-    """Old products, and links, which the grader does not take."""
+    """The paths that the copy lacks: old products of builds, and symbolic links, which the grader does not take."""
 
     @property
     def empty_folders(self) -> set[Path]:
@@ -156,7 +157,11 @@ def _add_folder(copy: SourceFiles, top: Path, folder: Path) -> None:
 
 
 def _products(files: dict[Path, SourceFile], program: str) -> set[Path]:
-    """Return the servers' program, and the objects whose source is there, with their lists of headers."""
+    """Return the files that an earlier build has certainly made.
+
+    These are the servers' `program`, compiled files whose source is there, compiled headers, and the `.d` files in
+    which compilers list the headers of an object file.
+    """
     # Cargo checks the files in these folders against a list, so none of them may be missing.
     sealed = {name.parent for name in files if name.name == ".cargo-checksum.json"}
     source_stems = {_stem(name) for name in files if name.suffix in _SOURCES}

@@ -14,7 +14,8 @@
 * `version`: The version of the tests, for handouts and grades.
 
 The `Course` is passed as a value. `--course` also puts its path into the environment, where a new process finds it.
-Otherwise, the file beside the harness counts. We never search the current folder, because it may be a submission.
+Without it, the `course.toml` beside the harness counts. We never search the current folder, which may be a
+submission.
 """
 
 import os
@@ -94,7 +95,7 @@ class Course:
     labs: tuple[Lab, ...]
     """The course's labs, optional parts and tutorials."""
     known: dict[str, Lab]
-    """These and the other labs that come with the harness, by name. A lab can build on any of them."""
+    """The course's labs and all labs that come with the harness, by name. A lab can build on any of them."""
     edition: CourseSettings = field(default_factory=CourseSettings)
     """The settings of the edition. `settings` are applied after them."""
 
@@ -104,7 +105,7 @@ class Course:
         return tuple(lab for lab in self.labs if not lab.optional and not lab.tutorial)
 
     def for_students(self) -> "Course":
-        """Return the course without the extra labs that no `course.toml` has named."""
+        """Return the course as it is handed out. Without a `course.toml`, it lacks the labs marked as `extra`."""
         labs = tuple(lab for lab in self.labs if self.file or not lab.extra)
         return self if labs == self.labs else replace(self, labs=labs)
 
@@ -129,7 +130,7 @@ class Course:
         return {lab.package: self.settings.given[lab.name] for lab in self.labs if lab.name in self.settings.given}
 
     def lab_of(self, package: str) -> Lab | None:
-        """Return the lab with this package, rather than an optional part of it."""
+        """Return the lab with this package, or None. If an optional part has the same package, prefer the main lab."""
         labs = (lab for lab in (*self.labs, *self.known.values()) if lab.package == package)
         return min(labs, key=lambda lab: lab.optional, default=None)
 
@@ -214,7 +215,7 @@ class Course:
         entries = list(self.settings.without_rules)
         if lab.edition:
             entries += self.edition.without_rules
-        scopes = set(lab.names)
+        scopes = set(lab.names)  # an entry has the form "SCOPE::RULE", as in "lab1::B12"
         if lab == self.lab_of(lab.package):
             scopes.add(lab.package)
         rules = set()
@@ -225,12 +226,16 @@ class Course:
         return frozenset(rules)
 
     def parameters(self, package: str, of_submission: Mapping[str, Any] | None = None) -> ParameterValues:
-        """Return the parameters for the tests of a package. Those of a submission only replace defaults."""
+        """Return the parameters for the tests of a package.
+
+        The values in `of_submission` replace the defaults of the manifests, but never a value that the course has set.
+        """
         labs = self.used_labs(package)[::-1]
         labs += [lab for lab in self.labs if lab.package == package]
         defaults = {}
         declared = {}
-        # A lab may use the helpers of those that it builds on. If both declare a name, its own declaration wins.
+        # A lab may use the helpers of the labs that it builds on, so their parameters count, too. The lab itself comes
+        # later in `labs`, so its own declaration of a name wins.
         for lab in labs:
             for parameter in lab.parameters:
                 declared[parameter.name] = (parameter, lab)
@@ -267,7 +272,7 @@ class Course:
         A lab without a table uses the table of our lab with the same package, or else of the last lab it builds on.
         """
         labs = self.used_labs(package)[:1]
-        for lab in labs:  # the list grows meanwhile
+        for lab in labs:  # the loop appends the labs to try next
             if lab.table:
                 helpers.install(self.helper_folders)
                 table = getattr(lab.load(lab.table), "TABLE", None)
@@ -376,7 +381,7 @@ def _check_given(course: Course) -> None:
 
 
 def _check_names(course: Course) -> None:
-    """Raise `BadUsage` unless each name means exactly one thing."""
+    """Raise `BadUsage` if two labs, suites, checkpoints or files of messages share a name, or a lab is missing."""
     owners: dict[str, Path | None] = dict.fromkeys(course.settings.checkpoints, course.file)
     for lab in course.labs:
         file = lab.folder / MANIFEST

@@ -6,7 +6,7 @@ from typing import Final
 from labs.support.text import shown_part
 
 EXPLAIN: Final = "@explain"
-"""The name of `explain` in a module of tests. No Python code can use such a name."""
+"""A module of tests gets the function `explain` under this name. Because of the `@`, no test can use the same name."""
 
 
 def rewrite(tree: ast.Module) -> ast.Module:
@@ -18,7 +18,8 @@ def rewrite(tree: ast.Module) -> ast.Module:
 def explain(template: str, sources: list[str], values: dict[int, object], message: object = "") -> AssertionError:
     """Return the error of a failed assertion. An operand that was not evaluated is shown as its source.
 
-    `template` is the text of the assertion. In place of each operand, it has its number between two NUL characters.
+    `template` is the text of the assertion, with each operand replaced by its number between two NUL characters. Under
+    this number, `sources` has the operand's source, and `values` has its value.
     """
     words = template.split("\0")  # text and numbers in turn
     for position in range(1, len(words), 2):
@@ -42,7 +43,7 @@ class _Assertions(ast.NodeTransformer):
         statements = [
             ast.Assign([_values(ast.Store())], ast.Dict([], [])),
             ast.If(ast.UnaryOp(ast.Not(), test), [failure], []),
-            ast.Delete([_values(ast.Del())]),  # the values must not count in a test of memory
+            ast.Delete([_values(ast.Del())]),  # free the values, since a test may measure memory
         ]
         return [ast.copy_location(statement, node) for statement in statements]
 

@@ -15,7 +15,10 @@ from labs.course.manifest import Lab, suggestion
 
 
 def holds(condition: str, course: Course, lab: Lab, more: Mapping[str, Any] | None = None) -> bool:
-    """Whether a condition is true for a lab of this course. `more` has further names. Raises `ValueError`."""
+    """Whether a condition is true for a lab of this course. Raises `ValueError`.
+
+    `more` has further names that the condition may use, with their values.
+    """
     edition = lab.edition.name if lab.edition else ""
     known = course.parameters(lab.package) | {"edition": edition} | dict(more or {})
     try:

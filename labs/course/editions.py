@@ -27,7 +27,7 @@ def file_of(name: str) -> Path:
 
 
 def adapt(lab: Lab, edition: Path) -> Lab:
-    """Return one of our labs as the edition in this folder has it."""
+    """Return one of our labs, adapted to the edition in the folder `edition`."""
     lab = replace(lab, edition=edition)
     if (edition / "start" / lab.package).is_dir():
         lab = replace(lab, skeleton=edition / "start")
@@ -37,7 +37,7 @@ def adapt(lab: Lab, edition: Path) -> Lab:
 
 
 def has_own_skeleton(lab: Lab) -> bool:
-    """Whether the edition has replaced the skeleton in Python. Then our skeleton in Go does not fit either."""
+    """Whether the edition has replaced the lab's Python skeleton. If so, our Go skeleton does not fit the edition."""
     return lab.edition is not None and lab.skeleton.is_relative_to(lab.edition)
 
 

@@ -34,7 +34,7 @@ class Freedom:
 
 
 def load_all(course: Course, folder: Path | None = None) -> dict[str, list[Freedom]]:
-    """Return the lists `FREEDOMS` in the `tables`, by lab. Raises `BadUsage`."""
+    """Return the freedoms of each lab, from the files that `mistakes.tables` finds. Raises `BadUsage`."""
     course.load_modules()
     by_lab = {}
     for lab, files in tables(course, folder).items():
@@ -77,6 +77,7 @@ def _sources(freedom: Freedom, course: Course, lab: Lab) -> dict[Path, Path]:
         reference = used.solution / used.package
         candidates = [folder / used.package for folder in solution_folders(freedom, lab)]
         others = [folder for folder in candidates if folder.is_dir()]
+        # Another solution needs the files that students are given from the reference.
         own = (matching(reference, used.given) | matching(others[0])) if others else matching(reference)
         files |= {used.package / name: file for name, file in own.items()}
     return files

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pathspec import GitIgnoreSpec
 
 Files = dict[Path, Path]
-"""The place of each file, by its path in a submission."""
+"""Maps the path of each file in a submission to the file on the disk."""
 _COPY_PREFIX: Final = "lab-given-"
 _combined: Final[dict[object, Path]] = {}
 """The folders that `_written` has made, by the names and versions of their files."""
@@ -89,9 +89,10 @@ def own_files(given: Mapping[str, Given], submission: Path) -> dict[str, Files]:
 
 
 def _find(given: Given, signs: set[Path], files: Files, foreign: set[Path]) -> Files:
-    """Return the files of the folder that has the signs. It may lie at any depth.
+    """Find the folder of a submission that has one of a lab's `signs`, at any depth. Return the files in this folder.
 
-    Of several folders, prefer one without the `foreign` signs of other labs, then one with work, and then the top one.
+    `foreign` are the signs of the other labs. If several folders fit, prefer one without foreign signs, then one in
+    which the student has changed a stub, and then the one nearest to the top.
     """
     stubs = given.stubs
 
@@ -131,9 +132,10 @@ def _loose(given: Given, files: Files) -> Files:
 
 
 def combined(given: Mapping[str, Given], submission: Path, packages: Sequence[str]) -> Path | None:
-    """Return a folder with the files that count for `packages[0]`, or None if the student's are missing.
+    """Return a folder with the skeleton and the student's editable files, or None if the student's files are missing.
 
-    The other packages are those that it imports. The folder is the submission itself if that has exactly these files.
+    `packages` are the package to test, followed by the packages that it imports. If the submission already has exactly
+    the right files, return the submission itself.
     """
     own = own_files(given, submission)
     everything = _files(submission)
@@ -164,7 +166,10 @@ def combined(given: Mapping[str, Given], submission: Path, packages: Sequence[st
 
 
 def _written(files: Files, own: Files, empty_folders: list[Path]) -> Path:
-    """Return a folder with copies of these files. It stays until this process ends."""
+    """Return a folder with copies of `files`. It stays until this process ends.
+
+    `own` are the student's files. `original_paths` puts their paths into messages, in place of those of the copies.
+    """
     key = tuple((name, file.absolute(), file.stat().st_ctime_ns) for name, file in files.items())
     if key not in _combined:
         folder = Path(tempfile.mkdtemp(prefix=_COPY_PREFIX)).resolve()  # only this user can enter it

@@ -49,7 +49,7 @@ def needed_by(files: Iterable[Path], folders: Sequence[Path]) -> list[Path]:
 
 
 def imported_by(file: Path, folders: Sequence[Path]) -> Iterator[Path]:
-    """Yield the helpers and reused tests that the source of a file names."""
+    """Yield the helpers that a file imports, and the files of each suite that it passes to `reuse`."""
     for node in ast.walk(ast.parse(file.read_bytes(), file)):
         names: list[str] = []
         match node:
@@ -63,7 +63,7 @@ def imported_by(file: Path, folders: Sequence[Path]) -> Iterator[Path]:
 
 
 def files_of(modules: Iterable[str], folders: Sequence[Path]) -> Iterator[Path]:
-    """Yield the files of those modules that are helpers. A module may have its name from an earlier release."""
+    """Yield the file of each of these modules that is a helper. Names from earlier releases are translated."""
     for module in modules:
         for name in old_modules.MODULES.get(module, module).split():
             if not name.isidentifier() or name in sys.stdlib_module_names:
@@ -87,7 +87,7 @@ class _Finder:
         """The modules that tests outside of the labs import, each with the folders of these tests."""
 
     def allow_beside(self, tests: Path) -> None:
-        """Let a file of tests import the modules beside it. A file that no test names is never imported."""
+        """Let a file of tests import the modules in its folder, but only those that its source names."""
         if tests.parent not in (*self.folders, *lab_folders()):
             for file in needed_by([tests], [tests.parent]):
                 self._beside.setdefault(file.stem, []).append(file.parent)
@@ -108,7 +108,7 @@ FINDER = _Finder()
 
 
 def install(folders: Sequence[Path] | None = None) -> None:
-    """Let this process import the helpers in these folders, and ours. With None, the folders stay as they are."""
+    """Let this process import the helpers in `folders`, and those of our own labs. None keeps the current folders."""
     if folders is not None:
         FINDER.folders = folders
     if FINDER not in sys.meta_path:

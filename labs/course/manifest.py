@@ -87,7 +87,7 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     folder: Path
     """The folder of the manifest."""
     edition: Path | None = None
-    """The folder of the edition that has adapted this lab. Neither of these two fields is in the file."""
+    """The folder of the edition that has adapted this lab. The manifest contains neither `folder` nor `edition`."""
     name: str
     title: str
     package: str
@@ -98,7 +98,7 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     optional: bool = False
     """Whether the tests only run if the user names them. An optional part of a lab has that lab's package."""
     extra: bool = False
-    """Whether handouts, and courses with a `course.toml`, have this lab of ours only if that file names it."""
+    """Whether this lab of ours must be named in a `course.toml` to be handed out, or to be part of such a course."""
     tutorial: bool = False
     """Whether this is an example. Every course has it, and students get its solution."""
     solution: Path
@@ -141,9 +141,9 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
         return self.folder / module if module.endswith(".py") else None
 
     def load(self, module: str) -> ModuleType:
-        """Import the value of `messages`, `layout`, `table` or `history`. The others can import the messages.
+        """Import the module that `messages`, `layout`, `table` or `history` names. Raises `BadUsage`.
 
-        Raises `BadUsage`.
+        The messages are always imported first, so that the other three modules can import them.
         """
         if module != self.messages:
             self.load(self.messages)
@@ -183,7 +183,7 @@ def read_lab(file: Path) -> Lab:
 
 
 def _with_moved_skeleton(lab: Lab) -> Lab:
-    """Find the skeleton if the manifest names the folder in which earlier releases had all our skeletons."""
+    """Correct the skeleton's path in an old manifest. Earlier releases had all skeletons in `labs/starter/skeleton`."""
     if lab.skeleton != LABS.resolve() / "starter/skeleton" or (lab.skeleton / lab.package).is_dir():
         return lab
     for folder in lab_folders():
@@ -222,7 +222,11 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
 
 
 def _with_key(message: str, content: dict[str, Any], convert: Callable[[dict[str, Any]], object]) -> str:
-    """For a wrong entry in a table, msgspec writes `$.points[...]`. Find its key by trying each entry alone."""
+    """Add the key of a wrong entry to an error message from msgspec.
+
+    For a wrong entry in a table, msgspec writes only `$.points[...]`. So we `convert` each entry alone, until we get
+    the same message.
+    """
     match = re.search(r"`\$\.(\w+)\[\.\.\.]", message)
     if not match:
         return message

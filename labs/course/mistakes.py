@@ -104,7 +104,7 @@ def tables(course: Course, folder: Path | None = None) -> dict[str, list[Path]]:
 
 
 def load_all(course: Course, folder: Path | None = None) -> dict[str, list[Mistake]]:
-    """Return the mistakes in the `tables`, by lab. Raises `BadUsage`."""
+    """Return the mistakes of each lab, from the files that `tables` finds. Raises `BadUsage`."""
     course.load_modules()
     by_lab = {}
     for lab, files in tables(course, folder).items():
@@ -123,7 +123,7 @@ def load_kinds(course: Course, folder: Path | None = None) -> dict[str, MistakeK
 
 
 def read_table(table: Path) -> dict[str, Any]:
-    """Run the file of a table, and return its names. Raises `BadUsage`."""
+    """Run the file of a table, and return its global variables. Raises `BadUsage`."""
     try:
         return runpy.run_path(str(table))
     except Exception as error:  # a table is Python code, so any error is possible

@@ -25,7 +25,7 @@ def _own_prefixes() -> tuple[str, ...]:
 
 
 _OWN: Final = _own_prefixes()
-"""If tests and servers are installed in the same folder as the harness, their paths begin like this."""
+"""How the paths of tests and servers begin if they are installed in the same folder as the harness."""
 _FOREIGN: Final = (
     os.path.dirname(os.__file__) + os.sep,
     sysconfig.get_path("purelib") + os.sep,
@@ -73,7 +73,7 @@ ERROR: Final = re.compile(
 _FRAME: Final = re.compile(r'^([ |]*)File "(?P<file>.+)", line \d+,? in .+\n?(?:\1  .*\n?)*', re.MULTILINE)
 _GO_FRAME: Final = re.compile(r"^.+\n[ \t]+(?P<file>\S.*\.(?:go|s)):\d+(?: .*)?(?:\n|\Z)", re.MULTILINE)
 _GO_FOREIGN: Final = re.compile(r"/|kit/")
-"""The Go kit gives the files of a submission relative paths. Those of Go itself are absolute."""
+"""Matches the beginning of a path that is not the student's: Go's own are absolute, and the kit's are in `kit/`."""
 
 
 _PYTHON_PLACE: Final = re.compile(r'^[ |]*File "(.+)", line (\d+),? in ', re.MULTILINE)

@@ -39,7 +39,7 @@ SETTINGS: Final = {
     "settings.json": ".vscode/settings.json",
     "launch.json": ".vscode/launch.json",
 }
-"""The settings of students' tools: each file in `settings`, and its name in a handout."""
+"""The settings of students' tools. Maps each file in our folder `settings/` to its path in a handout."""
 STAFF: Final = ("labs/benchmark", "labs/checking.py", "labs/handout", "labs/mistakes")
 """Parts of the harness that only staff need. Students get neither these parts nor the commands that use them."""
 
@@ -56,7 +56,7 @@ def handout(
 
     The repository contains the solutions of the labs in `references`. If `compiled` is true, it does not contain their
     source code. `workflow` is the text of a workflow for GitHub that grades each push. Raises `BadUsage` if the folder
-    contains anything else.
+    has files, but is no earlier handout.
     """
     has_files = folder.is_dir() and any(file.name != ".git" for file in folder.iterdir())
     if has_files and not (folder / LIST).is_file():
@@ -185,6 +185,7 @@ def _adapt_setup(course: Course, folder: Path) -> None:
     """Write the handout's version and packages into its setup.cfg."""
     setup = configparser.ConfigParser(interpolation=None)
     setup.read(folder / "setup.cfg")
+    # `package_dir` has a line "PACKAGE = FOLDER" for each package that is installed from a folder with another name.
     moved = dict(line.split(" = ") for line in setup["options"]["package_dir"].strip().splitlines())
     tops = {name: name for name in ("common", "labs", *course.packages)} | moved
     starts = list(folder.glob("tests/graded/*/start"))

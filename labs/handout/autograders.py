@@ -24,9 +24,9 @@ from labs.support.usage import BadUsage
 GRADESCOPE_SECONDS: Final = 540.0
 """By default Gradescope stops an autograder after 600 seconds. The remaining seconds are for starting and stopping."""
 GRADESCOPE_MOST_SECONDS: Final = 2340.0
-"""The same for Gradescope's longest timeout, 40 minutes."""
+"""Gradescope's longest timeout, 40 minutes, less one minute for starting and stopping."""
 OVERTIME: Final = 40.0
-"""`run_autograder` stops a `lab grade` that exceeds its time limit by this many seconds."""
+"""If `lab grade` is still running this many seconds after its time limit, the script `run_autograder` stops it."""
 GITHUB_SECONDS: Final = 3000.0
 SETUP_GO: Final = """\
       - uses: actions/setup-go@v6
@@ -50,8 +50,9 @@ def gradescope(
 ) -> Path:
     """Make `autograder.zip` in `folder`: Gradescope's two scripts, and the project as students have it.
 
-    Submissions run next to these files. So the files contain no solutions, except for the labs in `references`. Later
-    labs build on these. `seconds` is the time for all tests. `hidden` is a folder of further tests. Raises `BadUsage`.
+    Submissions run next to these files. So the files contain no solutions, except for the labs in `references`, on
+    which the graded labs build. `seconds` is the time for all tests. `hidden` is a folder of further tests. Raises
+    `BadUsage`.
     """
     _check(course, labs)
     if hidden:

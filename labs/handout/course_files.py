@@ -36,7 +36,8 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
     """Add the course's settings and labs, and the solutions of the labs in `references`. Raises `BadUsage`."""
     needed = dict.fromkeys(each for lab in course.labs for each in course.used_labs(lab.package))
     useful = sorted({name for lab in needed for name in lab.builds_on})
-    for name in set(references).difference(useful):
+    if useless := set(references).difference(useful):
+        name = next(iter(useless))
         advice = f"For --reference, choose from {', '.join(useful)}" if useful else "Leave out --reference"
         raise BadUsage(f"no other lab builds on {name!r}. {advice}")
     for lab in {*course.labs, *needed}:
@@ -72,7 +73,8 @@ def _add_settings(course: Course, folder: Path, references: Sequence[str], langu
     for name, given in course.settings.given.items():
         settings["given"][name]["skeleton"] = places.setdefault(given.skeleton, f"tests/given/{name}")
         copy_all(given.files, folder / places[given.skeleton])
-        if name not in references:  # these files must stay as they are, so they come last
+        if name not in references:
+            # `add_course` has adapted the pages in `mine`. The staff's files must stay unchanged, so copy them again.
             files = starter.files_for(course, course.known[name], language)
             from_staff = {path: file for path, file in files.items() if file.is_relative_to(given.skeleton)}
             copy_all(from_staff, folder / "mine")
@@ -117,7 +119,8 @@ def place(lab: Lab) -> str:
 
 def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
     """Add a lab's manifest and the code that it names. A lab that the course only builds on gets no tests."""
-    manifest, target = msgspec.to_builtins(lab, enc_hook=str), folder / place(lab)
+    manifest = msgspec.to_builtins(lab, enc_hook=str)
+    target = folder / place(lab)
     for key in ("folder", "edition", "tests", "solution", "skeleton", "mistakes"):
         del manifest[key]
     if not lab.tutorial:
@@ -133,7 +136,8 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
     _write_toml(target / MANIFEST, manifest)
     copy_all(matching(lab.folder, ["order.toml"]), target)
     modules = (manifest[key] for key in ("messages", "layout", "table", "history"))
-    for file in helpers.needed_by([*files, *helpers.files_of(modules, course.helper_folders)], course.helper_folders):
+    named_helpers = list(helpers.files_of(modules, course.helper_folders))
+    for file in helpers.needed_by([*files, *named_helpers], course.helper_folders):
         is_own = file in files and file.parent != lab.edition
         home = target if is_own else folder / _home(course, file)
         copied = home / file.name
@@ -159,7 +163,8 @@ def _add_tutorial(lab: Lab, start: dict[Path, Path], target: Path) -> None:
 
 def _add_solution(course: Course, lab: Lab, target: Path, compiled: bool) -> None:
     """Add the solution of a lab. If `compiled` is true, leave out the source of all files that students write."""
-    start, solution = starter.starting_files(course, lab), matching(lab.solution / lab.package)
+    start = starter.starting_files(course, lab)
+    solution = matching(lab.solution / lab.package)
     if not solution:
         raise BadUsage(f"--reference {lab.name} needs a solution in {lab.solution / lab.package}")
     copy_for(course, starter.assignment(course, lab), target)
@@ -172,7 +177,7 @@ def _add_solution(course: Course, lab: Lab, target: Path, compiled: bool) -> Non
     if compiled:
         if (init := target / "__init__.py").is_file():
             init.write_text(init.read_text() + _ONLY_FOR.format(*sys.version_info))
-        (target / ".gitignore").write_text("!*.pyc\n")  # these files may be in the user's global .gitignore
+        (target / ".gitignore").write_text("!*.pyc\n")  # the user's global .gitignore may exclude *.pyc
 
 
 def _write_toml(file: Path, content: dict[str, Any]) -> None:

@@ -5,7 +5,10 @@ from pathlib import Path
 from typing import Final
 
 PAGES: Final = ("docs/students/*.md", "docs/anyone/histories.md", "docs/authors/reference.md")
-"""The guides that students get. They write tests, too, so they need the reference. A store needs our solutions."""
+"""The guides that students get.
+
+Students write tests, too, so they get the reference for authors. They do not get `store.md`, which needs our solutions.
+"""
 _CHECKOUT_ONLY: Final = re.compile(r"<!-- not in a handout -->\n.*?<!-- end -->\n\n?", re.DOTALL)
 _OPTION: Final = " --submission mine"
 _COMMAND: Final = re.compile(rf"(?<=lab )([^`#\n]*){_OPTION}(?![\w/-])([^`#\n]*)(#?)")

@@ -26,9 +26,10 @@ _OTHER: Final[dict[Language, Language]] = {"python": "go", "go": "python"}
 
 
 def new(course: Course, lab: str, folder: Path, language: Language | None = None) -> Path:
-    """Create the package of a lab in `folder`, as a starting point. Return its folder, with the assignment.
+    """Create the package of a lab in `folder`, as a starting point. Return the folder with the assignment.
 
-    An unchanged skeleton in the other language is replaced. No other file is overwritten or removed. Raises `BadUsage`.
+    If `folder` has the lab's unchanged skeleton in the other language (Python or Go), this is replaced. No other file
+    is overwritten or removed. Raises `BadUsage`.
     """
     packages = {each.name: each.package for each in course.labs}
     chosen = course.lab_of(packages.get(lab, lab))
@@ -77,7 +78,8 @@ def _place_of_given(course: Course, lab: Lab) -> Path:
 
 def _check_not_begun(course: Course, lab: Lab, folder: Path, language: Language) -> None:
     """Raise `BadUsage` if the folder has the student's own code for this lab."""
-    # Lab 3 in Go brings the packages of lab 2 along. The student can still fetch the assignment of lab 2 afterwards.
+    # The Go skeleton of lab 3 includes the packages of lab 2, but not the folder with the assignment of lab 2. Until
+    # this folder exists, `lab new` may add it, even if the student has changed the code.
     is_complete = (folder / lab.package).exists() and _is_begun(course, lab, folder, language)
     is_elsewhere = lab.package in commands(course, folder) and not _code(lab, folder, "go")  # in lab.toml or src/
     if is_complete or is_elsewhere or _is_begun(course, lab, folder, _OTHER[language]):
@@ -150,7 +152,7 @@ def _are_copies(files: dict[Path, Path], sources: dict[Path, Path]) -> bool:
 
 
 def _remove_unused_kit(folder: Path) -> None:
-    """Remove the kit and its `go.mod` if no other Go is left. They would make Go the language of the next skeleton."""
+    """Remove the kit and its `go.mod` if no other Go is left. Otherwise the next skeleton would be in Go, too."""
     left = matching(folder, ["go.mod", "**/*.go"])
     if _are_copies(left, go.skeleton([])):
         _remove(left, folder)
@@ -172,7 +174,7 @@ def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:
         if not lab.tutorial:
             _check_no_solution(lab, (staff_skeleton.skeleton / name for name in staff_skeleton.stubs))
         files = {_place_of_given(course, lab) / name: file for name, file in staff_skeleton.files.items()}
-        if lab.edition:  # its tests name its rules, so students need the assignment
+        if lab.edition:  # an edition's tests refer to the rules in our assignment, so students need that, too
             return _texts(course, lab) | files
         return files
     if language == "python":
@@ -202,7 +204,7 @@ def usual_language(course: Course, folder: Path) -> Language:
 
 
 def language_of(lab: Lab, preferred: Language) -> Language | None:
-    """Return the language of a lab in a course that prefers this one, or None if the lab is not offered.
+    """Return the language of a lab in a course whose language is `preferred`, or None if the lab is not offered.
 
     In a course in Go, a lab without a Go skeleton stays in Python. But an optional part without one is not offered.
     """
@@ -260,7 +262,7 @@ def assignment(course: Course, lab: Lab) -> dict[Path, Path]:
 
 
 def _check_no_solution(lab: Lab, files: Iterable[Path]) -> None:
-    """Raise `BadUsage` if one of the files is a part of the solution that is not given, or a copy of such code."""
+    """Raise `BadUsage` if one of these files is a secret file of the solution, or a copy of such a file's code."""
     solution = lab.solution / lab.package
     not_given = set(matching(solution).values()) - set(given(lab).values())
     secret = {file.resolve() for file in not_given}

@@ -53,9 +53,9 @@ def has_passages(lab: Lab) -> bool:
 
 
 def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str = "./lab") -> None:
-    """Copy files to their paths in a folder, with the texts as the course has them. Raises `BadUsage`.
+    """Copy files into a folder, and adapt the assignments among them to the course. Raises `BadUsage`.
 
-    `command` is what the student has to type for `./lab`.
+    `files` maps each path in the folder to its source. `command` is what the student has to type for `./lab`.
     """
     owners = {source: (lab, name) for lab in _adapted_labs(course) for name, source in _texts(lab).items()}
     for target, source in files.items():
@@ -77,7 +77,7 @@ def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str
 
 
 def _adapted_labs(course: Course) -> list[Lab]:
-    """Return the labs whose texts may need changes. Optional parts belong to their labs."""
+    """Return the labs whose texts may need changes. An optional part is not listed: it shares its lab's texts."""
     if not course.file:
         return []
     return [lab for lab in course.labs if lab == course.lab_of(lab.package)]

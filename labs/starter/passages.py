@@ -84,7 +84,7 @@ def apply(text: str, changes: Iterable[Replacement]) -> str:
 
 
 def _marked(new: str) -> str:
-    """Put the mark at the end of each line, where it hides no bullet."""
+    """Add `_CHANGED` to each line of a new text. It goes at the end, so that a bullet at the start is still found."""
     if not new:
         return _CHANGED
     return "\n".join(line + _CHANGED if line else line for line in new.split("\n"))

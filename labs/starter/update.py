@@ -89,7 +89,7 @@ def apply(handout: Path, repository: Path) -> Changes:
     """Replace the files in `repository` by those of a newer handout. Keep the files that the student has changed."""
     old, new = files_in(repository), files_in(handout)
     listed = _listed(repository)
-    own = {name for name in old | new if _is_own(name, repository, listed)}
+    own = {name for name in old | new if _is_own(name, repository, listed)}  # the student's files, which stay
     changed: list[str] = []
     for name in sorted((old | new).keys() - own):
         file = repository / name
@@ -105,16 +105,17 @@ def apply(handout: Path, repository: Path) -> Changes:
             continue
         changed.append(name)
     copy(handout / LIST, repository / LIST)
+    # Report only those of the student's files that the newer handout would have changed.
     kept = {_owner(name) for name in own if listed.get(name) != new.get(name)}
     return Changes(changed if old else [], sorted(kept))
 
 
 def warn_of_outdated_assignments(repository: Path) -> None:
-    """Name the current assignment for each README.md that still needs the page `RULES.md`.
+    """Warn of each README.md of the student that still links to the removed page `RULES.md`.
 
     Handouts until 0.5.0 have the rules of an edition on that page. An update removes the page, but keeps a README.md
-    that the student has changed. This README.md then has the wrong rules. The first update runs the old handout's code,
-    so `lab test` checks this, too.
+    that the student has changed. This README.md then has the wrong rules. The update from such a handout still runs the
+    old code, which lacks this warning. So `lab test` calls this function, too.
     """
     for current in sorted(repository.glob("tests/graded/*/start/*/README.md")):
         page = repository / "mine" / current.parent.name / current.name
@@ -162,7 +163,8 @@ def _is_own(name: str, repository: Path, handed_out: dict[str, str]) -> bool:
     was deleted stays deleted: the student may have written it in another language.
     """
     top = name.partition("/")[0]
-    if top in HARNESS or f"{top}/__init__.py" in handed_out:  # later labs import the official solutions of earlier ones
+    is_official_package = f"{top}/__init__.py" in handed_out  # such as the solution of a lab that later labs import
+    if top in HARNESS or is_official_package:
         return False
     if top == "mine":
         lab = _lab_folder(name)

@@ -7,8 +7,9 @@ the kit's stand-ins (`imports.py`).
 A lab can be written in Go if there is a folder `go/` beside its manifest, with:
 
 * `start/`, the packages of the skeleton;
-* `roles/PACKAGE.go` for each package that the tests start. These files join `kit/main`. If a submission lacks the
-  package, or the function that a line `//lab:needs FUNCTION` names, the file is left out, and only its roles fail.
+* `roles/PACKAGE.go` for each package whose servers the tests start. These files are copied into `kit/main`. Such a file
+  may name a function of the package in a line `//lab:needs FUNCTION`. If a submission lacks the package or this
+  function, the file is left out. Then its servers cannot start, but the others still can.
 * `variants/`, if the skeletons of other courses need other roles (`variants.py`).
 
 A build for the simulation also gets the folder `simulation/`, and a few changes to Go's own library (`overlay.py`).
@@ -71,13 +72,13 @@ _STANDARD: Final = re.compile(
 
 
 def build_words(race: bool) -> tuple[str, ...]:
-    """Return the command that builds `COMMAND`, in a folder with `sources`."""
+    """Return the command that builds the servers. It must run in a folder with the files that `sources` returns."""
     options = ("-race", TAGS) if race else (TAGS,)
     return ("go", "build", *options, "-o", COMMAND[0], "./kit/main")
 
 
 def missing_compiler(folder: Path, oldest: int = OLDEST) -> str:
-    """Name the Go that a submission needs, if this machine lacks it. Otherwise return ""."""
+    """Name the version of Go that a submission needs, if this machine lacks it. Otherwise return ""."""
     installed = installed_version()
     wanted = _wanted_version(_go_mod(folder))
     if wanted and int(wanted["minor"]) > max(installed, oldest):  # patch releases do not change the language
@@ -120,7 +121,8 @@ def _wanted_version(go_mod: str) -> re.Match[str] | None:
 def _go_mod_of_copy(own: str) -> bytes:
     """Return a `go.mod` with the version and the `godebug` settings of the submission's own, but no other modules.
 
-    Go 1.19 changed the meaning of no older program. Without a `go.mod`, Go assumes 1.21, or its own older version.
+    A version before 1.19 is raised to 1.19, which the kit needs. This does not change the meaning of any program. If
+    the submission names no version, we do as Go does without a `go.mod`: take 1.21, or the installed version if older.
     """
     if wanted := _wanted_version(own):
         version = int(wanted["minor"])
@@ -165,7 +167,10 @@ def variants_of(lab: Lab, folder: Path) -> list[GoVariant]:
 
 
 def own_files(labs: Sequence[Lab], folder: Path) -> list[Path]:
-    """Return the submission's files that `labs[0]` needs, relative to `folder`. It builds on the other labs."""
+    """Return the submission's files that a lab needs, relative to `folder`.
+
+    `labs` are this lab, followed by the labs that it builds on.
+    """
     return sorted(_GoSources(labs, folder).own)
 
 
@@ -190,7 +195,7 @@ def kit_for_simulation() -> dict[Path, bytes]:
 
 
 def _kit(top: Path) -> dict[Path, bytes]:
-    """Return the files of `top/kit`. Their imports stay the same, but they get the line directive of `rewrite`."""
+    """Return the files of `top/kit`. `rewrite` keeps their imports, and only makes panics show their relative paths."""
     files = {}
     for file in sorted((top / _KIT).rglob("*.go")):
         name = file.relative_to(top)
@@ -199,7 +204,7 @@ def _kit(top: Path) -> dict[Path, bytes]:
 
 
 class _GoSources:
-    """The kit, the lab's roles, and the packages of a submission that these import, directly or not."""
+    """Collects the files of a build: the kit, the lab's roles, and the student's packages that the roles need."""
 
     def __init__(self, labs: Sequence[Lab], folder: Path) -> None:
         base = _base(labs[0], folder)
@@ -216,7 +221,7 @@ class _GoSources:
         self._packages: list[Path] = []
         self._variants = {each.name: each for each in variants_of(labs[0], folder)}
         self._add_roles()
-        for package in self._packages:  # the list grows meanwhile
+        for package in self._packages:  # `_add` appends the packages that a file imports
             for file in _go_files(folder, package):
                 self._add(file, self._edited(file))
                 self._add_embedded(file)
@@ -254,7 +259,7 @@ class _GoSources:
         self.files[file] = rewrite(file, source, partial(self._import, file))
 
     def _import(self, file: Path, path: str) -> str:
-        """Return the path in the copy for an import of `file`, and note the package that it needs."""
+        """Translate the import `path` in `file` for the copy. If it names a package of the submission, note that."""
         if path in _STAND_INS:
             return f"{_MODULE}/kit/standins/{_STAND_INS[path]}"
         if _STANDARD.fullmatch(path):
@@ -278,7 +283,10 @@ class _GoSources:
         return path  # the compiler reports it
 
     def _candidates(self, file: Path, path: str) -> list[Path]:
-        """Return the folders that an import may mean. It may begin with the name of any module or repository."""
+        """Return the folders that an import may mean.
+
+        Its path may begin with the name of any module or repository, so try each ending: `a/b/c`, `b/c` and `c`.
+        """
         if path.startswith("."):
             path = posixpath.normpath(posixpath.join(file.parent.as_posix(), path))
         parts = path.split("/")
@@ -287,7 +295,7 @@ class _GoSources:
         return [top.joinpath(*parts[skipped:]) for skipped in range(len(parts)) for top in (self._base, Path())]
 
     def _add_embedded(self, file: Path) -> None:
-        """Add the data files that the lines `//go:embed` of a file name."""
+        """Add the data files that are named in the `//go:embed` lines of `file`."""
         lines = re.findall(r"^[ \t]*//go:embed (.*)", self.own[file].decode(errors="replace"), re.MULTILINE)
         words = re.findall(r'"[^"]+"|`[^`]+`|\S+', " ".join(lines))
         patterns = {word.strip('"`').removeprefix("all:") for word in words}
@@ -340,7 +348,7 @@ def _files_below(folder: Path, inner: Path) -> Iterator[Path]:
 
 
 def _entries(folder: Path, inner: Path) -> list[Path]:
-    """Return the content of `folder / inner`, relative to `folder`. It is empty if a link leads there."""
+    """Return the content of `folder / inner`, relative to `folder`. Return [] if `inner` passes a link."""
     if any(os.path.islink(folder / each) for each in (inner, *inner.parents[:-1])):
         return []
     try:

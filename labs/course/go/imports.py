@@ -19,10 +19,10 @@ def rewrite(file: Path, source: bytes, replace: Callable[[str], str]) -> bytes:
     """
     pieces = []
     copied = 0  # the source up to this position is in `pieces`
-    end = 0  # of the last token of the header
+    end = 0  # the position after the last token that was read
     for token in _header(source):
         end = token.end()
-        path = token[0][1:-1].decode(errors="replace")
+        path = token[0][1:-1].decode(errors="replace")  # without the quotes
         if not token["path"] or not path.isprintable():
             continue
         new = replace(path)

@@ -19,14 +19,14 @@ class DoesNotFit(Exception):
 
 
 class LibraryEdit(NamedTuple):
-    """A change to one file. No line moves."""
+    """A change to one file of Go's library. All lines keep their numbers."""
 
     file: str
     pattern: str
-    """It must occur at least once."""
+    """A regular expression, which must match at least once. Each match is replaced."""
     replacement: str
     versions: range = range(_FAR_FUTURE)
-    """The N of each Go 1.N that needs it."""
+    """The N of each Go 1.N that needs this change."""
 
 
 _RANDOM: Final = r"^func (?:fastrand|fastrand64|rand|cheaprand|bootstrapRand)\(\) (uint\d\d) \{"

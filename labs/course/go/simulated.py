@@ -9,18 +9,21 @@ EPOCH: Final = 1_800_000_000 * 10**9
 
 
 class GoProgram(msgspec.Struct):
-    """The servers of one lab."""
+    """The built program that contains the servers of one lab."""
 
     folder: str
-    """The folder in which it was built. It has the source."""
+    """The folder in which the program was built. This folder also has the source."""
     version: str
-    """Such as "go1.22.9 linux/amd64". A seed repeats a run only with the same version."""
+    """The version of Go, such as "go1.22.9 linux/amd64". A seed repeats a run only with the same version."""
     parameters: dict[str, Any] = {}
-    """The test parameters that follow from its skeleton."""
+    """The values of `cluster.parameters` that follow from the skeleton with which the solution was written."""
 
 
 def environment(seed: int, now: int = EPOCH, lives: int = 0) -> dict[str, str]:
-    """Return the whole environment of a simulated process. The user's variables would change its heap."""
+    """Return the whole environment of a simulated process. `lives` is how often this server was started before.
+
+    The user's variables are left out. They would change the process's heap, so a seed would not repeat a run.
+    """
     return {
         "LAB_SEED": str(seed),
         "LAB_NOW": str(now),

@@ -20,7 +20,7 @@ from common.snapshot import CodeLine, Task
 BEGINNING: Final = re.compile(r"^goroutine \d+ [^\[\n]{0,200}\[", re.MULTILINE)
 """Matches the first line of a stack."""
 INNERMOST: Final = re.compile(r"^  at (\S.*\.go):(\d+) in ", re.MULTILINE)
-"""Finds the first line of `where` in a message."""
+"""Finds the innermost place in a message that contains a text from the function `where`."""
 MOST_PLACES: Final = 6
 RUNNING: Final = "is running"
 IN_SYSTEM_CALL: Final = "is in a system call"
@@ -29,7 +29,10 @@ LOOPING: Final = "is in a busy loop"
 _LONGEST_LINE: Final = 1000
 _PLACE: Final = re.compile(r"\s+(\S.*\.go):(\d{1,9})\b")
 _IN_SIMULATION: Final = {"lockstep.nap(": LOOPING, "lockstep.beLate(": "comes late to a Lock"}
-"""The activity of a goroutine that has this function anywhere in its stack."""
+"""Maps a function of the simulation to the activity of each goroutine that has this function in its stack."""
+# Each key is a text to look for in a goroutine's first line, which shows its state, and in the function that the
+# solution has called. The first key that is found gives the goroutine's activity. The state alone is not enough:
+# Go 1.19 shows the same state for a mutex and a WaitGroup.
 _ACTIVITIES: Final = {
     "[runn": RUNNING,
     "[syscall": IN_SYSTEM_CALL,
@@ -43,14 +46,10 @@ _ACTIVITIES: Final = {
     "[select": "waits in a select",
     "[sleep": "sleeps",
 }
-"""The activity of a goroutine with this text in its state, or in the function that the solution has called.
-
-The first match counts. The state is not enough: Go 1.19 has the same one for a mutex and a WaitGroup.
-"""
 
 
 def goroutines(text: str) -> list[Task]:
-    """Return the goroutines that are in the solution's own code, or that it has started."""
+    """Return the goroutines that are running the solution's own code, or that were started by this code."""
     tasks = [_goroutine(stack) for stack in text.split("\n\n") if BEGINNING.match(stack)]
     return [task for task in tasks if task.places]
 
@@ -79,7 +78,7 @@ def _goroutine(stack: str) -> Task:
     stack, _, creator = stack.partition("\ncreated by ")
     state, *lines = stack.split("\n")
     places, callee = _own_places(lines)
-    if not places:  # as after `go wg.Done()`
+    if not places:  # the stack has no line of the solution, as after `go wg.Done()`, so use the line that started it
         function, _, place = creator.partition("\n")
         places, _ = _own_places([function.partition(" in goroutine ")[0] + "()", place])
     activities = [activity for mark, activity in _IN_SIMULATION.items() if mark in stack]

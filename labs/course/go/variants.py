@@ -44,7 +44,7 @@ class GoVariant:
         return all(map(is_found, self.lines("if"))) and not any(map(is_found, self.lines("unless")))
 
     def edited(self, package: str, source: bytes) -> bytes:
-        """Return a file of this package as the copy has it."""
+        """Apply the variant's `//lab:edit` lines for this package to the source of one file."""
         for line in self.lines("edit"):
             name, edit = line.split(maxsplit=1)
             if name == package:

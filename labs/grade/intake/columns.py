@@ -38,7 +38,7 @@ class Column(NamedTuple):
 
 
 def grade_in(cell: str) -> str:
-    """Return the grade in a cell, or "". Moodle and Blackboard fill cells without a grade with a text."""
+    """Return the grade in a cell, or "". If there is none, Moodle and Blackboard write a text such as "-"."""
     grade = cell.strip()
     if waiting := AWAITS_GRADE.fullmatch(grade):
         earlier_grade = waiting[1] or ""
@@ -107,7 +107,10 @@ def _pattern(lab: str) -> re.Pattern[str]:
 
 
 def _assignment_column(table: Roster) -> int | None:
-    """Return the column of the grades if the list is about one assignment. Elsewhere, a total is a sum of several."""
+    """Return the column of the grades if the list is about one assignment, or else None.
+
+    "Total Score" counts only if the list also has a maximum. In other lists, it is the sum of several assignments.
+    """
     if table.column("maximum grade") is None:
         return table.column("grade")
     return table.column(*_ASSIGNMENT_GRADE)
@@ -121,7 +124,7 @@ def _of_lab(table: Roster, usable: list[int], lab: str) -> list[int]:
 
 
 def _is_clear(table: Roster, position: int, lab: str) -> bool:
-    """Whether a column is surely the lab's. With a longer name, such as "Lab 1: Replication", it must be empty."""
+    """Whether a column is surely the lab's. A column with a longer name, like "Lab 1: Replication", must be empty."""
     name = title(table.head[position])
     if position == _assignment_column(table) or _pattern(lab).fullmatch(name):
         return True

@@ -42,7 +42,7 @@ _NAMED_OFFSETS: Final = {"Z": "+00:00", "UTC": "+00:00", "GMT": "+00:00", "AOE":
 _SECONDS: Final = re.compile(r"(?<=\d:\d\d):\d\d([.,]\d+)?")
 _ZONE: Final = re.compile(
     r"(?<![a-z])(?P<name>(Z|UTC|GMT|AoE)(?![a-z]| ?[-+]\d)|[a-z]+/[a-z][\w/+-]*)"
-    # In 13-03-2026, the end is no offset.
+    # An offset must follow a space, "UTC", "GMT", a time or an ISO date. So the "-2026" in 13-03-2026 is no offset.
     r"|((UTC|GMT) ?| |(?<=:\d\d)|(?<=[ap]m)|(?<=\d{4}-\d\d-\d\d))(?P<sign>[-+])(?P<hours>\d\d?)(:?(?P<minutes>\d\d))?$",
     re.IGNORECASE,
 )
@@ -53,7 +53,7 @@ _CLOCKS: Final = (
     re.compile(rf"(?<=\d{{4}}),? (?P<hour>\d\d?)\.(?P<minute>\d\d)({_HALF}| Uhr)?$", re.IGNORECASE),
     re.compile(rf"(?<![^ ])(?P<hour>\d\d?){_HALF}", re.IGNORECASE),
 )
-"""Match times such as "23:59" or "23h59", "23.59" after the year, and "11 pm"."""
+"""The three forms of a time of day: "23:59" or "23h59"; "23.59", which must follow the year; and "11 pm"."""
 _DURATION: Final = re.compile(r"\+?(\d{1,3}(?:[.,]\d+)?) ?([a-z]*)")
 _DAYS_IN: Final = {"": 1, "d": 1, "day": 1, "tag": 1, "tage": 1, "jour": 1, "week": 7, "h": 1 / 24, "hour": 1 / 24}
 _EXAMPLE: Final = "Write it like 2026-03-09 23:59"
@@ -94,7 +94,10 @@ def read(text: str) -> Moment:
 
 
 def extension(text: str) -> tuple[float, str]:
-    """Read an extension. Return its days, or else 0 and its end in ISO format. Raises `UnclearTime`."""
+    """Read the extension of a deadline. Raises `UnclearTime`.
+
+    For a duration such as "2 days", return `(days, "")`. For a new deadline, return `(0, its time in ISO format)`.
+    """
     words = " ".join(text.casefold().split())
     if words == "none":
         return 0.0, ""
@@ -180,8 +183,10 @@ def _month_in(text: str, is_needed: bool) -> int | None:
     Raises `UnclearTime` for a word that we do not know, because it could change the meaning.
     """
     words = [word for word in re.findall(r"[^\W\d_]+", text) if _plain(word) not in _FILLERS]
-    is_only_month = is_needed and len(words) == 1 and _month(words[0])  # "mar." is also a Tuesday
-    if words and len(words[0]) > 1 and _begins_one_of(_plain(words[0]), _WEEKDAYS) and not is_only_month:
+    # Drop a weekday at the beginning. But "mar." can mean Tuesday or March, so keep it if nothing else gives the month.
+    is_only_month = is_needed and len(words) == 1 and _month(words[0])
+    begins_with_weekday = words and len(words[0]) > 1 and _begins_one_of(_plain(words[0]), _WEEKDAYS)
+    if begins_with_weekday and not is_only_month:
         del words[0]
     for word in words:
         if not _month(word) and re.fullmatch(r"[A-Z]{1,4}[TZ]", word):

@@ -14,6 +14,7 @@ class Upload(NamedTuple):
     """One attempt in a download. `DownloadPart` explains the attempt's number and the times."""
 
     only: tuple[str, ...] = ()
+    """The files and folders in the download that belong to this attempt."""
     attempt: int = 0
     time: str = ""
     unread_time: str = ""
@@ -34,7 +35,7 @@ class StudentEntry:
     late: bool = False
     """Whether the download or the class list marks the submission as late."""
     refused: str = ""
-    """Why it is not graded, although something was handed in."""
+    """Why the work is not graded, although something was handed in."""
     trusted: Path | None = None
     """The beginning of `source` that the staff have made. Only this part may contain links."""
     team: str = ""
@@ -62,8 +63,8 @@ class StudentEntry:
     def folder(self) -> str:
         """A unique folder name for this id. It is valid on every file system.
 
-        If the id cannot be the name, a hash is added. The hash is long, and the character before it occurs in no plain
-        name. So students cannot choose an id that leads to the folder of another student.
+        If the id is not safe as a name, it is simplified, and `~` and a long hash of the id are added. No other name
+        contains `~`. So students cannot choose an id that leads to the folder of another student.
         """
         plain = re.sub(r"[^A-Za-z0-9._-]", "_", self.id)[:LONGEST]
         plain = plain.lstrip(".-").rstrip(".")  # FAT ignores a last dot

@@ -21,6 +21,7 @@ _CANVAS: Final = (
 )  # fmt: skip
 """The columns about the student, in the order that Canvas requires."""
 _BLACKBOARD_GRADES: Final = re.compile(r"\|\d+$")
+"""In a list from Blackboard, the heading of each column with grades ends with a number such as "|4711"."""
 
 
 class CellUpdate(NamedTuple):
@@ -196,14 +197,16 @@ def _changes(
     kept = defaultdict(list)
     mark = _decimal_mark(table, target)
     for row in table.student_rows:
-        if (grade := grades.get(row.line)) is None:
+        grade = grades.get(row.line)
+        if grade is None:
             continue
         old = "" if target.position is None else row.cells[target.position].strip()
         if (row.line, target.position) in table.sheet.formulas:
             old = "a formula"
         factor = maximum / (grade.max_points or 1)
         new = f"{round(grade.points * factor, 2):.10g}".replace(".", mark)
-        if why := _why_kept(grade, old, new, table.may_have_work(row, target.name), has_strays):
+        may_have_work = table.may_have_work(row, target.name)
+        if why := _why_kept(grade, old, new, may_have_work, has_strays):
             student = _named(grade)
             kept[why].append(student if is_blank(old) else f"{student} keeps {old}")
         elif number(old) != number(new):
@@ -214,8 +217,11 @@ def _changes(
 def _why_kept(grade: Grade, cell: str, new: str, may_have_work: bool, has_strays: bool) -> Kept | None:
     """Return why a cell must not get the points `new` of a grade, or None if it gets them.
 
-    A student without work may have points from a correction. These do not show that there is no work, so they are held
-    back for the same reasons as a 0.
+    `may_have_work` means that the class list does not rule out a hand-in by this student. `has_strays` means that some
+    work belongs to no row of the list.
+
+    A student for whom we found no work gets 0, or the points of a correction by staff. In both cases we may have
+    overlooked the work, so both are held back for the same reasons.
     """
     old = grade_in(cell)
     is_missing = grade.outcome == "missing"
@@ -257,7 +263,7 @@ def _decimal_mark(table: Roster, target: Column) -> str:
 
 
 def _files(table: Roster, target: Column, cells: dict[int, str], result: ClassResult) -> tuple[bytes, bytes]:
-    """Return the CSV file and the workbook, with these cells (by line) in the column."""
+    """Return the CSV file and the workbook. `cells` has the new text for the column `target`, by line."""
     sheet = table.sheet
     position = target.position
     if position is None:
@@ -269,7 +275,7 @@ def _files(table: Roster, target: Column, cells: dict[int, str], result: ClassRe
     if table.points_possible:  # Canvas can read neither tabs nor UTF-16, nor a byte order mark before "LastName"
         separator = separator.replace("\t", ",")
         encoding = "utf-8" if table.column("student") is None else "utf-8-sig"
-    elif _is_from_blackboard(table):  # it takes tabs only in a file called .xls
+    elif _is_from_blackboard(table):  # Blackboard takes tabs only in a file whose name ends in .xls
         separator, encoding = ",", "utf-8-sig"
     content = spreadsheet.as_csv(_rows(table, position, cells), separator, encoding, quoted=_is_from_blackboard(table))
     workbook = spreadsheet.as_workbook(sheet, position, cells, table.student_columns) if sheet.workbook else b""
@@ -297,10 +303,10 @@ def _with_names_as_text(table: Roster, row: Row) -> Iterator[str]:
 
 
 def _shown(table: Roster, position: int) -> list[int]:
-    """Return the columns of the CSV file.
+    """Return the positions of the columns that the CSV file gets. `position` is that of the column with the points.
 
-    Canvas, Brightspace and Blackboard would import the other grades, too, although these may be out of date by then.
-    So they are left out.
+    For Canvas, Brightspace and Blackboard, the grades of other assignments are left out. These platforms would import
+    them, too, although they may be out of date by then.
     """
     shown: list[int | None]
     if table.points_possible and None not in (table.column("id"), table.column("section")):

@@ -34,7 +34,7 @@ __all__ = ["StudentEntry", "find", "real_paths", "repositories"]
 SIGNS: Final = (FILE, "roles.py", LIST)
 """A folder that contains one of these files has a lab directly in it."""
 PARTS: Final = {*HARNESS, "examples", "mine", "runs"}
-"""The files and folders of one submission that may contain labs."""
+"""The usual files and folders of a student's repository. Labs inside them are not the work of further students."""
 
 
 def find(
@@ -50,7 +50,8 @@ def find(
     """Return all submissions, sorted by id. Raises `BadUsage`. If the roster has a mistake, the message names the line.
 
     A source can contain several submissions only if no other source is given. If `single` is true, even this source is
-    one submission. `earlier` are the ids that have a grade already. The rest is for `matching.listed`.
+    one submission. `earlier` are the ids that have a grade already. `matching.listed` explains `lab`, `column` and
+    `fits`.
     """
     if single and (len(sources) != 1 or class_list is not None):
         raise BadUsage(f"expected a single submission, got {'a roster' if class_list else len(sources)}")
@@ -85,7 +86,9 @@ def real_paths(sources: Sequence[Path], entries: Sequence[StudentEntry]) -> Iter
 
 
 def repositories(entries: Iterable[StudentEntry]) -> Iterator[Path]:
-    """Yield `repos/eve` for each submission such as `repos/eve/mine`. The rest of that folder is secret, too.
+    """Yield the student's whole folder, such as `repos/eve`, for each submission such as `repos/eve/mine`.
+
+    The rest of that folder must be hidden from other students' servers, too.
 
     Folders directly below `/`, and those with files that servers need, are left out.
     """
@@ -241,7 +244,7 @@ def _is_ignored(name: str) -> bool:
 
 
 def _files_in(source: Path) -> list[str]:
-    """Return the names of the files in a folder or an archive, or [] if it cannot be read. Its grade will say why."""
+    """Return the names of the files in a folder or an archive. If it is unreadable, return []: grading reports that."""
     try:
         return apart(_names_in, source)
     except SubmissionRefused:
@@ -255,9 +258,9 @@ def _names_in(source: Path) -> list[str]:
 def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
     """Replace equal ids by the submissions' paths, such as `ann/lab1.zip`. If these are equal too, add a number.
 
-    None of them keeps the id. Otherwise, a student who hands in `alice.tar.gz` could replace the work in `alice.zip`.
-    Upper and lower case count as equal, because some file systems do not distinguish them. A submission that is
-    not in the roster takes no id away from anybody.
+    If several submissions have the same id, none of them keeps it. Otherwise, a student who hands in `alice.tar.gz`
+    could replace the work in `alice.zip`. Upper and lower case count as equal, because some file systems do not
+    distinguish them. A refused submission, such as one that is not in the roster, costs no accepted one its id.
     """
     entries = list(entries)
     common = _common_folder(entry.source for entry in entries if entry.source)
@@ -289,8 +292,8 @@ def _without_links(entries: list[StudentEntry]) -> Iterator[StudentEntry]:
     """Refuse each submission whose path leads through a symbolic link that a student may have made.
 
     In `repos/eve/mine/lab1_pbservice`, the folder `mine` could be a link to the work of another student. The staff have
-    made the folders that all paths have in common, so these may be links. `unpacking.take` checks the path again,
-    with its last part, because the student may change it until then.
+    made the folders that all paths have in common, so these are allowed to be links. Later, `unpacking.take` checks the
+    path again, including its last part, because the student may have changed it meanwhile.
     """
     trusted = _common_folder(entry.source for entry in entries if entry.source)
     for entry in entries:
@@ -306,7 +309,8 @@ def _common_folder(paths: Iterable[Path]) -> Path:
     """Return the folder that contains all these submissions. The staff have made it, and not a student."""
     paths = {Path(abspath(path)) for path in paths}
     above = {folder for path in paths for folder in path.parents}
-    folders = [path.parent for path in paths - above]  # the path of a file from Canvas is the folder of the class
+    # Ignore a path that contains other submissions. For a file from Canvas, the path is the folder of the whole class.
+    folders = [path.parent for path in paths - above]
     return Path(commonpath(folders or [Path("/")]))
 
 

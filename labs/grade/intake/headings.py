@@ -16,10 +16,10 @@ IDS: Final = (
 NAMES: Final = ("name", "full name", "student", "student name")
 FIRST_AND_LAST: Final = ("first name", "last name")
 TEAMS: Final = ("team", "team name", "team id", "group name")
-"""A column "Group" is often a tutorial group. It names teams only in Moodle's worksheet."""
+"""The columns that name a team. "Group" is often a tutorial group, so it counts only in Moodle's worksheet."""
 HANDED_IN: Final = ("handed in", "handed in at", "hand-in time", "last modified (submission)")
 SUBMITTED: Final = ("submitted at", "submitted on", "submission time", "submission date", "submission timestamp")
-"""In a class list, these are the times of hand-ins. In a table of extensions, they may be those of the requests."""
+"""In a class list, these columns say when the work came. In a table of extensions, they may say when a request came."""
 EXTENSIONS: Final = (
     "extension", "extensions", "extension days", "extension (days)", "extension until", "extra days",
     "extended until", "extended to", "extended due date", "extension due date", "new due date", "new deadline",
@@ -81,7 +81,7 @@ def key(heading: str) -> str:
 
 
 def worksheet_maximum(rows: list[Row]) -> int | None:
-    """Return the column of the maximum if these are the students of Moodle's grading worksheet, or else None.
+    """If these rows come from Moodle's grading worksheet, return its column with the maximum grade. Else return None.
 
     Moodle translates the headings, but the order is the same in all languages: "Participant 101" comes first, the
     maximum follows the grade, and the time of the last grading (or "-") comes later.

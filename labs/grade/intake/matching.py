@@ -32,7 +32,7 @@ def listed(
     """Return an entry for each row of a roster, and for each submission without a row. Raises `BadUsage`.
 
     If the roster has late marks for several assignments, `lab` and `column` choose one, as in `columns.column`.
-    A roster that has no row for any submission is refused, unless we know that it `fits` this class.
+    A roster without a row for any submission is refused, unless `fits` says that it is the right one for this class.
     """
     table = roster.read(file)
     owners = Owners(table, handed_in)
@@ -83,7 +83,7 @@ def _without_row(work: StudentEntry, file: Path, owners: Owners) -> StudentEntry
 
 
 def _assignment(table: roster.Roster, lab: str, column: str | None) -> str:
-    """Return the assignment in a roster whose late marks count, or "" if this is not clear."""
+    """If a roster has late marks for assignments, return the assignment that is being graded, or "" if unclear."""
     if table.assignments and (lab or column):
         with suppress(BadUsage):  # the grader reports an unclear column
             return columns.column(table, lab, column).name
@@ -171,7 +171,7 @@ def _matched(row: StudentEntry, submissions: list[StudentEntry]) -> StudentEntry
 
 
 def _as_team(team: str, members: Lines, works: Works, similar: str = "") -> Lines:
-    """Give the work of a team to all its members. If there are several submissions, choose none for the others.
+    """Give the work of a team to all its members. If the team has several submissions, none of them is shared.
 
     `similar` is another team with nearly the same name, if there is one.
     """
@@ -214,7 +214,7 @@ def _with_shared_work(team: str, members: Lines, work: StudentEntry) -> Lines:
 
 
 def _with_several_works(team: str, members: Lines, submissions: list[StudentEntry]) -> Lines:
-    """Grade the members who have a submission alone, and refuse the others."""
+    """Grade each member who has a submission as a single student, and refuse the other members."""
     places = ", ".join(_place(work) for work in submissions[: unpacking.MOST_SHOWN])
     problem = f"team {team} has {len(submissions)} submissions: {places}"
     entries = {}
@@ -229,7 +229,7 @@ def _with_several_works(team: str, members: Lines, submissions: list[StudentEntr
 
 
 def _lateness(time: str) -> datetime:
-    """Order the times in a class list. One that cannot be read may be the latest."""
+    """Return a sort key for a time in a class list. A time that cannot be read could be the latest, so it is last."""
     try:
         return dates.read(time).clock
     except dates.UnclearTime:
@@ -237,7 +237,7 @@ def _lateness(time: str) -> datetime:
 
 
 def _is_from_canvas_groups(rows: Lines, works: Works) -> bool:
-    """Whether most files from Canvas have another name than the student with their id."""
+    """Whether a download from Canvas seems to be from groups: most files lack the name of the student with their id."""
     fits = []
     for line, row in rows.items():
         fits += [has_name_of(work, row.name) for work in works[line] if work.platform == "Canvas"]

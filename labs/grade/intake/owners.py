@@ -21,6 +21,7 @@ class Owners:
         self.students = list(table.students(self._known_as(work) for work in handed_in))
         """The row and the id of each student."""
         self._rows = {row.line: row for row, _ in self.students}
+        # The following tables lead from a name or an id to the lines of the class list.
         without_path = [(row, name) for row, name in self.students if not table.cell(row, "path")]
         ids = [(spelling, row.line) for row, name in self.students for spelling in table.spellings(row, name)]
         self._ids = Index(ids)
@@ -29,13 +30,14 @@ class Owners:
         self._other_ids = Index((name, row.line) for row, _ in without_path for name in table.ids(row))
         self._names = _grouped((name, row.line) for row, _ in without_path for name in self._names_of(row))
         self._namesakes = Counter(work.name for work in handed_in)
-        fits = [bool(self._participant(work)) for work in handed_in if work.platform == "Moodle"]
-        self._are_participants = not self.teams and sum(fits) > len(fits) / 2
+        """How many submissions have each name."""
+        is_participant = [bool(self._participant(work)) for work in handed_in if work.platform == "Moodle"]
+        self._are_participants = not self.teams and sum(is_participant) > len(is_participant) / 2
         """Whether the numbers in a download from Moodle are those of participants, and not of groups."""
-        self._assignment = self._assignment_of([work for work in handed_in if not work.platform])
+        self._repository_prefix = self._common_prefix([work for work in handed_in if not work.platform])
 
     def of(self, work: StudentEntry) -> list[int]:
-        """Return the lines that this work may belong to. The first member stands for a team."""
+        """Return the lines that this work may belong to. For a team, return the line of its first member."""
         if work.platform == "Brightspace":
             return self._named(work.name) or self._team(work.name) or self._with_id_and_name(work)
         if work.platform == "Moodle":
@@ -46,8 +48,8 @@ class Owners:
                     return lines
             return []
         lines = self._with_id(work.id) or self._with_id(work.name) or self._team(work.name)
-        if not lines and self._assignment and work.id.startswith(self._assignment):
-            login = work.id.removeprefix(self._assignment)
+        if not lines and self._repository_prefix and work.id.startswith(self._repository_prefix):
+            login = work.id.removeprefix(self._repository_prefix)
             return self.of(replace(work, aliases=(login,)))
         return lines
 
@@ -118,7 +120,7 @@ class Owners:
         """Return the name of a student, alone and with each id. Some sites add the username to the name."""
         return {in_any_order(f"{each} {self._table.name(row)}") for each in ("", *self._table.ids(row))}
 
-    def _assignment_of(self, works: list[StudentEntry]) -> str:
+    def _common_prefix(self, works: list[StudentEntry]) -> str:
         """Return "lab-1-" if the submissions are repositories such as lab-1-alee, or else ""."""
         has_logins = self._table.column("github_username", "github_id") is not None
         beginnings: Counter[str] = Counter()
@@ -159,9 +161,9 @@ def similar_teams(teams: Iterable[str]) -> dict[str, str]:
 
 
 def _misspellings(team: str) -> set[str]:
-    """Return a name without punctuation, without the word "team", and without each letter in turn.
+    """Return variants of a team's name: without punctuation, without the word "team", and without each letter in turn.
 
-    Two names share one of these if a letter is missing, wrong or swapped. Numbers and short words must be the same,
+    Two names share a variant if a letter is missing, wrong or swapped. Numbers and short words must be the same,
     because "Team 1" and "Team 2", or "Team A" and "Team B", differ on purpose.
     """
     words = [loose(word) for word in re.findall(r"team|group|\d+|[^\W\d]+", " ".join(_words(team)))]

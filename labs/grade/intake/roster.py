@@ -17,7 +17,7 @@ from labs.support.usage import BadUsage
 __all__ = ["IDS", "Index", "Roster", "Row", "canonical", "loose", "plain", "read"]
 
 LONGEST_ID: Final = 500
-"""Longer cells are not converted. Students write some of them, and the time for this can grow quadratically."""
+"""Longer cells are not normalised. Students write some cells, and normalising can take quadratic time."""
 POINTS_POSSIBLE: Final = "Points Possible"
 """In a class list from Canvas, the row below the column names begins with this text."""
 TEST_STUDENT: Final = ("Student, Test", "Test Student")
@@ -74,14 +74,14 @@ class Roster:
         self._columns: dict[str, int] = {}
         for number, heading in enumerate(self.head):
             self._columns.setdefault(key(heading), number)
-        # Lists with English headings need no guessing.
+        # Moodle translates the headings of its worksheet, so we may have to guess its columns from their content.
         is_english = any(name.strip().lower() in (*IDS[1:], *NAMES, *FIRST_AND_LAST) for name in self.head)
         has_maximum = self.column("maximum grade") is not None
-        maximum = None
+        guessed_maximum_column = None
         if has_maximum or not is_english:
-            maximum = headings.worksheet_maximum(self.rows)
-        if maximum:
-            self._add_worksheet_columns(maximum)
+            guessed_maximum_column = headings.worksheet_maximum(self.rows)
+        if guessed_maximum_column:
+            self._add_worksheet_columns(guessed_maximum_column)
         # In a German worksheet, the identifier is called "ID".
         is_german = has_maximum and any(heading.lower() == "bewertung" for heading in self.head)
         self.is_worksheet = is_german or None not in (self.column("identifier"), self.column("grade"))
@@ -89,7 +89,7 @@ class Roster:
         maximum_column = self.column("maximum grade") if self.is_worksheet else None
         if maximum_column and (time := headings.worksheet_submission_time(self.rows, maximum_column)):
             self._columns.setdefault(key("last modified (submission)"), time)
-        self._has_unknown_status = bool(maximum) and not is_english and self.column("status") is None
+        self._has_unknown_status = bool(guessed_maximum_column) and not is_english and self.column("status") is None
         self.name_columns = {self.column(name) for name in (*NAMES, *FIRST_AND_LAST)} - {None}
         self._team_column = self.column(*TEAMS, "group") if self.is_worksheet else self.column(*TEAMS)
         id_columns = [self.column(name) for name in (*IDS, "path")]
@@ -98,7 +98,10 @@ class Roster:
         self.student_columns = {each for each in (*self.label_columns, self._team_column) if each is not None}
 
     def _add_worksheet_columns(self, maximum: int) -> None:
-        """Name the columns of Moodle's worksheet by their positions, unless their headings have named them."""
+        """Recognise the columns of Moodle's worksheet by their positions, unless their headings are known already.
+
+        `maximum` is the position of the column with the maximum grade.
+        """
         positions = {"identifier": 0, "grade": maximum - 1, "maximum grade": maximum}
         is_second_column_taken = any(self.column(name) == 1 for name in ("status", *IDS))
         if maximum > 3 and not is_second_column_taken:  # anonymous grading leaves out the names
@@ -187,11 +190,12 @@ class Roster:
     def students(self, known: Iterable[Iterable[str]]) -> Iterator[tuple[Row, str]]:
         """Yield the row and the id of each student. `known` has the names of each submission, such as id and full name.
 
-        The ids are in the column that contains the most submissions. So these may be named by number, login, email
-        address or name. If several columns are equally good, use the one whose name comes first in `IDS`.
+        The ids are taken from the column that matches the most submissions. So submissions may be named by number,
+        login, email address or name. If several columns are equally good, use the one that comes first in `IDS`.
 
-        A column with empty or equal cells may stop the grading. A student must not be able to choose it with the names
-        of a few files. So it must contain more than half of the class, and its submissions count only half.
+        If the chosen column has empty or equal cells, the grading may stop. A student must not be able to cause this by
+        naming a few files after that column. So such a column must match the submissions of more than half of the
+        class, and each of its matches counts only half. The best column according to `IDS` is exempt from this rule.
 
         A student with an empty cell, such as one who has no login yet, gets another id from the same row. The rows of
         staff are left out, unless there is a submission for them.
@@ -224,7 +228,7 @@ class Roster:
                 yield row, name or next(iter(self.ids(row)), "")
 
     def ids_like(self, earlier: Collection[str]) -> dict[int, str]:
-        """Return the id in each line, from the column that has these earlier ids, or {} if there is no such column.
+        """Return the id in each line, taken from the same column as the `earlier` ids, or {} if no column fits.
 
         Students must keep their ids, even if late work is named by number and the other submissions by login.
         Otherwise, each of them would get a second grade, for a missing submission.
@@ -255,7 +259,7 @@ class Roster:
         return [column for column in columns if column is not None]
 
     def _ids(self, rows: list[Row], column: int | None) -> list[str]:
-        """Return the students' ids if these are in this column. None stands for the whole name.
+        """Return the id that each row has in this column. If `column` is None, use the student's whole name.
 
         Students choose their names, so "Eve 101" does not stand for participant 101. Neither does the name "101",
         unless most of the names are numbers.

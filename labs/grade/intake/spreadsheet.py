@@ -40,9 +40,9 @@ class Sheet(NamedTuple):
     formulas: frozenset[tuple[int, int]] = frozenset()
     """The line and column of each formula in the sheet."""
     percentages: frozenset[tuple[int, int]] = frozenset()
-    """The same for each number that is shown as a percentage. The cell has -0.1 for -10%."""
+    """The line and column of each number that is shown as a percentage. Such a cell has -0.1 for -10%."""
     other_titles: tuple[str, ...] = ()
-    """The names of other sheets that have such a table."""
+    """The names of the workbook's other sheets in which we have also found column names."""
 
 
 Trim = Callable[[list[Row]], list[Row]]
@@ -139,7 +139,10 @@ def _codes(number_format: str) -> str:
 
 
 def _shown(value: object, number_format: str) -> str:
-    """Return a cell as text. The format 00000 shows the id 503 as 00503, and that of a day shows no time."""
+    """Return a cell as text, following its format.
+
+    With the format 00000, the id 503 becomes 00503. A date at midnight gets no time, unless its format shows hours.
+    """
     if isinstance(value, datetime) and value.time() == time() and "h" not in _codes(number_format):
         return value.date().isoformat()
     if isinstance(value, int) and set(number_format) == {"0"}:

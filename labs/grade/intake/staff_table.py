@@ -38,12 +38,12 @@ _PEOPLE: Final = (*IDS, *NAMES, *FIRST_AND_LAST, *_TEAMS)
 
 
 class Entry(NamedTuple):
-    """A row that has a value."""
+    """A row that has an extension, a time or a correction for a student or a team."""
 
     line: int
     ids: list[str]
     others: list[str]
-    """The names and addresses in this row. Unknown ones are ignored. A row about a team has neither."""
+    """The student's names and email addresses. Those that fit no student are ignored. Empty in a row about a team."""
     team: str
     values: dict[str, str]
     """The cells that are not empty, by the meaning of their column."""
@@ -59,7 +59,10 @@ class StaffTable(NamedTuple):
 
 
 def read(file: Path, values: Sequence[str], optional: Sequence[str] = ()) -> StaffTable:
-    """Read the rows that have one of `values`. These and `optional` are keys of `HEADINGS`. Raises `BadUsage`."""
+    """Read the rows that have a value in one of the columns `values`. Also read their `optional` columns.
+
+    Both parameters name columns by their keys in `HEADINGS`. Raises `BadUsage`.
+    """
     value_headings = [name for value in values for name in HEADINGS[value]]
     sheet = _sheet(file, [_PEOPLE, value_headings])
     if not sheet.rows:
@@ -100,7 +103,10 @@ def _positions(head: list[str], names: Sequence[str]) -> list[int]:
 
 
 def _sheet(file: Path, kinds: list[Sequence[str]]) -> Sheet:
-    """Read a file from the first row that has a heading of each kind. A title such as "Extensions" has only one."""
+    """Read a table, beginning at the first row that has a heading from each of the lists in `kinds`.
+
+    This skips a title such as "Extensions" above the table, which fits only one of the lists.
+    """
 
     def from_headings(rows: list[Row]) -> list[Row]:
         for number, row in enumerate(rows[:MOST_TITLE_ROWS]):
@@ -115,7 +121,7 @@ def _sheet(file: Path, kinds: list[Sequence[str]]) -> Sheet:
 
 
 def _columns(file: Path, head: list[str], meanings: Sequence[str]) -> dict[str, int]:
-    """Return the position of each of these columns that the table has. Our own name wins over the others."""
+    """Return the position of the column for each meaning. A heading that is the meaning itself wins over synonyms."""
     columns = {}
     for meaning in meanings:
         positions = _positions(head, [meaning]) or _positions(head, HEADINGS[meaning])
@@ -156,7 +162,7 @@ def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> Entry | None:
     ids = cells([name for name in (*IDS, "student") if name not in _ADDRESSES])
     names = [*cells([name for name in NAMES if name != "student"]), " ".join(cells(FIRST_AND_LAST))]
     others = [name for name in names if name not in ("", team)]
-    if ids or others or not team:  # beside only a team, an address is that of its contact
+    if ids or others or not team:  # in a row that names only a team, an email address is just the team's contact
         others += cells(_ADDRESSES)
     values = {}
     for meaning, position in columns.items():

@@ -34,14 +34,14 @@ class Download:
     names: Sequence[str]
     """The files and folders at its top."""
     has_lab: Callable[[str], bool]
-    """Whether one of `names` is or contains a lab or an archive."""
+    """Takes one of `names`, and returns whether this file or folder is or contains a lab or an archive."""
     above: str = ""
     """The folder in the archive that contains `names`, with a slash at its end."""
 
     def read(self) -> tuple[list[StudentEntry], set[str]]:
         """Return an entry for each student or group, and the names that are not from the platform."""
         readings = {platform: list(read(self.names, self._content)) for platform, read in READERS.items()}
-        platform = max(readings, key=lambda each: len(readings[each]))
+        platform = max(readings, key=lambda each: len(readings[each]))  # the one that recognises the most parts
         owned = defaultdict(list)
         for part in readings[platform]:
             if part.id:
@@ -58,7 +58,10 @@ class Download:
             raise BadUsage(f"Cannot read {name} in {self.source}. Download the submissions again.") from None
 
     def _by_owner(self, parts: list[DownloadPart]) -> Iterator[list[DownloadPart]]:
-        """Group the parts that have the same id by their owner's name. An unclear part never replaces a clear one."""
+        """Group parts that all have the same id by the name of their owner.
+
+        If some parts are clear, an `unclear` one is used only if its owner's clear parts contain no lab.
+        """
         named = defaultdict(list)
         for part in parts:
             if not part.unclear:

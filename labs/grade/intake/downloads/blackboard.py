@@ -17,8 +17,9 @@ _NAME: Final = re.compile(r"(?P<head>[^_]*_.+?)_[^\W\d_]+_(?P<time>\d{4}(-\d\d){
 def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
     """Yield the parts of a download.
 
-    Both the title and a username may contain `_`. The title is the beginning that all names have in common. In a small
-    download, this may include a piece of the usernames, so the class list is searched for the longer readings first.
+    A file's name begins with the assignment's title and the username, and both may contain `_`. We take the beginning
+    that all names have in common as the title. But if the only users are `a_lee` and `a_kim`, that includes `a_`. So
+    each possible username becomes an alias, the longest first: `a_lee`, then `lee`.
     """
     matches = full_matches(_NAME, names)
     beginning = commonprefix([match["head"] for match in matches])  # noqa: RUF071 (no paths)

@@ -15,7 +15,7 @@ _NAME: Final = re.compile(
 _ID: Final = re.compile(r"_\d+(?=_(?:\d{5,}_|text\.html|link\.html))", re.ASCII)
 """Matches each place in a name at which the id of the user could be."""
 _COPY: Final = re.compile(r"-\d+(?=(\.tar)?\.\w+$)")
-"""A second upload of `lab1.zip` is called `lab1-1.zip`."""
+"""Matches the number that Canvas adds to a repeated upload: the second `lab1.zip` is called `lab1-1.zip`."""
 
 
 def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:

@@ -1,4 +1,4 @@
-"""Gradescope: each submission is a folder such as `submission_123`. One more file names the students of each."""
+"""Gradescope: each submission is a folder such as `submission_123`. A file of metadata names its students."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -17,7 +17,7 @@ class _FolderMetadata(NamedTuple):
 
     created: str
     students: list[list[str]]
-    """The name, number and email address of each."""
+    """The name, student number and email address of each student who has handed in this folder."""
     history: list[str]
     """When the other uploads were created."""
 

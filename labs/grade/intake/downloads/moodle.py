@@ -1,4 +1,6 @@
-"""Moodle: `Ann Lee_123_assignsubmission_file` belongs to participant 123. These words are not translated.
+"""Moodle: `Ann Lee_123_assignsubmission_file` belongs to participant 123.
+
+Moodle writes `assignsubmission` in every language.
 
 The folder of a group looks the same, but has the name and the id of the group. The default group has no id.
 """

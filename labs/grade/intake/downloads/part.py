@@ -16,18 +16,21 @@ class DownloadPart(NamedTuple):
     attempt: int | None = None
     """Greater for a later attempt. None if the platform does not give their order."""
     series: str = ""
-    """An attempt replaces only the earlier ones of the same series."""
+    """An attempt replaces only earlier ones of the same series. In Canvas, each file name has its own series."""
     aliases: tuple[str, ...] = ()
     """See `StudentEntry.aliases`."""
     team: str = ""
     unclear: bool = False
-    """Whether the id could also be at another place in the path. Students choose its beginning and its end."""
+    """Whether several places in the path could be the id.
+
+    The path begins with the student's name and ends with a file name. Students choose both, and can put an id there.
+    """
     time: str = ""
     """When it was handed in, in ISO format, or ""."""
     written_time: str = ""
     """The same time as the platform wrote it. If this is set and `time` is "", we could not read it."""
     other_times: tuple[str, ...] = ()
-    """The times of other uploads, whose files are not in the download. One that cannot be read is ""."""
+    """The times of other uploads, whose files are not in the download. A time that we cannot read is given as ""."""
 
 
 Content = Callable[[str], bytes]
