@@ -9,13 +9,13 @@
 * `odds`: Computes how certain a measured rate is.
 * `matrix`: The results, as JSON. `matrix_table`, `heatmap` and `document` show them.
 
-Each lab can have tables of mistakes (`labs/course/mistakes.py`). Language models wrote ours. Each
+Each lab can have tables of mistakes (`labs/course/mistakes.py`). Language models wrote our tables. Each
 mistake is a small change of the code, with a list of the tests that must notice it.
 
 * Some mistakes appear only with some seeds. Students are asked to run a certain number of seeds, so what counts is the
   probability that these seeds show the mistake.
-* Each test starts with a few seeds. It gets more seeds only if these do not show clearly enough how often it notices
-  the mistake.
+* Each test starts with a few seeds. It gets more seeds only if it is still unclear how often the test notices the
+  mistake.
 * The same tests also run on the unchanged solution, where none may fail.
 * Points come from one run in the sandbox. So with `--sandbox`, a mistake counts as noticed only if a test notices it in
   every run.

@@ -1,6 +1,6 @@
 """`lab demo`: plant one mistake that the tests of 2015 miss, and let one of our tests find it.
 
-The demo runs `lab test` as a user would. It checks both results, so it never claims what has not happened.
+The demo runs `lab test` as a user would. It checks that the old tests pass and that ours fails before it says so.
 """
 
 import os

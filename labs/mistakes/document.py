@@ -32,7 +32,10 @@ OTHER_WORLD: Final = "* **In {where}** shows the rate and the seconds there.\n"
 
 
 def document(course: Course, matrix: Matrix, kinds: Mapping[str, MistakeKind], command: str) -> str:
-    """Return the page. It names the command that made it, and lists the kinds without a mistake, with the reason."""
+    """Return the Markdown page. `command` is the command line that the page names as its source.
+
+    The page ends with those `kinds` of mistakes of which the tables have no example, each with the reason.
+    """
     first, *others = matrix.worlds or ["sim"]
     if first == "sim":
         head = HEAD.format(command=command, seeds=OF_SEEDS, sure=f"{SURE}.")
@@ -73,13 +76,13 @@ def _sums(matrix: Matrix, world: World) -> str:
     noticed = sum(result.caught for result in results)
     runs = [test.runs for test in matrix.reference if test.world == world]
     failed = sum(test.failed for test in matrix.reference if test.world == world)
-    least = min(runs, default=0)
+    fewest_runs = min(runs, default=0)
     unit = "seed" if world == "sim" else "run"
-    if least != 1:
+    if fewest_runs != 1:
         unit += "s"
     return (
         f"In {WHERE[world]} {noticed} of {len(results)} mistakes were noticed. The reference failed in"
-        f" {failed} of {sum(runs)} runs of the same tests, each with {least} {unit} or more.\n"
+        f" {failed} of {sum(runs)} runs of the same tests, each with {fewest_runs} {unit} or more.\n"
     )
 
 

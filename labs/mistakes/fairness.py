@@ -1,5 +1,6 @@
 """`lab freedoms`: make each change that the course's rules allow, and check that it keeps all points.
 
+Such a change of the solution is called a freedom.
 In the simulation, each freedom runs alone. Real processes are slow, so in the sandbox the freedoms that fit together
 run as one solution.
 """
@@ -49,7 +50,7 @@ class FreedomsOptions:
     seeds: int | None = None
     workers: int | None = None
     folder: Path | None = None
-    """The folder with the tables. None means those in the folder of each lab."""
+    """The folder with the tables of freedoms. If it is None, each lab's own tables are used."""
 
 
 class FreedomJob(NamedTuple):
@@ -58,7 +59,7 @@ class FreedomJob(NamedTuple):
     lab: str
     freedom: Freedom
     tests: list[str]
-    """Their keys, such as `kvpaxos::test_basic`."""
+    """The keys of the tests, such as `kvpaxos::test_basic`."""
     world: World
     seeds: range
 
@@ -88,7 +89,7 @@ def run(options: FreedomsOptions) -> int:
     if options.sandbox and options.seeds:
         raise BadUsage("--seeds is for the simulation. Leave out --seeds or --sandbox")
     candidates, left_out = _candidates(options)
-    kept_run = Run.begin(None)  # its folder gets the solutions that did not pass
+    kept_run = Run.begin(None)  # solutions that do not pass are saved in this run's folder
     with interruptible(), TemporaryDirectory(prefix="lab-freedoms-") as folder:
         try:
             _run_all(options, candidates, Path(folder), kept_run)
@@ -206,7 +207,7 @@ def _run_all(options: FreedomsOptions, candidates: list[Candidate], folder: Path
         for candidate in candidates:
             jobs = _jobs(options, candidate)
             candidate.waiting = len(jobs)
-            with held_back():  # `submit` starts the workers
+            with held_back():  # hold back Ctrl-C, because `pool.submit` starts the workers
                 pending |= {pool.submit(do, job): candidate for job in jobs}
         for done, future in enumerate(as_completed(pending), start=1):
             candidate, result = pending[future], future.result()

@@ -11,7 +11,7 @@ from labs.mistakes.measuring import World
 from labs.support.html import render
 
 STEPS: Final = (0.0, 0.0228, 0.1, 0.5, 1.0)
-"""The lowest rate for each colour. If the rate is below 0.0228, 200 seeds may miss the mistake."""
+"""The lowest rate for each colour. Below 0.0228, the chance that 200 seeds all miss a mistake is above 1 %."""
 LABELS: Final = ("never", "below 2.3 %: 200 seeds may miss it", "to 10 %", "to 50 %", "to 100 %", "every time")
 
 Row = tuple[MistakeResult, WorldResult, list[NoticeRate | None]]

@@ -25,14 +25,15 @@ class NoticeRate(msgspec.Struct):
     test: str
     suite: str
     named: bool
-    """Whether the table says that this test must notice the mistake."""
+    """Whether the table of mistakes says that this test must notice the mistake."""
     runs: int
     caught: int
+    """The number of runs in which the test noticed the mistake."""
     rate: float
     seconds: float
     """Real time until the test first noticed the mistake."""
     said: str
-    """The message of that failure."""
+    """The first line of the failure's message, from the first run that noticed the mistake."""
 
 
 class WorldResult(msgspec.Struct):
@@ -49,10 +50,13 @@ class WorldResult(msgspec.Struct):
     """The probability that at least one of 200 seeds shows the mistake. It is based on the lower bound of the rate."""
     tests: list[NoticeRate]
     points: float = 0.0
-    """The points that the tests which ran took away, in an average run. Other tests may take away more."""
+    """The points that the mistake costs in an average run. Only the measured tests count, so it may cost more."""
 
     def is_sure(self, world: World) -> bool:
-        """Whether the mistake is noticed reliably. One run in the sandbox gives the grade, so all runs must notice."""
+        """Whether the mistake is noticed reliably.
+
+        In the sandbox, every run must notice it, because a grade comes from a single run there.
+        """
         if world == "sandbox":
             return self.rate == 1.0
         if world == "sim":
@@ -77,9 +81,9 @@ class MistakeResult(msgspec.Struct):
     rate: float
     seconds: float
     sure: bool
-    """Whether it is noticed in every run in the sandbox, and almost certainly with 200 seeds of the simulation.
+    """Whether the mistake is noticed in every run in the sandbox, and almost certainly with 200 simulated seeds.
 
-    If neither was used, this is true if any test noticed the mistake.
+    If neither of these worlds was used, this is true if any test noticed the mistake.
     """
     error: str
     """Why the mistake could not be put into the code, or "" if it could."""
@@ -180,14 +184,14 @@ def _unmeasured(lab: str, suite: str, mistake: Mistake, kinds: Mapping[str, Mist
 def _sum_up(entry: MistakeResult) -> None:
     """Compute the fields that depend on `entry.worlds`."""
     entry.worlds = {world: entry.worlds[world] for world in WORLDS if world in entry.worlds}
-    first, result = next(iter(entry.worlds.items()))
+    first_world, result = next(iter(entry.worlds.items()))
     entry.caught = result.caught
     entry.by = result.by
     entry.rate = result.rate
     entry.seconds = result.seconds
     # Real processes without the sandbox count only if no other world was used.
-    counting = [world for world in entry.worlds if world != "process" or world == first]
-    entry.sure = all(entry.worlds[world].is_sure(world) for world in counting) and not entry.error
+    deciding_worlds = [world for world in entry.worlds if world != "process" or world == first_world]
+    entry.sure = all(entry.worlds[world].is_sure(world) for world in deciding_worlds) and not entry.error
 
 
 def _world_result(tallies: list[NoticeCount]) -> WorldResult:

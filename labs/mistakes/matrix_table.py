@@ -11,7 +11,7 @@ from labs.mistakes.matrix import WHERE, Matrix, MistakeResult, NoticeRate, World
 from labs.mistakes.measuring import World
 
 RATE_COLOURS: list[tuple[float, str]] = [(0.9, "green"), (0.3, "cyan"), (0.0, "yellow")]
-"""The colours of tests. Each colour begins at the rate beside it."""
+"""The colour of a test that notices a mistake. Each pair has the lowest rate for a colour, and that colour."""
 
 
 def tables(matrix: Matrix) -> Iterator[RenderableType]:

@@ -52,21 +52,22 @@ class NoticeCount:
     test: str
     suite: str
     named: bool
-    """Whether the table says that this test must notice the mistake. Other tests only run with the first few seeds."""
+    """Whether the table of mistakes lists this test for the mistake. If not, the test gets only `FIRST` seeds."""
     points: float = 0.0
     """The points of the test."""
     runs: int = 0
     caught: int = 0
+    """The number of runs in which the test noticed the mistake."""
     seconds: float = 0.0
     """Real time until the test first noticed the mistake, or the time of all runs if it never did."""
     first: int | None = None
-    """The seed with which it first noticed the mistake."""
+    """The seed with which the test first noticed the mistake."""
     said: str = ""
-    """The message of that failure."""
+    """The first line of the failure's message with that seed."""
 
     @property
     def rate(self) -> float:
-        """The share of runs in which it noticed the mistake."""
+        """The share of runs in which the test noticed the mistake."""
         return self.caught / self.runs if self.runs else 0.0
 
     @property
@@ -102,14 +103,17 @@ class MeasuringJob:
     package: str
     mistake: Mistake | None
     tests: tuple[str, ...]
-    """Their keys, such as `kvpaxos::test_basic`."""
+    """The keys of the tests, such as `kvpaxos::test_basic`."""
     world: World
     seeds: range
 
 
 @dataclass(slots=True)
 class MeasuredCase:
-    """A mistake in one world, or a test of the unchanged reference: the results so far, and the remaining jobs."""
+    """One thing to measure in one world: either a mistake with its tests, or one test on the unchanged reference.
+
+    A case collects its results, and decides which jobs it needs next.
+    """
 
     lab: str
     package: str
@@ -117,6 +121,7 @@ class MeasuredCase:
     """None for the unchanged reference, where no test may fail."""
     world: World
     seeds: int
+    """Each test runs with at most this many seeds."""
     tallies: dict[str, NoticeCount]
     """The results of each test, by its key."""
     error: str = ""
@@ -143,7 +148,7 @@ class MeasuredCase:
         return jobs
 
     def take(self, job: MeasuringJob, result: Sequence[NoticeCount] | str) -> list[MeasuringJob]:
-        """Add the outcome of a job, and return the next jobs. `result` has a count for each test, or is an error."""
+        """Add the outcome of a job, and return the next jobs. `result` is the return value of `do`."""
         self.waiting -= 1
         if isinstance(result, str):
             self.error = result
@@ -212,13 +217,19 @@ _sandbox: Sandbox | None = None
 
 
 def trial_in_worker(write: Callable[[Path], None] | None, world: World) -> AbstractContextManager[Trial]:
-    """Return the trial of the solution that `write` makes, in this worker's folder and sandbox."""
+    """Return a `Trial` in this worker's folder and sandbox.
+
+    `write` puts the solution into an empty folder. If it is None, the tests run on the unchanged reference.
+    """
     options = TestOptions(course=inherited_course(), world="sim" if world == "sim" else "process")
     return trial_of(write, options, _folder, _sandbox)
 
 
 def do(job: MeasuringJob) -> list[NoticeCount] | str:
-    """Run a job, and return the result of each test. If it gives no verdict on the tests, return the reason instead."""
+    """Run a job, and return the result of each test.
+
+    If the mistake cannot be planted, or a run says nothing about the test (`NoVerdict`), return the reason instead.
+    """
     course = inherited_course()
     write = partial(plant, job.mistake, course.known[job.lab].solution / job.package) if job.mistake else None
     tallies = []
@@ -265,9 +276,10 @@ def subjects(
 
 
 def suite_of(course: Course, lab: str, mistake: Mistake) -> str:
-    """Return the suite of a mistake: the one named like its folder, or else the first with a test that it names.
+    """Return the name of the suite under which a mistake is listed.
 
-    If there is neither, return the lab's first suite.
+    This is `mistake.suite`, if the lab has such a suite. Otherwise it is the first suite with a test that must notice
+    the mistake, or else the lab's first suite.
     """
     suites = course.known[lab].suites
     if any(suite.name == mistake.suite for suite in suites):
@@ -279,8 +291,8 @@ def suite_of(course: Course, lab: str, mistake: Mistake) -> str:
 def expected_tests(course: Course, lab: str, mistake: Mistake) -> list[GradedItem]:
     """Return the tests that must notice a mistake. Raises `ValueError` if a name means no test.
 
-    A test without its suite is looked for in the suite of the mistake first, then in its lab, and then in the lab's
-    optional parts, because suites may have tests of the same name.
+    A mistake may name a test without its suite, although several suites have a test of that name. So the search goes
+    through the mistake's own suite first, then through its lab, and then through the lab's optional parts.
     """
     own_suite = suite_of(course, lab, mistake)
     suites = [suite for suite in course.suites if suite.package == course.known[lab].package]
@@ -299,6 +311,7 @@ def expected_tests(course: Course, lab: str, mistake: Mistake) -> list[GradedIte
 
 
 def _tallies(course: Course, lab: str, mistake: Mistake, all_tests: bool) -> dict[str, NoticeCount]:
+    """Return an empty count for each test that must notice the mistake. `all_tests` adds the rest of their suites."""
     expected = expected_tests(course, lab, mistake)
     suites = dict.fromkeys(item.suite for item in expected) if all_tests else []
     others = [item for suite in suites for item in graded_items(course, suite).values()]

@@ -18,7 +18,10 @@ _BISECTIONS: Final = 50
 
 
 def least_rate(caught: int, runs: int) -> float:
-    """Return the lower bound of a rate, after `caught` of `runs` runs (one-sided Clopper-Pearson interval)."""
+    """Return a lower bound for the true rate of a test that has noticed a mistake in `caught` of `runs` runs.
+
+    This is the one-sided Clopper-Pearson interval.
+    """
     if caught == 0:
         return 0.0
     low, high = 0.0, caught / runs
@@ -53,7 +56,10 @@ def probability(caught: int, runs: int, seeds: int = SEEDS) -> float:
 
 
 def is_known(caught: int, runs: int) -> bool:
-    """Whether the rate is high enough, and known within a factor of two. Then no more runs are needed."""
+    """Whether a test needs no more runs, after it has noticed a mistake in `caught` of `runs` runs.
+
+    That is so if its rate is known within a factor of two, and `SEEDS` seeds almost certainly show the mistake.
+    """
     if caught == 0:
         return False
     is_precise = 2 * least_rate(caught, runs) >= caught / runs

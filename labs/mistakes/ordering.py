@@ -1,8 +1,8 @@
 """`lab mistakes --order`: choose the order in which the simulation runs a lab's tests, and save it in `order.toml`.
 
-Each test has topics: the mistakes that name it in the tables, its rules, and its file. The next test is always the one
-whose topics are worth most per second of processor time on the reference solution. A topic is worth less with each
-earlier test that has it.
+The first tests should cover many topics in little time. The topics of a test are the mistakes that it must notice, its
+rules, and its file. A topic is worth 1 for the first test that has it, 1/2 for the second, and so on. The next test is
+always the one whose topics are worth most per second of processor time on the reference solution.
 """
 
 from collections import Counter
@@ -83,11 +83,11 @@ def _order(course: Course, lab: Lab, mistakes: Sequence[Mistake]) -> list[str]:
 def _seconds(course: Course, worker: SimWorker, item: GradedItem) -> float:
     """Measure the processor time of one seed. The real time would depend on what else the machine is doing."""
 
-    def used() -> float:
+    def cpu_seconds() -> float:
         return float(sum(child.cpu_times().user for child in psutil.Process().children()))
 
-    before = used()
+    before = cpu_seconds()
     (outcome,) = worker.run(item.job(TestOptions(course=course), [1], digests=False))
     if outcome.is_wrong:
         raise BadUsage(f"the reference solution fails {item.key} in the simulation. Correct that first")
-    return used() - before
+    return cpu_seconds() - before

@@ -55,7 +55,7 @@ class MistakesOptions:
     all_tests: bool = False
     workers: int | None = None
     folder: Path | None = None
-    """The folder with the tables. None means those in the folder of each lab."""
+    """The folder with the tables of mistakes. If it is None, each lab's own tables are used."""
     json: Path | None = None
     html: Path | None = None
     markdown: Path | None = None
@@ -67,10 +67,12 @@ class MistakesOptions:
     @property
     def worlds(self) -> tuple[World, ...]:
         """The worlds in which the mistakes are measured."""
-        real: World = "sandbox" if self.sandbox else "process"
+        real_world: World = "sandbox" if self.sandbox else "process"
         if self.world == "both":
-            return "sim", real
-        return (real,) if self.world == "process" or self.sandbox else ("sim",)
+            return "sim", real_world
+        if self.world == "process" or self.sandbox:
+            return (real_world,)
+        return ("sim",)
 
 
 def run(options: MistakesOptions) -> int:
@@ -152,7 +154,7 @@ def _meant(course: Course, all_mistakes: dict[str, list[Mistake]], target: str) 
         is_whole_lab = target in (name, lab.package, main_lab.name)
         for mistake in mistakes:
             names = (mistake.suite, measuring.suite_of(course, name, mistake), mistake.student_bug)
-            with suppress(ValueError):  # measuring reports a name that means no test
+            with suppress(ValueError):  # a mistake that names an unknown test is reported later, when it is measured
                 if tests and any(each in tests for each in expected_tests(course, name, mistake)):
                     meant.append(mistake)
             if is_whole_lab or target in names or target in mistake.name:
@@ -203,7 +205,8 @@ def _write(
     if options.markdown:
         measured = {(mistake.lab, mistake.name) for mistake in results.mistakes}
         known = {(lab, mistake.name) for lab, mistakes in all_mistakes.items() for mistake in mistakes}
-        all_kinds = kinds if known <= measured else {}  # kinds that were not measured would seem to be missing
+        # The page lists the kinds that have no mistake. That list is only right if all mistakes were measured.
+        all_kinds = kinds if known <= measured else {}
         options.markdown.write_text(document(options.course, results, all_kinds, _command(options)))
 
 
@@ -268,7 +271,7 @@ class Measurement:
         pending: dict[Future[list[NoticeCount] | str], tuple[MeasuredCase, MeasuringJob]] = {}
 
         def submit(case: MeasuredCase, jobs: list[MeasuringJob]) -> None:
-            with held_back():  # `submit` starts the workers
+            with held_back():  # hold back Ctrl-C, because `pool.submit` starts the workers
                 pending.update({pool.submit(measuring.do, job): (case, job) for job in jobs})
 
         for case in self._cases:

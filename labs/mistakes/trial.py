@@ -1,4 +1,7 @@
-"""Run graded tests on a solution with a mistake or a freedom. Only this module decides whether it loses points."""
+"""Run graded tests on a solution with a mistake or a freedom.
+
+Only this module decides whether such a solution loses points.
+"""
 
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -21,7 +24,7 @@ from labs.support.runfolders import RunLock
 
 
 class NoVerdict(ValueError):
-    """The solution cannot be imported, or the test has crashed. That says nothing about what the test notices."""
+    """The solution cannot be imported, or the test has crashed. So the run does not show what the test notices."""
 
     def __init__(self, message: str, cause: Cause) -> None:
         super().__init__(message)
@@ -46,16 +49,16 @@ class TrialRun(NamedTuple):
 
 
 class Trial:
-    """A solution in `folder` on which tests run. Make it with `trial`.
+    """A solution in `folder` on which tests run. The functions `trial` and `trial_of` make one.
 
-    Trials that run side by side share the folder `run`. They take turns when a test has to be repeated alone.
+    Trials that run side by side share the folder `run`. A lock in it lets a test be repeated alone.
     """
 
     def __init__(self, options: TestOptions, folder: Path, run: Path, sandbox: Sandbox | None) -> None:
         self._options = options
         self._folder = folder
         launcher = ConfinedLauncher(options.course, run.name, sandbox) if sandbox else None
-        self._runner = Runner(run.name, options, turns=RunLock(run), launcher=launcher)
+        self._runner = Runner(run.name, options, run_lock=RunLock(run), launcher=launcher)
         self._worker = SimWorker()
 
     def run(self, item: GradedItem, seeds: Sequence[int], **job: Any) -> Iterator[TrialRun]:
@@ -96,7 +99,7 @@ def trial(
     """Put a mistake into a temporary copy of this package. Without a mistake, the tests run on the reference.
 
     `options` has the world and the patience. The copy is made in the folder `inside`, or else in the system's folder
-    for temporary files. Raises `ValueError` if an edit does not fit.
+    for temporary files. Raises `ValueError` if one of the mistake's edits does not fit the code.
     """
     return trial_of(partial(plant, mistake, package) if mistake else None, options, inside, sandbox)
 

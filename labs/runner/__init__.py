@@ -1,6 +1,6 @@
 """The runner: `lab test` finds the graded tests, runs them in either world, and shows the results.
 
-* `options`: The options of `lab test`. Each is declared only there.
+* `options`: The options of `lab test`. No other module declares them.
 * `discovery`: Decides what a graded test is, and checks the files of tests before anything runs.
 * `names`: The names of tests. `course_tests` resolves the names in `course.toml`, and `selection` those in a command.
 * `suites_run`: Starts pytest on the selected tests, and writes the results.
@@ -12,22 +12,23 @@
 * `graded_item`: A test, the commands that repeat it, and its result.
 * `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `more_seeds`.
 * `failures`: Describes a failed run, and saves its logs, trace and history.
-* `display`: The output in the terminal. It reads the `progress` of running tests, and ends with the `summary`.
-* `early_notice`: Explains an essential test that has hung, while it is repeated.
+* `display`: The output in the terminal. `progress` supplies the state of running tests, and `summary` the last screen.
+* `early_notice`: Explains an essential test that has hung, so that the user need not wait for its second run.
 * `output`: What the servers wrote, for `lab test -s`.
 * `watching`: `lab test --watch` runs the tests again after each change.
 * `searching`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
 
 How it works, and why:
 
-* Unfinished code fails with almost any seed. So the first seeds of all tests run first, and a failure ends its test.
+* Unfinished code fails with almost any seed. So the simulation gives each test one seed before any test gets a second.
+  After a failure, a test gets no more seeds.
 * A sweep runs once to learn its episodes, and then once for each episode (`labs/cluster/playlist.py`). Only
   the files of its last run are kept.
 * Tests with real processes mostly wait, so several of them run at the same time on each core.
 * If a test fails on a busy machine, it is repeated while no other test runs. Some failures count at once, because a
   busy machine cannot cause them: a history that is not linearizable, or a server that stopped by itself.
 * Recording all messages needs a proxy (a "tap") on every link, which costs processor time. So tests first run without
-  taps, and a test that failed runs once more with them. The second run does not change the result. A test that
+  taps, and a test that failed runs once more with taps. The second run does not change the result. A test that
   hung does not run again: the lines at which its servers wait explain it.
 * `--watch` starts a new process for each run, so nothing of one run can affect the next. A change ends the current
   run, because its result would be about old code.

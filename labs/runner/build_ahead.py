@@ -14,7 +14,10 @@ from labs.support.text import printable
 
 
 class BuildAhead:
-    """Reports a failed build immediately, and only once. The tests of that lab get their results, but print nothing."""
+    """Builds each lab, and reports a failed build at once.
+
+    The tests of a lab whose build failed still get results. They print nothing, so the user sees the error only once.
+    """
 
     def __init__(self, suites: Sequence[Suite], reporter: Reporter) -> None:
         self._suites = suites
@@ -35,8 +38,8 @@ class BuildAhead:
             if program.warning:
                 self._say(f"Warning: {program.warning}", "yellow")
             if program.error:
-                first, _, rest = program.error.partition("\n")
-                self._say(f"No test of {lab} can run, because {first}", "bold red")
+                first_line, _, rest = program.error.partition("\n")
+                self._say(f"No test of {lab} can run, because {first_line}", "bold red")
                 self._say(rest)
                 self._reporter.unbuilt |= {suite.name for suite in self._suites if suite.package == package}
         if len(self._reporter.unbuilt) == len(self._suites):
@@ -44,7 +47,7 @@ class BuildAhead:
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:
-        """Give the programs to a worker."""
+        """Send the built programs to a worker of pytest-xdist, so that it need not build them again."""
         node.workerinput["lab_programs"] = pickle.dumps(node.config.stash[RUNNER].programs.known)
 
     def _say(self, text: str, style: str = "") -> None:

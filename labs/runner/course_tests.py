@@ -17,12 +17,15 @@ from labs.support.usage import BadUsage
 WHOLE_FROM: Final = 50
 """If a lab has at least this many points, each of its suites gets a whole number of points.
 
-With fewer points, rounding would change the weight of the suites.
+With fewer points, rounding would noticeably change the weight of the suites.
 """
 
 
 class CourseTests:
-    """The settings of a course, with tests in place of their names. Raises `BadUsage` if a name means no test."""
+    """The tests that a course leaves out, the points that it gives to each test, and the tests of its checkpoints.
+
+    `course.toml` refers to tests by name. The constructor looks them up, and raises `BadUsage` if a name means no test.
+    """
 
     def __init__(self, course: Course) -> None:
         self._course = course
@@ -36,7 +39,10 @@ class CourseTests:
             self.checkpoints[checkpoint] = [item for name in names for item in self._kept(name)]
 
     def _apply(self, settings: CourseSettings) -> None:
-        """Leave out tests, and then assign points. A group of tests shares its points in the current proportions."""
+        """Leave out tests, and then assign points.
+
+        If the settings give points to a group of tests, each test gets a share in proportion to its current points.
+        """
         self._left_out |= {item.id for name in settings.leave_out for item in self._named(name)}
         for rule in settings.without_rules:
             self._left_out |= {item.id for item in self._needing(rule) if not self._stays(item)}
@@ -56,12 +62,12 @@ class CourseTests:
         return item.id in self._left_out
 
     def grade(self, item: GradedItem) -> GradingInfo:
-        """Return a test's points and essential mark in this course."""
+        """Return `item.grade` with this course's settings: the test's points, and whether it is essential."""
         essential = item.grade.essential and self._course.settings.essential
         return replace(item.grade, points=self._points.get(item.id, item.grade.points), essential=essential)
 
     def blank(self, item: GradedItem) -> Attempt:
-        """Return the result that a test has in real processes until it finishes."""
+        """Return an empty result for a test in real processes. It has the title and the points, but no runs yet."""
         grade, suite = self.grade(item), item.suite
         return Attempt(
             test=item.id,
@@ -81,11 +87,11 @@ class CourseTests:
         Tests that are already in `points` got their points from a narrower name, and keep them.
         """
         items = self._kept(name)
-        free = [item for item in items if item.id not in points]
-        fixed = rounded(sum(points.get(item.id, 0) for item in items))
-        if fixed > total or (not free and fixed != total):
-            raise self._error(f"{name!r} cannot have {total:g} points, because other lines give its tests {fixed:g}.")
-        shares = self._in_proportion(free, total - fixed)
+        open_tests = [item for item in items if item.id not in points]
+        given = rounded(sum(points.get(item.id, 0) for item in items))
+        if given > total or (not open_tests and given != total):
+            raise self._error(f"{name!r} cannot have {total:g} points, because other lines give its tests {given:g}.")
+        shares = self._in_proportion(open_tests, total - given)
         if "::" not in name and total >= WHOLE_FROM:
             shares = self._with_whole_suites(items, points, shares)
         points |= shares
@@ -101,9 +107,10 @@ class CourseTests:
     def _with_whole_suites(
         self, items: list[GradedItem], fixed: dict[str, float], shares: dict[str, float]
     ) -> dict[str, float]:
-        """Move less than a point between the suites of a lab, so that each has a whole number.
+        """Return `shares`, adjusted so that the points of each suite add up to a whole number.
 
-        Only the tests in `shares` may change. If that does not give whole numbers, return `shares` unchanged.
+        `items` are the tests of a lab. `fixed` and `shares` both have points by test id, but only `shares` may change.
+        Each suite gains or loses less than one point. If that is not possible, return `shares` unchanged.
         """
         suites = [list(tests) for _, tests in groupby(items, lambda item: item.suite)]
         points = fixed | shares
@@ -115,30 +122,38 @@ class CourseTests:
             free = [item for item in tests if item.id in shares]
             old_share = sum(shares[item.id] for item in free)
             new_share = rounded(old_share + whole - before)
+            # Rounding must not take all points from these tests, or give points to tests that had none.
             if new_share < 0 or (new_share > 0) != (old_share > 0):
                 return shares
             moved |= self._in_proportion(free, new_share)
         return moved
 
     def _needing(self, rule: str) -> list[GradedItem]:
-        """Return the tests of the whole lab that need a rule, even if `rule` names only one suite before its `::`."""
+        """Return the tests that need a rule, which is written like `pbservice::B5`.
+
+        The result has such tests from the whole lab, even if the word before `::` names only one suite.
+        """
         scope, _, word = rule.partition("::")
         labs = [lab for lab in self._course.labs if scope in (*lab.names, lab.package)]
         if not labs or not RULE.fullmatch(word.upper()):
             return self._named(rule)
-        lab = min(labs, key=lambda lab: lab.optional)
+        lab = min(labs, key=lambda lab: lab.optional)  # prefer a lab that is not optional
         items = [item for item in self._named(lab.name) if word.upper() in item.grade.rules]
         if items or any(word.upper() in parameter.rules for parameter in lab.parameters):
             return items
         return self._named(rule)  # this reports a misspelt rule
 
     def _stays(self, item: GradedItem) -> bool:
-        """Whether a test stays although it needs a dropped rule. An original test stays unless all its rules go."""
+        """Whether a test stays in the course although it needs a rule that the course has dropped.
+
+        An original test stays, unless the course has dropped all rules that it needs. No other test stays.
+        """
         dropped = self._course.dropped_rules(self._course.known[item.suite.lab])
         has_only_dropped_rules = item.grade.rules and dropped.issuperset(item.grade.rules)
         return item.grade.is_original and not has_only_dropped_rules
 
     def _kept(self, name: str) -> list[GradedItem]:
+        """Return the tests that a name means, except those that are left out. Raises `BadUsage` if none remains."""
         kept = [item for item in self._named(name) if not self.is_left_out(item)]
         if not kept:
             raise self._error(f"{name!r} is left out, so it cannot have points or be in a checkpoint.")
@@ -185,7 +200,10 @@ def course_tests(course: Course) -> CourseTests:
 
 
 def _history(lab: Lab) -> bytes | str:
-    """Return the code or the module of a lab's history check. In a handout, each lab has its own copy of a file."""
+    """Return a value that is equal for labs with the same check of histories: its source, or its module's name.
+
+    Paths cannot be compared, because in a handout each lab has its own copy of the file.
+    """
     file = lab.file(lab.history)
     return file.read_bytes() if file else lab.history
 
@@ -194,11 +212,11 @@ def load_course(course: Course) -> None:
     """Import the code that the manifests name for tests, and check the names in `course.toml`. Raises `BadUsage`."""
     course.load_modules()
     for lab in course.labs:
-        course.rules(lab.package)
-        main = course.lab_of(lab.package)
-        if main and lab.history and _history(lab) != _history(main):
+        course.rules(lab.package)  # called only to find errors now
+        main_lab = course.lab_of(lab.package)
+        if main_lab and lab.history and _history(lab) != _history(main_lab):
             raise BadUsage(
-                f"{lab.folder / MANIFEST}: all tests of {lab.package} use the `history` of {main.name}. "
-                f"Move this check to {main.folder / MANIFEST}, or into the tests of {lab.name}."
+                f"{lab.folder / MANIFEST}: all tests of {lab.package} use the `history` of {main_lab.name}. "
+                f"Move this check to {main_lab.folder / MANIFEST}, or into the tests of {lab.name}."
             )
     course_tests(course)

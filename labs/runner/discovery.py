@@ -41,7 +41,7 @@ def read_tests(course: Course, file: Path) -> GradedFile:
     file = Path(os.path.abspath(file))
     course.load_modules()
     if file.is_file() and _owner(course, file) is None and b"SUITE" not in file.read_bytes():
-        raise _no_suite(course, file)  # do not run it: it may be a part of a submission
+        raise _no_suite(course, file)  # do not import the file: it may be a part of a submission
     try:
         module = load_tests(file)
     except KeyboardInterrupt:
@@ -80,8 +80,9 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
 
 
 def replacements(course: Course, suite: Suite, file: Path) -> dict[str, GradedItem]:
-    """Return the edition's tests by name. They replace the tests of the same name in `file`.
+    """Return the tests that the course's edition has for this suite, by name.
 
+    Each of them replaces the test of the same name in `file`, if there is one.
     The result is empty unless `file` is one of the lab's own files.
     """
     if file.parent.resolve() != suite.folder:
@@ -158,7 +159,7 @@ def _applies(mark: Any) -> bool:
 
 
 def _suite_of(course: Course, module: ModuleType) -> Suite:
-    """Return the suite that a file names. Raises `BadUsage` unless the manifests agree."""
+    """Return the suite that a file names in `SUITE = …`. Raises `BadUsage` if the manifests do not agree with it."""
     file = Path(str(module.__file__))
     declared = getattr(module, "SUITE", None)
     owner = _owner(course, file)
@@ -193,7 +194,8 @@ def _no_suite(course: Course, file: Path) -> BadUsage:
 def check_tests(course: Course, paths: Iterable[Path], strict: bool) -> None:
     """Check these files before anything runs, and print a remark about each test that is left out.
 
-    Raises `BadUsage`. With `strict`, which is for grades and handouts, only skipped tests may be left out.
+    Raises `BadUsage`. Grading and handouts use `strict`. Then an unusable test (see `GradedFile`) is an error, and so
+    are two tests with the same name.
     """
     distinct_paths = dict.fromkeys(Path(os.path.abspath(path)) for path in paths)
     files = [read_tests(course, path) for path in distinct_paths]
@@ -215,7 +217,7 @@ def _check_names(course: Course, files: list[GradedFile]) -> None:
     seen: dict[tuple[Suite | None, str], Path] = {}
     for file in files:
         owner = _owner(course, file.path)
-        # Only the source shows that a function has replaced an earlier one.
+        # If a file defines a name twice, the imported module has only the later function. So look at the source.
         body = ast.parse(file.path.read_bytes()).body
         defined = Counter(node.name for node in body if isinstance(node, ast.AsyncFunctionDef))
         for name in file.items:
@@ -241,9 +243,10 @@ def graded_items(course: Course, suite: Suite) -> dict[str, GradedItem]:
 
 
 def current_id(course: Course, test: str, suite: str) -> str | None:
-    """Return today's id of a stored public test, which may have moved to another file of its suite.
+    """Return the current id of a public test, given the id `test` from a stored result.
 
-    Return None if it no longer exists or is skipped. Raises `BadUsage` if a file of the suite has an error.
+    The two ids differ if the test has moved to another file of its suite.
+    Return None if the test no longer exists or is skipped. Raises `BadUsage` if a file of the suite has an error.
     """
     path, _, name = test.partition("::")
     old_file = course.locate(path)

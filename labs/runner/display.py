@@ -60,7 +60,7 @@ NARROWEST_STORY: Final = 40
 
 
 class Terminal(Console):
-    """Standard output. If its reader has ended, as in `lab test | head`, the tests continue without output."""
+    """Standard output. If the pipe is closed, as in `lab test | head`, the tests continue without output."""
 
     def on_broken_pipe(self) -> None:
         """Discard all further output."""
@@ -84,7 +84,9 @@ class Reporter:
         counts_seeds: bool = False,
         course: Course | None = None,
     ) -> None:
-        """`report` writes the report and returns its file, or returns None if there is nothing to report.
+        """`expected` has an empty result for each pytest item that will run.
+
+        `report` is a function that writes the HTML report and returns its file, or None if there is nothing to report.
 
         `total` is the label before the sum of the points. With `table`, the results have a row for each test. The
         points of the labs in `out_of_100` are also scaled to 100. With `counts_seeds`, a line says how many seeds ran.
@@ -94,6 +96,7 @@ class Reporter:
         self._table = table
         self._course = course
         self._announced = False
+        """Whether the first failure has been printed."""
         self.animated = console.is_terminal
         """Whether to show the running tests. Turn this off for a debugger, whose prompt they would overwrite."""
         self._simplify = simplify
@@ -110,14 +113,16 @@ class Reporter:
         self.problems: list[str] = []
         """Errors outside of the tests, as text."""
         self.unbuilt: set[str] = set()
-        """The suites whose build has failed. The user has seen that, so their tests are not shown."""
+        """The suites whose build has failed. The user has seen the error, so these suites' tests are not shown."""
         self.interrupted = False
         """Whether the user stopped the run early."""
         self._seeds_left = ""
         """If the run was stopped between two seeds, this text says how to run the remaining seeds."""
         self._started = time.monotonic()
         self._running: dict[str, float] = {}
+        """The start time of each running pytest item, by its id."""
         self._finished = 0
+        """The number of finished pytest items."""
         self._live: Live | None = None
 
     # --- hooks of pytest ---------------------------------------------------------------------------------------------
@@ -148,7 +153,7 @@ class Reporter:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_unconfigure(self, config: pytest.Config) -> None:
-        """Show the results, unless the run was refused."""
+        """Show the results, unless the run ended with `BadUsage` before it began, or no suite could be built."""
         if self._live is not None:
             self._live.stop()
         if RUN in config.stash and any(each.suite not in self.unbuilt for each in self._expected.values()):
@@ -186,11 +191,12 @@ class Reporter:
             self._attempts[report.nodeid] = attempt = self._expected[report.nodeid]
             attempt.failure = Failure(report.longreprtext, seed=0, replay="", folder=str(self.folder))
             attempt.failure.tidy()
-            if report.when not in ("setup", "call", "teardown"):  # its worker died, and so cannot report the end
+            has_worker_died = report.when not in ("setup", "call", "teardown")
+            if has_worker_died:
                 if _was_killed(report):  # by Linux, for example, because other programs needed too much memory
                     attempt.status = "inconclusive"
                     attempt.runs = attempt.undecided = 1
-                self.pytest_runtest_logfinish(report.nodeid)
+                self.pytest_runtest_logfinish(report.nodeid)  # the dead worker cannot call this hook
 
     def pytest_runtest_logfinish(self, nodeid: str) -> None:
         """Write the result of a test to `attempts.jsonl`, and print it if there is no terminal."""
@@ -373,7 +379,10 @@ class Reporter:
         return first.failure
 
     def _explained(self, attempt: Attempt) -> Failure:
-        """Return the failure of the simplest run, with the story and the state table of this run."""
+        """Return the failure of an attempt, with its story and its state table added.
+
+        In the simulation, first look for a simpler run that fails, too. If there is one, return its failure instead.
+        """
         failure = attempt.failure
         assert failure
         if attempt.world == "sim" and attempt.status == "failed" and self._simplify and not self.interrupted:
@@ -399,7 +408,10 @@ def _first_failed(attempts: list[Attempt]) -> Attempt | None:
 
 
 def _was_killed(report: pytest.TestReport) -> bool:
-    """Whether the worker that died during this test was killed. Pytest-xdist has no public way to ask that."""
+    """Whether the worker that died during this test was killed from outside, and did not crash or exit by itself.
+
+    This uses private attributes, because pytest-xdist has no public way to get a worker's exit status.
+    """
     with suppress(AttributeError, subprocess.TimeoutExpired):
         signal_number: int = -report.node.gateway._io.popen.wait(timeout=5)
         return signal_number > 0 and signal_number not in CRASHES

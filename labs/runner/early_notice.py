@@ -1,5 +1,6 @@
-"""Explain an essential test that has hung, before it is repeated. Only the points need the second run.
+"""Explain an essential test that has hung, before it is repeated.
 
+The second run only decides about the points, so the user need not wait for it to read the explanation.
 The text is sent as a pytest warning, because workers forward warnings while a test is still running.
 """
 

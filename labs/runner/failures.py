@@ -33,7 +33,8 @@ _SPACE_INSIDE_BRACKETS: Final = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")
 def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> Failure:
     """Describe a failed run of the simulation."""
     finding = outcome.finding
-    shows_the_server = finding.symptom == "stop" and place_in_log(outcome.message)  # then no log is needed
+    # If the message already shows where a server has stopped, the failure needs no logs.
+    message_shows_place = finding.symptom == "stop" and place_in_log(outcome.message)
     return Failure(
         message=item.with_episode(given.original_paths(outcome.message.strip()), outcome.arose),
         seed=outcome.seed,
@@ -41,7 +42,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
         folder=folder,
         where="" if finding.cause == "crash" else line_of_test(item, finding.frames),
         catches=in_words_of("go" if outcome.go else "python", item.hint_for(finding)),
-        logs={} if shows_the_server else log_tails(outcome.logs),
+        logs={} if message_shows_place else log_tails(outcome.logs),
         stuck="" if outcome.runaway else stuck.summary(outcome.stuck),
         cause=finding.cause,
         episode=item.episode,
@@ -111,20 +112,26 @@ def keep_history(outcome: Outcome, folder: Path) -> None:
 
 
 def line_of_test(item: GradedItem, frames: Iterable[Frame]) -> str:
-    """Return the last line of the test itself in the traceback, as `at file:line: text`. Empty if there is none."""
+    """Return the line of the test's function at which the test failed, as `at file:line: text`.
+
+    `frames` is the traceback. Return "" if none of its frames is in that function.
+    """
     file = Path(inspect.unwrap(item.function).__code__.co_filename)  # a reused test is in the file of another lab
-    lines, first = inspect.getsourcelines(item.function)
-    test_lines = range(first, first + len(lines))
+    lines, first_number = inspect.getsourcelines(item.function)
+    test_lines = range(first_number, first_number + len(lines))
     numbers = [frame.line for frame in frames if frame.file == str(file) and frame.line in test_lines]
     if not numbers:
         return ""
     place = f"at {file.name}:{numbers[-1]}"
-    statement = _statement(lines, numbers[-1] - first + 1)
+    statement = _statement(lines, numbers[-1] - first_number + 1)
     return f"{place}: {statement}" if statement else place
 
 
 def _statement(lines: list[str], number: int) -> str:
-    """Return the whole statement at this line of a function, on one line. Return "" if it is too long for that."""
+    """Return the whole statement that contains line `number` (from 1) of a function's source `lines`.
+
+    The statement is joined into one line. Return "" if that line would be too long, or would contain a comment.
+    """
     source = "".join(lines)
     if source[0].isspace():  # an indented function can only be parsed inside a block
         source = "if True:\n" + source
@@ -134,9 +141,10 @@ def _statement(lines: list[str], number: int) -> str:
     if not enclosing:
         return ""
     node = enclosing[-1]  # `ast.walk` yields the innermost statement last
-    last = node.body[0].lineno - 1 if hasattr(node, "body") else node.end_lineno  # only the head of `if` or `for`
-    last = max(node.lineno, last or 0)
-    parts = [line.strip() for line in source.splitlines()[node.lineno - 1 : last]]
+    # Of a statement with a body, such as `if` or `for`, take only the lines before the body.
+    last_line = node.body[0].lineno - 1 if hasattr(node, "body") else node.end_lineno
+    last_line = max(node.lineno, last_line or 0)
+    parts = [line.strip() for line in source.splitlines()[node.lineno - 1 : last_line]]
     if len(parts) == 1:
         return parts[0]
     text = _SPACE_INSIDE_BRACKETS.sub("", " ".join(parts))

@@ -37,9 +37,9 @@ class GradedItem:
     grade: GradingInfo
     suite: Suite
     id: str
-    """The id of its file (`Course.id_of_file`) and its name. Results are stored under this id."""
+    """`FILE::NAME`, where FILE comes from `Course.id_of_file`. Results are stored under this id."""
     marks: frozenset[str] = frozenset()
-    """The names of its marks for pytest."""
+    """The names of the pytest marks on the function and on its module."""
     episode: str = ""
     """If the test is a sweep, the name of the only episode to play."""
     dropped_rules: frozenset[str] = frozenset()
@@ -47,7 +47,7 @@ class GradedItem:
 
     @property
     def hint(self) -> str:
-        """The hint of the test, with only those rules that the student's assignment has."""
+        """The text that says which mistakes the test catches. It cites only rules that this course has."""
         return self._in_this_course(Hint(self.grade.catches, self.grade.rules))
 
     def hint_for(self, finding: Finding) -> str:
@@ -66,7 +66,8 @@ class GradedItem:
         return self._in_this_course(hint)
 
     def _in_this_course(self, hint: Hint) -> str:
-        # A reused test has no rules, because it was written for another assignment.
+        """Return a hint as text, without the rules that the course has dropped."""
+        # A test that is reused from another lab has no `grade.rules`. Its hints cite that lab's rules, so omit them.
         rules = hint.rules if self.grade.rules else ()
         return str(Hint(hint.catches, tuple(rule for rule in rules if rule not in self.dropped_rules)))
 
@@ -81,7 +82,10 @@ class GradedItem:
         return word.lower() in (self.name.lower(), self.grade.title.lower())
 
     def playing(self, episode: str | None) -> "GradedItem":
-        """Return this sweep with only this episode, if one is given. Raises `BadUsage` if the test is no sweep."""
+        """Return a copy of this sweep that plays only `episode`. Without an episode, return the test unchanged.
+
+        Raises `BadUsage` if an episode is given but the test is no sweep.
+        """
         if episode and not self.grade.episodes:
             raise BadUsage(f"{self.name} is no sweep, so it has no episodes. Name a sweep, or leave --episode out")
         return replace(self, episode=episode) if episode else self
@@ -149,11 +153,13 @@ class WorldReport:
     starved: int = 0
     """How many runs failed on a busy machine and were repeated."""
     decision: Decision = ""
+    """With `--until-confident`: whether the test is reliable."""
     earlier_seconds: float = 0.0
-    """The real time of the first seed, if it ran ahead of the others."""
+    """The real time of the first seed, if that seed ran earlier, in `SimRunner.run_first_seeds`."""
     tally: Tally = field(default_factory=Tally)
     """If the test is a sweep, the episodes that it has played."""
     repeat: Repeat = ""
+    """If the test is essential and has failed: the result of its second run."""
 
     @classmethod
     def not_arisen(cls, item: GradedItem, options: TestOptions, world: World, seed: int, folder: Path) -> "WorldReport":

@@ -39,19 +39,19 @@ Take a solution that is right in 40 % of its runs. If one pass were enough, this
 on a busy machine. Because it needs five passes in a row, it passes only 41 %. A correct solution always passes.
 """
 TRIES_OF_AN_EPISODE: Final = 2
-"""How often an episode is tried until it arises. Servers race, so its step may not occur in every run."""
+"""An episode is tried at most this many times. The servers' timing varies, so it may not arise in every run."""
 PAUSE: Final = 3.0
 """Seconds to wait before a run that failed on a busy machine is repeated."""
 LARGE_TRACE: Final = 1024**2
 """If a test passes in real processes, a trace with more bytes than this is deleted, unless the user asked for it."""
 RECORDED_AGAIN: Final = 5
-"""How many failed tests a process runs again to record all messages. If more fail, the first few traces are enough."""
+"""A process runs at most this many failed tests again to record all messages. The first few traces are enough."""
 WAITING_ROOM: Final = WaitingRoom()
-"""All runners of a process share it, because `lab mistakes` makes a new runner for each job."""
+"""Delays runs while the machine is crowded. It is global, because `lab mistakes` makes a new runner for each job."""
 
 
 class ProcessRunner:
-    """Runs tests in real processes. They share their keepers (`Keepers`)."""
+    """Runs tests in real processes. The tests share the keepers: the processes that start servers (see `Keepers`)."""
 
     def __init__(self, launcher: Launcher, programs: Programs, options: TestOptions, lock: RunLock | None) -> None:
         self.options = options
@@ -63,7 +63,7 @@ class ProcessRunner:
         self._launcher = launcher
         self._programs = programs
         self._learned: list[str] = []
-        """The episodes that the latest run has learned."""
+        """The names of the episodes that the latest run of a sweep has found."""
         self._arose = False
         """Whether the episode of the latest run has arisen."""
         self.has_hung = False
@@ -76,6 +76,7 @@ class ProcessRunner:
         self._launcher.close()
 
     def _turn(self, alone: bool = False) -> AbstractContextManager[None]:
+        """Return a context manager that waits until a test may run. With `alone`, no other test runs meanwhile."""
         return nullcontext() if self._lock is None else self._lock.taken(alone)
 
     def run(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
@@ -107,7 +108,10 @@ class ProcessRunner:
             shutil.rmtree(folder, ignore_errors=True)
 
     def _sweep(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
-        """Learn the steps of a sweep, and play its first episodes until one fails. Keep only the last run's files."""
+        """Run a sweep once to find its episodes. Then play them until `grade.episodes` have arisen, or one fails.
+
+        Only the files of the last run are kept.
+        """
         bytes_left = self._room
         starved = 0
         report = WorldReport("passed", 1)
@@ -120,7 +124,7 @@ class ProcessRunner:
             starved += report.starved
             return playlist.EpisodeRun(report.status == "passed", self._arose)
 
-        if not item.episode and not run_episode("").passed:  # the run without an episode learns the steps
+        if not item.episode and not run_episode("").passed:  # the run without an episode fills `_learned`
             return report
         order = [item.episode] if item.episode else self._learned
         tally = playlist.play(order, item.grade.episodes, run_episode, TRIES_OF_AN_EPISODE)
@@ -133,10 +137,11 @@ class ProcessRunner:
 
         If `explains` is true, a test that failed without hanging may run once more, to record all messages.
         """
-        starved = tried = 0
+        starved = 0  # the number of runs that failed on a busy machine
+        tried = 0  # the number of all runs so far
         passes_needed = 1
         while passes_needed and starved < TRIES:
-            if passes_needed == PROOF:
+            if passes_needed == PROOF:  # the previous run failed on a busy machine
                 time.sleep(PAUSE)
                 self._launcher.recover()
             with self._turn(alone=tried > 0):
@@ -178,7 +183,7 @@ class ProcessRunner:
         return item.search(self.options) if can_be_simulated and not is_certain and not needs_threads else ""
 
     def _records_all(self, item: GradedItem) -> bool:
-        """Whether every link has a tap. A sweep needs them anyway."""
+        """Whether a run records all messages, with a tap on every link. A sweep always needs these taps."""
         return self.options.record is True or item.grade.episodes > 0
 
     def _recorded(self, item: GradedItem, seed: int, folder: Path, failure: Failure) -> Failure:
@@ -201,7 +206,7 @@ class ProcessRunner:
         return failure
 
     def _once(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
-        """Run the test once. Its files count towards `most_kept`, even if its servers have made the harness fail."""
+        """Run the test once. Its files count towards the limit `Launcher.most_kept`, even after an exception."""
         try:
             return run(self._run_in_cluster(item, seed, folder, failure, tap_all))
         finally:
@@ -218,7 +223,8 @@ class ProcessRunner:
         )
         header = header_of(item, "process", seed, failure.replay, tap_all, program.language)
         recorder = Recorder(header, folder / events.FILE)
-        recorder.flush()  # this creates the file: during the test, another submission could keep its folder locked
+        # Create the trace's file now. During the test, another submission could keep the file's folder locked.
+        recorder.flush()
         cluster = self._launcher.cluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
         cluster.rules = self.options.course.rules(package, program.parameters)
         cluster.language = program.language
@@ -253,7 +259,7 @@ class ProcessRunner:
         return status
 
     def _keep_if_there_is_room(self, folder: Path) -> None:
-        """Count the files of a run. If they do not fit into `most_kept` any more, replace them by a note."""
+        """Keep the files of a run if they still fit into `Launcher.most_kept`. Otherwise, replace them by a note."""
         files = [path for path in folder.rglob("*") if path.is_file()]
         size = sum(file.stat().st_size for file in files)
         if size <= self._room:

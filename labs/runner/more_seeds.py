@@ -1,4 +1,7 @@
-"""Without `--seeds`, every test is simulated with one seed first. Divide a few more seconds among the tests."""
+"""Decide how many seeds each test gets if the user gives no `--seeds`.
+
+Every test is simulated with one seed first. Then the tests share a few more seconds for further seeds.
+"""
 
 from collections.abc import Mapping
 from typing import Final, TypeVar
@@ -12,7 +15,7 @@ SECONDS: Final = 10.0
 def share(first_seconds: Mapping[T, float], seconds: float, most: int) -> dict[T, int]:
     """Return for each test its number of seeds, from 1 to `most`, given the time that its first seed took.
 
-    The tests get one more seed in turns, the quickest first, until the `seconds` are used up.
+    In each round, every test gets one more seed, the quickest test first. This ends when the `seconds` are used up.
     """
     quickest_first = sorted(first_seconds, key=lambda test: first_seconds[test])
     counts = dict.fromkeys(quickest_first, 1)

@@ -1,8 +1,8 @@
 """The names of tests. They mean the same in every command and in `course.toml`.
 
     lab1, pbservice, lab1_pbservice    a lab, a suite or a package; also a checkpoint of the course
-    pbservice::B+                      a part of it
-    pbservice::B5                      its tests that need a rule of the assignment
+    pbservice::B+                      the tests of one part of the assignment
+    pbservice::B5                      the tests that need one rule of the assignment
     pbservice::test_basic              one test, by its function or its title
 
 Upper and lower case are the same after `::`.

@@ -20,21 +20,24 @@ from labs.support.usage import BadUsage
 
 
 class Runner:
-    """Runs the tests of one pytest process. They share the options, keepers (`Keepers`) and simulation workers."""
+    """Runs the tests of one pytest process.
+
+    The tests share the options, the processes that start servers (`Keepers`), and the workers of the simulation.
+    """
 
     def __init__(
         self,
         run: str,
         options: TestOptions,
         sim_workers: int = 1,
-        turns: RunLock | None = None,
+        run_lock: RunLock | None = None,
         launcher: Launcher | None = None,
     ) -> None:
         self.options = options
-        self._lock = turns
+        self._lock = run_lock
         launcher = launcher or Launcher(options.course, run, options.lends)
         self.programs = Programs(launcher, options)
-        self.processes = ProcessRunner(launcher, self.programs, options, turns)
+        self.processes = ProcessRunner(launcher, self.programs, options, run_lock)
         self.simulation = SimRunner(self.programs, options, sim_workers)
         self.explain_early: Callable[[GradedItem, Failure], None] | None = None
         """Called before an essential test that has hung is repeated."""
@@ -64,6 +67,7 @@ class Runner:
         if has_failed and course_tests(self.options.course).grade(item).essential:
             self._repeat(item, world, report, folder)
         failure = report.failure
+        # If a server has reached `breakpoint()` but could not show a prompt, tell the user how to get one.
         if failure and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
             without_sandbox = replace(self.options, sandbox=False, limits=None, reference=None)
             failure.replay = item.replay(without_sandbox, "sim", failure.seed)
@@ -73,8 +77,8 @@ class Runner:
     def _repeat(self, item: GradedItem, world: World, report: WorldReport, folder: Path) -> None:
         """Repeat an essential test that has failed, with a new seed, and note the result in the report.
 
-        A solution without replication fails every time. A subtle mistake rarely fails twice, and must not cost half of
-        the suite's points.
+        A second failure limits the suite to half of its points. That is meant for a solution without replication, which
+        fails every time. A subtle mistake rarely fails twice, and must not cost that much.
         """
         assert report.failure
         if world == "process" and self.processes.has_hung and self.explain_early:
@@ -84,7 +88,7 @@ class Runner:
         status = runner.repeat(item, seed, folder / "repeated")
         if status == "passed":
             report.repeat = "passed"
-            if report.failure.repeats is None:
+            if report.failure.repeats is None:  # no other run has shown yet whether this failure happens again
                 report.failure.repeats = False
             if world == "process":
                 report.failure.search = self.processes.search(item.playing(report.failure.episode), report.failure)

@@ -65,7 +65,7 @@ class _EpisodeName(click.types.StringParamType):
 
 
 def lab_names(reference: str | None) -> tuple[str, ...]:
-    """Return the labs in a value of `--reference`."""
+    """Return the names of the labs in a value of `--reference`, where commas separate them."""
     if not reference:
         return ()
     return tuple(name for name in reference.split(",") if name)
@@ -80,7 +80,7 @@ def _joined(context: click.Context, option: click.Parameter, values: tuple[str, 
 
 
 class _BaseLabs(click.types.StringParamType):
-    """Labs on which other labs of the course build, separated by commas."""
+    """The value of `--reference`: names of labs, separated by commas. Another lab must build on each of them."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         names = sorted({name for lab in inherited_course().known.values() for name in lab.builds_on})
@@ -233,7 +233,7 @@ class TestOptions:
 
     @property
     def seeds_by_time(self) -> bool:
-        """Whether the time decides how many of `seeds_from` are simulated. See `more_seeds`."""
+        """Whether the user has chosen no seeds. Then each test gets as many as time allows (see `more_seeds`)."""
         return self.seeds is None and self.seed is None
 
     def seeds_from(self, repeat: int = 0) -> range:
@@ -251,7 +251,8 @@ class TestOptions:
             option, value = OPTIONS[name], getattr(self, name)
             if isinstance(value, bool):
                 flags = option.opts if value else option.secondary_opts  # most flags have no spelling for False
-                words += flags[:1]
+                if flags:
+                    words.append(flags[0])
             elif value not in (None, option.default):
                 words += [option.opts[0], str(value)]
         return words
@@ -291,6 +292,7 @@ class TestOptions:
 
 
 _DECLARED: Final = {each.name: each.metadata["option"] for each in fields(TestOptions) if each.metadata}
+"""The `click.option` decorator of each field that has one, by the name of the field."""
 
 
 def with_options(*names: str) -> Callable[[C], C]:
@@ -304,9 +306,12 @@ def with_options(*names: str) -> Callable[[C], C]:
     return decorate
 
 
-OPTIONS: Final = {
-    str(option.name): option
-    for option in click.command("test")(with_options()(lambda: None)).params
-    if isinstance(option, click.Option)
-}
+def _option_objects() -> dict[str, click.Option]:
+    """Apply all decorators to a command that does nothing, and return the `click.Option` objects that they make."""
+    function = with_options()(lambda: None)
+    command = click.command("test")(function)
+    return {str(option.name): option for option in command.params if isinstance(option, click.Option)}
+
+
+OPTIONS: Final = _option_objects()
 """The options, by the names of their fields."""

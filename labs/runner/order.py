@@ -35,8 +35,8 @@ def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
 
     def rank(test: T) -> tuple[int, int]:
         item = tests[test]
-        unlisted = len(places) if item.grade.long or item.grade.episodes else -1
-        return labs.index(item.suite.lab), places.get(item.key, unlisted)
+        place_if_unlisted = len(places) if item.grade.long or item.grade.episodes else -1
+        return labs.index(item.suite.lab), places.get(item.key, place_if_unlisted)
 
     return sorted(tests, key=rank)
 
@@ -51,14 +51,15 @@ def _listed(file: Path) -> list[str]:
 def long_first(tests: Sequence[T], is_long: Callable[[T], bool], workers: int) -> list[T]:
     """Reorder tests so that each worker's share begins with long ones. The others keep their order.
 
-    With `--dist worksteal`, pytest-xdist cuts the list into one piece for each worker. The last pieces are the larger.
+    With `--dist worksteal`, pytest-xdist cuts the list into one piece for each worker. If the tests do not divide
+    evenly, the last pieces have one test more. This function builds pieces of the same sizes.
     """
     long = [test for test in tests if is_long(test)]
     short = (test for test in tests if not is_long(test))
     ordered: list[T] = []
     for workers_left in range(workers, 0, -1):
         piece_size = (len(tests) - len(ordered)) // workers_left
-        long_of_piece = long[workers_left - 1 :: workers]
+        long_of_piece = long[workers_left - 1 :: workers]  # deal out the long tests like cards
         ordered += long_of_piece
         ordered += islice(short, piece_size - len(long_of_piece))
     return ordered

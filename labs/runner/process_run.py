@@ -23,7 +23,7 @@ from labs.support import space
 from labs.support.text import shortened
 
 SHORT_RUN: Final = 3.0
-"""A test that gives up within this many seconds has not hung."""
+"""If a test fails within this many seconds, it does not count as hung, even if it failed by a timeout."""
 MOST_TASK_ERRORS: Final = 10
 """At most this many errors of each server's tasks go into the description of a failure."""
 
@@ -46,7 +46,8 @@ class ProcessRun:
 
     async def play(self, limit: float) -> Status:
         """Run the test with this time limit in seconds, and return its status."""
-        if not self._launcher.is_trusted:  # pytest would save each error of a task in a file, and there can be many
+        if not self._launcher.is_trusted:
+            # Untrusted servers can make many of our tasks fail, and pytest would save each printed error in a file.
             _silence_task_errors(self._lacked_memory)
         try:
             async with self._cluster:
@@ -57,7 +58,7 @@ class ProcessRun:
                     _silence_task_errors()
                     raise
                 except Exception as error:
-                    self._stop_measuring()  # the servers could delay what follows
+                    self._stop_measuring()  # delays during the investigation must not count as a busy machine
                     _silence_task_errors()
                     await self._investigate(error)
                     raise
@@ -94,8 +95,8 @@ class ProcessRun:
         cluster.check()
         await cluster.check_resources()
         cluster.stop_recording()
-        await cluster.close()  # nobody could watch the servers while the history is checked
-        if self._lacked_memory.is_set():  # a fault of the test may have been left out because of this
+        await cluster.close()  # stop the servers, because the harness cannot watch them while `judge` runs
+        if self._lacked_memory.is_set():  # the task that ran out of memory may have been about to cause a fault
             raise MemoryError("the harness ran out of memory during this test")
         judge(cluster)
 
@@ -122,10 +123,11 @@ class ProcessRun:
             await last_look(cluster, finding.subject)
 
     def _failed(self, error: Exception) -> Status:
-        """Complete a failure. Return "inconclusive" if a busy machine may have caused it."""
+        """Add the last details to the failure. Return "failed", or "inconclusive" if a busy machine may be to blame."""
         cluster, failure = self._cluster, self._failure
         complaint = "" if _always_counts(error) else self._busyness.complaint()
-        # A lab's own check may depend on times, or expect a finished test. So it counts like any assertion of the test.
+        # A busy machine is no excuse if the history is not linearizable, so check that now. A lab's own check of the
+        # history (`rules.check`) cannot be used for this: it may depend on times, or expect that the test has finished.
         if complaint and not cluster.rules.check:
             verdict = linearizability.check(cluster.history)
             if verdict.ok is False:

@@ -23,7 +23,10 @@ needed there."""
 
 
 def add_options(parser: pytest.Parser) -> None:
-    """Add the options of `lab test`. They are named after their fields, because pytest already has a `--trace`."""
+    """Add the options of `lab test` to pytest.
+
+    Each option is named after its field of `TestOptions`. So `--trace`, which pytest already has, becomes `--record`.
+    """
     group = parser.getgroup("labs", "graded tests of the distributed-systems labs")
     for name, option in OWN_OPTIONS.items():
         settings: dict[str, Any] = {"metavar": option.metavar, "choices": getattr(option.type, "choices", None)}
@@ -52,12 +55,14 @@ def asked_for(config: pytest.Config) -> TestOptions:
                 values[name] = option.type(value, option)
             except click.BadParameter as error:
                 raise BadUsage(error.format_message()) from None
-    values["show_output"] |= config.getoption("capture", "") == "no"
+    if config.getoption("capture", "") == "no":  # pytest's own `-s`
+        values["show_output"] = True
     options = TestOptions(course=course, **values)
     options.check()
     if options.submission is None:
         return options
-    # A sandbox opens only the folder that the user has named.
+    # If the user has named a lab's package, use the submission that contains it. A run in the sandbox does not do this,
+    # because it must open only the folder that the user has named.
     enclosing = None if options.sandbox else submission_around(options.course, options.submission)
     submission = enclosing or options.submission
     packages(options.course, submission)  # called only for its checks, which raise `BadUsage`

@@ -6,7 +6,8 @@ A graded test is a coroutine that takes a `cluster`. This plugin runs it instead
 every test has its own folder in it. At the end, the plugin counts the processes and socket files that were left behind,
 even if the run was interrupted.
 
-`lab test` imports this module before pytest does. This word stops pytest from warning about that: PYTEST_DONT_REWRITE
+`lab test` imports this module before pytest does. Pytest would warn about that, unless this docstring contains the word
+PYTEST_DONT_REWRITE
 """
 
 import gc
@@ -76,7 +77,7 @@ def pytest_configure(config: pytest.Config) -> None:
         worker_input: dict[str, Any] | None = getattr(config, "workerinput", None)
         if worker_input:
             run = Run(worker_input["lab_run"], Path(worker_input["lab_folder"]), worker_input["lab_prunable"])
-            system.die_with_parent(os.getppid())  # the keepers then stop their servers
+            system.die_with_parent(os.getppid())  # when this worker dies, its keepers stop their servers
         else:
             run = Run.begin(None if options.out is None else str(options.out))
         confined = (
@@ -88,7 +89,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.stash[SANDBOX] = confined.sandbox if confined else None
     config.stash[TEST_OPTIONS] = options
     config.stash[RUNNER] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), confined)
-    if config.getoption("noconftest"):  # plain pytest shows warnings only at the end
+    # `--noconftest` means that `lab test` has started pytest. Plain pytest would show the early notice only at the end.
+    if config.getoption("noconftest"):
         config.stash[RUNNER].explain_early = partial(early_notice.send, config)
     if worker_input and "lab_programs" in worker_input:  # see `build_ahead`
         config.stash[RUNNER].programs.known = pickle.loads(worker_input["lab_programs"])
@@ -197,7 +199,8 @@ def pytest_collect_directory(path: Path, parent: pytest.Collector) -> pytest.Dir
 def pytest_start_long_tests_first(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Let each worker begin with essential tests and then long ones, unless the user waits for the first failure.
 
-    If a graded run reaches its time limit before an essential test has run, the points of the whole suite are limited.
+    Essential tests come first because grading has a time limit. If that limit is reached before an essential test has
+    run, its suite gives at most half of its points.
     """
     if hasattr(config, "workerinput") and not config.getoption("maxfail"):
         items.sort(key=lambda item: not _is_marked(item, "essential"))
@@ -207,6 +210,7 @@ def pytest_start_long_tests_first(config: pytest.Config, items: list[pytest.Item
 
 
 def _is_marked(item: pytest.Item, *marks: str) -> bool:
+    """Whether the item is a graded test in whose `GradingInfo` one of the fields named in `marks` is true."""
     grade = grade_of(getattr(item, "function", None))
     return grade is not None and any(getattr(grade, mark) for mark in marks)
 
@@ -217,7 +221,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     workers = getattr(session.config, "workerinput", {}).get("workercount", 1)
     tests_per_core = len(tests) / min(workers, quota.cores())
     session.config.stash[RUNNER].simulation.more_seconds /= max(1, tests_per_core)
-    gc.freeze()  # pytest runs the collector often, which can now skip all objects that exist so far
+    gc.freeze()  # pytest often runs the garbage collector, which can now skip all objects that exist so far
 
 
 # --- running ---------------------------------------------------------------------------------------------------------
@@ -253,7 +257,8 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
         if is_graded(item) and not _may_be_skipped(item)
     }
     skipped = [item for item in session.items if _is_skipped(item)]
-    if len(items) < 2 or len(items) + len(skipped) < len(session.items):
+    has_other_items = len(items) + len(skipped) < len(session.items)  # such as unit tests
+    if len(items) < 2 or has_other_items:
         return None
     for item in skipped:
         config.hook.pytest_runtest_protocol(item=item, nextitem=None)
@@ -348,8 +353,8 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
 class _CrashWithoutMemory:
     """End this process with SIGABRT after a `MemoryError` that no test has caught.
 
-    In the sandbox, servers can use up the harness's memory. `lab grade` knows a crash by its signal, and gives the test
-    no second try.
+    In the sandbox, servers can use up the harness's memory. `lab grade` recognises this signal as a crash, and then
+    gives the test no second try.
     """
 
     def __init__(self) -> None:
@@ -377,7 +382,8 @@ def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
     if is_worker:  # a worker ends anyway, and a signal would now make pytest print a traceback
         for number in (signal.SIGINT, signal.SIGTERM):
             signal.signal(number, signal.SIG_IGN)
-    if is_worker or exitstatus == pytest.ExitCode.INTERRUPTED:  # a worker's second signal can hide this status
+    # An interrupted worker may have another exit status, if it got a second signal. So do this in every worker.
+    if is_worker or exitstatus == pytest.ExitCode.INTERRUPTED:
         hide_errors_of_abandoned_generators()
     if exitstatus == pytest.ExitCode.INTERRUPTED and session.config.pluginmanager.has_plugin("dsession"):
         for worker in psutil.Process().children():  # otherwise the workers would finish their tests first

@@ -21,7 +21,7 @@ class _Target(NamedTuple):
 
     path: Path
     test: str
-    """The name after `::`, without its world. It is empty for a whole file or folder."""
+    """The name after `::`, without an ending such as `[sim]`. It is empty for a whole file or folder."""
 
 
 class SelectionHooks:
@@ -60,7 +60,8 @@ class SelectionHooks:
         dropped = set(items) - set(kept)
         config.hook.pytest_deselected(items=[item for item in items if item in dropped])
         items[:] = kept
-        if self._targets == {_Target(config.rootpath.resolve(), "")}:
+        runs_whole_project = self._targets == {_Target(config.rootpath.resolve(), "")}
+        if runs_whole_project:
             self._skip_other_labs(wanted)
 
     def _is_wanted(self, test: GradedItem) -> bool:

@@ -28,7 +28,7 @@ from labs.support.text import counted
 from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage, interruptible
 
 EXTRA: Final = 3
-"""How often storms, attacks and sweeps run again in each round. More of them would delay the other tests too much."""
+"""The number of extra runs of each storm, attack and sweep in a round. More would delay the other tests too much."""
 
 
 def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
@@ -72,11 +72,11 @@ def _check(options: TestOptions) -> None:
 
 
 def turns(tests: Sequence[str], first: int, sweeps: Collection[str] = ()) -> Iterator[tuple[str, int]]:
-    """Yield the test and the seed of each run, forever.
+    """Yield the test and the seed of each run, forever. The seeds of each test begin at `first`.
 
     In each round, all tests run once. The sweeps come last, because one seed of a sweep is many runs. Then the storms,
-    attacks and sweeps run `EXTRA` times more. Some rare mistakes are only noticed by these, because the others do not
-    combine several faults. Each test counts its own seeds, so that a sweep skips no episode.
+    attacks and sweeps run `EXTRA` times more. Only such tests combine several faults, so only they notice some rare
+    mistakes. Each test gets consecutive seeds, because the seed chooses a sweep's episodes, and none may be skipped.
     """
     tests = sorted(tests, key=lambda test: test in sweeps)
     repeated = [test for test in tests if re.search(r"::.*(storm|attack)", test) or test in sweeps]
@@ -86,7 +86,10 @@ def turns(tests: Sequence[str], first: int, sweeps: Collection[str] = ()) -> Ite
 
 
 def not_reached(items: Sequence[GradedItem], reached: Collection[str]) -> str:
-    """Name the tests whose keys are not in `reached`. If no test of a suite was reached, name only the suite."""
+    """Return a line that names the tests that have not run, or "". `reached` has the keys of those that have run.
+
+    If no test of a suite has run, the line names only the suite.
+    """
     left = [item for item in items if item.key not in reached]
     if not left:
         return ""
@@ -103,8 +106,10 @@ class _SeedSearch:
         self._items = {f"{item.file}::{item.name}": item for item in suites_run.selected(options)}
         packages = dict.fromkeys(item.suite.package for item in self._items.values())
         self._go = {package: simulated_program(options, package, remark) for package in packages}
-        self._first = self._newest = options.seeds_from()[0]
-        """The first seed, and the newest one."""
+        self._first = options.seeds_from()[0]
+        """The first seed."""
+        self._newest = self._first
+        """The highest seed that any test has been given so far."""
         self._tallies: defaultdict[str, Tally] = defaultdict(Tally)
         self._passed: list[str] = []
         """The test of each run that passed."""
@@ -121,7 +126,7 @@ class _SeedSearch:
                     self.failed = self._items[test], outcome
                     return
                 self._passed.append(test)
-                workers.deadline = until  # only now, so that at least one run ends
+                workers.deadline = until  # set only after a result, so that at least one run finishes
                 show_progress(f"{len(self._passed):,} runs passed, {max(0.0, until - time.monotonic()):.0f} s left")
 
     def _jobs(self) -> Iterator[SimJob]:
@@ -144,6 +149,7 @@ class _SeedSearch:
         seeds = f"seeds {self._first} to {self._newest}" if self._newest > self._first else f"seed {self._first}"
         runs = f"{len(self._passed):,} runs of {counted(len(reached), 'test')} passed{end}, with {seeds}."
         unreached = "" if self.failed else not_reached(list(self._items.values()), reached)
-        if not unreached:  # otherwise, new seeds would skip the first episodes of the sweeps
+        # Suggest new seeds only if no test is still unreached. Such a test, if a sweep, would skip its first episodes.
+        if not unreached:
             runs += f" To go on with new seeds, add --seed {self._newest + 1}."
         return "\n".join(line for line in (runs, sweeps, unreached) if line)

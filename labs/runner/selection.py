@@ -1,7 +1,7 @@
 """Select the tests of a command. Every command asks this module, and pytest only runs the result.
 
-A target is one of the `names`. On a command line it can also be a file or a folder of tests, `FILE::TEST`, or a test
-without its suite.
+A target says which tests the user wants. It is a name as `names.py` describes them, such as `lab1` or `pbservice::B5`.
+On a command line it can also be a file or a folder of tests, `FILE::TEST`, or a test without its suite.
 """
 
 import re
@@ -33,8 +33,8 @@ def select(
 ) -> list[GradedItem]:
     """Return the tests that the targets name, by default those of the main labs. There is at least one.
 
-    Raises `BadUsage`. With `strict`, which is for grades, a target cannot be a folder, because a misspelt lab could be
-    the name of a student's folder. And each test in the files must be fit for grading (see `check_tests`).
+    Raises `BadUsage`. Grading uses `strict`. Then a target cannot be a folder, because a misspelt lab could be the name
+    of a student's folder. Also, each test in the files must then be fit for grading (see `check_tests`).
     """
     names = targets or [lab.name for lab in course.main_labs]
     files: list[Path] = []
@@ -108,7 +108,7 @@ def select_one(course: Course, target: str) -> GradedItem:
     """Return the only test that a target names. Raises `BadUsage`."""
     _, items = _resolve(course, target, strict=False)
     if not items:
-        items = select(course, [target])  # this says why there is none
+        items = select(course, [target])  # this raises `BadUsage` with the reason why there is no test
     if len(items) > 1:
         choices = ", ".join(item.key for item in items[:5]) + (", …" if len(items) > 5 else "")
         raise BadUsage(f"{target!r} names {counted(len(items), 'test')}. Choose one of {choices}")
@@ -146,7 +146,7 @@ def refuse_foreign(course: Course, path: Path) -> None:
 
 
 def _resolve(course: Course, target: str, strict: bool) -> tuple[list[Path], list[GradedItem]]:
-    """Return the files that a target looks into, and its tests. Raises `BadUsage`."""
+    """Return the tests that a target names, as a pair: the files to check, and the tests. Raises `BadUsage`."""
     tests = course_tests(course)
     if target in tests.checkpoints:
         return [item.file for item in tests.checkpoints[target]], tests.checkpoints[target]
@@ -163,7 +163,8 @@ def _resolve(course: Course, target: str, strict: bool) -> tuple[list[Path], lis
         suite = read_tests(course, files[0]).suite
         if files[0].resolve() in suite.files:
             items = list(graded_items(course, suite).values())
-    # Late work runs the tests of its grading folder by name, also those that the course has left out since.
+    # A test that the target names directly runs even if the course leaves it out. Grading needs this for late work: it
+    # names the tests of its grading folder one by one, and the course may have left some of them out since then.
     kept = [item for item in tests.checkpoints.get(scope, items) if is_in_course(course, item)]
     items = [item for item in existing(target, items) if item.is_called(word) or item in kept]
     if word:
@@ -172,7 +173,10 @@ def _resolve(course: Course, target: str, strict: bool) -> tuple[list[Path], lis
 
 
 def _without_suite(course: Course, name: str) -> GradedItem | None:
-    """Return the test of any suite with this function or title. Raises `BadUsage` if that needs another name."""
+    """Return the test with this function name or title, from any suite, or None.
+
+    Raises `BadUsage` if several tests have the name, or if it looks like a function's name but no test has it.
+    """
     items = [item for suite in course.suites for item in graded_items(course, suite).values()]
     found = [item for item in items if item.is_called(name)]
     if len(found) > 1:
@@ -199,7 +203,8 @@ def _files(course: Course, target: str, strict: bool) -> list[Path]:
         # A suite may be named by one of its files or by its folder in a run, as in `pbservice_data::test_x`.
         stem = path.stem.removeprefix("test_").partition("_")[0]
         suites = [suite for suite in course.suites if word and suite.name == stem]
-        if not suites or (path.name != scope and path.parent.resolve() != suites[0].folder):
+        names_a_folder = path.name != scope  # then that must be the suite's folder
+        if not suites or (names_a_folder and path.parent.resolve() != suites[0].folder):
             if scope.endswith(".py"):
                 raise BadUsage(f"there is no file {scope}") from None
             raise
@@ -229,7 +234,10 @@ def _in_folder(course: Course, folder: Path) -> list[Path]:
 
 
 def called(course: Course, items: Sequence[GradedItem], keyword: str) -> list[GradedItem]:
-    """Return the tests that the value of `-k` names. If it has several words, it may be a part of their titles."""
+    """Return the tests that the value of `-k` names, if it is read as a name and not as an expression.
+
+    If the value has several words and is no test's whole title, return the tests whose titles contain it.
+    """
     keyword = keyword.strip()
     scope, _, word = keyword.partition("::")
     with suppress(BadUsage):
@@ -249,8 +257,8 @@ def _with_title(items: Sequence[GradedItem], part: str) -> list[GradedItem]:
 def _with_word(course: Course, items: Sequence[GradedItem], word: str) -> list[GradedItem]:
     """Return the tests for which one word of an expression is true.
 
-    As in pytest, these are the tests that have the word in a name. If there are none, it may be in their titles. A word
-    with `::` is one of the `names`.
+    As in pytest, these are the tests that have the word in the name of their function, file, folder, lab or marks. If
+    there are none, return the tests with the word in their titles. A word with `::` is a name as in `names.py`.
     """
     if "::" in word:
         return called(course, items, word) or named(course, word)
@@ -272,6 +280,7 @@ def _matching(course: Course, items: Sequence[GradedItem], expression: str) -> l
         return " ".join(token if token in _OPERATORS else str(item in true_for[token]) for token in tokens)
 
     codes = [as_python(item) for item in items]
+    # Python would read `True (False)` as a call and `( )` as a tuple. Neither is valid in `-k`.
     has_call_or_tuple = any(re.search(r"(True|False|\)) \(|\( \)", code) for code in codes)
     if not has_call_or_tuple:
         with suppress(SyntaxError):

@@ -45,30 +45,33 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     expected = blank_attempts(options, items)
     workers = _workers(options, len(expected))
     prompt = _prompt(options, len(expected))
-    if in_editor():  # its debugger would stop at the breakpoints in each run of the search for a simpler failure
+    if in_editor():
+        # The search for a simpler failure makes many runs, and the editor's debugger would stop in each of them.
         simplify = None
     lab = " ".join(dict.fromkeys(suite.lab for suite in suites))
     heading = f"{lab}, both worlds" if options.world == "both" else f"{lab}, {options.world} world"
     if workers.at_once > 1:
         heading += f", {workers.at_once} workers"
-    if options.sandbox:  # otherwise, pytest's workers would import modules from a current folder with submissions
+    if options.sandbox:
+        # The current folder may contain submissions, so pytest's workers must not import modules from it.
         os.environ["PYTHONSAFEPATH"] = "1"
     # Pytest captures standard output while a test runs. A copy of the file descriptor still reaches the user.
     with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as terminal:
         width = None if terminal.isatty() else WIDTH
         report = partial(_report, options, lab)
-        total = "total" if are_whole_labs(options.course, items) else "total of these tests"
+        total_label = "total" if are_whole_labs(options.course, items) else "total of these tests"
         out_of_100 = _whole_labs(options.course, items) if options.original and not options.keyword else set()
-        table = options.table or options.until_confident or options.repeat is not None  # it shows the pass rates
+        # If tests are repeated, always show the table, because it has their pass rates.
+        shows_table = options.table or options.until_confident or options.repeat is not None
         console = Terminal(file=terminal, width=width)
         reporter = Reporter(
             console,
             heading,
             expected,
             report,
-            total,
+            total_label,
             simplify,
-            table,
+            shows_table,
             out_of_100,
             options.seeds_by_time,
             options.course,
@@ -117,7 +120,7 @@ def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
 
 
 def _whole_labs(course: Course, items: list[GradedItem]) -> set[str]:
-    """Return the labs whose original tests are all among these, unless an edition has replaced some."""
+    """Return the labs whose original tests are all among `items`. Omit a lab if an edition has replaced some tests."""
     changed_by_edition = {item.suite.lab for item in items if item.file.parent == item.suite.edition}
     labs = {item.suite.lab for item in items} - changed_by_edition
     incomplete = set()
@@ -132,7 +135,10 @@ def _whole_labs(course: Course, items: list[GradedItem]) -> set[str]:
 
 
 def _prompt(options: TestOptions, tests: int) -> list[str]:
-    """Return the arguments that give `breakpoint()` a prompt. It needs a terminal that no other run uses."""
+    """Return pytest's arguments that give `breakpoint()` a prompt, or [] if there can be no prompt.
+
+    A prompt needs a terminal that no other run uses. So the simulation must run only one test with one seed.
+    """
     is_one_run = options.world == "sim" and tests == len(options.seeds_from()) == 1
     return [f"--prompt-on={os.ttyname(0)}"] if is_one_run and os.isatty(0) else []
 
@@ -288,6 +294,7 @@ def _arguments(options: TestOptions, items: list[GradedItem], workers: _Workers)
         arguments += ["--junit-xml", str(options.junit)]
     if options.record is not None:
         arguments += ["--record", str(options.record)]
+    # The other options are passed as in `lab test`. Reset those that are handled above or that pytest does not need.
     for_pytest = replace(
         options,
         targets=tuple(f"{item.file}::{item.name}" for item in items),

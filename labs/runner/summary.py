@@ -34,13 +34,16 @@ COLOURS: Final[dict[Status, str]] = {
 OTHERS: Final = 5
 """At most this many causes of other failures are listed."""
 ROWS_OF_OTHERS: Final = 3
-"""Each of them has at most this many rows. The end of a message often names its cause."""
+"""Each listed cause gets at most this many rows. One is too few: the end of a message often names the cause."""
 _TRACEBACK: Final = "Traceback (most recent call last):"
 _PANIC: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
 
 
 def points_of_parts(lab: str, parts: dict[str, str], selected: list[TestResult], label: str) -> Group:
-    """Return a line for each suite of a lab, and their sum. `parts` has the part of the assignment for each test."""
+    """Return the points of each suite of a lab, and their sum.
+
+    `parts` has the part of the assignment for each test id. `label` stands before the sum.
+    """
     grid = Table.grid(padding=(0, 2))
     grid.add_column()
     grid.add_column(justify="right")
@@ -159,23 +162,28 @@ def _signature(attempt: Attempt) -> tuple[str, str]:
 def difficulty(selected: list[Attempt], attempt: Attempt) -> tuple[object, ...]:
     """Return a sort key by which the failure that is best to begin with comes first.
 
-    Tests that could not run come first. Tests without a verdict, and failures that did not repeat, come last.
-    The others are ordered by their part of the assignment. In a part, a failure that is known to repeat comes first,
-    and then the simple ones: the test's own scenario has begun, it is no episode, and its trace is short.
+    The key compares these things, the most important first:
+
+    1. Certainty: errors come before failures, and tests without a verdict come last. With the same status, a failure
+       that did not repeat in a second run comes later.
+    2. The place of the test's suite in `selected`, and then the test's part of the assignment.
+    3. Simplicity: prefer a run in which the test's own scenario has begun, then a failure that is known to repeat,
+       then a run that is no episode of a sweep, and then a short trace.
     """
     failure = attempt.failure
     assert failure
     trace = Path(failure.folder) / events.FILE
     size = trace.stat().st_size if trace.is_file() else 0
     suite = [each.suite for each in selected].index(attempt.suite)
-    part = [(len(word), word) for word in re.findall(r"\d+|[^\d+]", attempt.part)]  # 2 before 10, and A+ like A
+    # Split the part's name into numbers and single letters, and drop "+". So "2" sorts before "10", and "A+" like "A".
+    part = [(len(word), word) for word in re.findall(r"\d+|[^\d+]", attempt.part)]
     certainty = WORST_FIRST.index(attempt.status), failure.repeats is False
     simplicity = failure.cause == "no start", not failure.repeats, failure.episode != "", size
     return certainty, suite, part, simplicity
 
 
 def begin_with(failed: list[Attempt], first: Attempt) -> str:
-    """Return the line above the failure that is shown, if there are others."""
+    """Return the line that introduces the failure `first`, for the case that several tests have failed."""
     assert first.failure
     verb = "do not pass" if any(each.status == "inconclusive" for each in failed) else "fail"
     line = f"{len(failed)} tests {verb}. Begin with this one."
@@ -205,7 +213,7 @@ def other_failures(failed: list[Attempt], first: Attempt, width: int) -> list[st
 
 
 def name_of(attempt: Attempt) -> str:
-    """Return the short name of a test, as in `kvpaxos::test_basic`. A test of one's own is named by its file."""
+    """Return the short name of a test, as in `kvpaxos::test_basic`. A user's own test is named by its file."""
     file, _, name = attempt.test.removesuffix(f"[{attempt.world}]").rpartition("::")
     if Path(file).stem.startswith(f"test_{attempt.suite}"):
         return f"{attempt.suite}::{name}"

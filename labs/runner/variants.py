@@ -32,14 +32,14 @@ def variants(options: TestOptions) -> dict[str, RunVariant]:
 
 
 def blank_attempt(options: TestOptions, item: GradedItem, variant: RunVariant) -> Attempt:
-    """Return the result that a variant has until it finishes. If it never finishes, it keeps this result."""
+    """Return an empty result for a variant of a test. Its status is "error" until a run fills it in."""
     attempt = course_tests(options.course).blank(item)
     attempt.world = variant.world
     if variant.world == "process":  # in the simulation, one failed seed proves a mistake
         attempt.policy = options.policy
     if len(options.worlds) > 1:
         attempt.test += f"[{variant.world}]"
-        if variant.world == "sim":  # of two worlds, only real processes give points
+        if variant.world == "sim":  # if a test runs in both worlds, only real processes give points
             attempt.points, attempt.essential = 0, False
     return attempt
 

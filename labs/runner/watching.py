@@ -85,7 +85,7 @@ class WatchPlan:
         self._due.clear()
 
     def total(self) -> str:
-        """Return the points of all tests, by their newest results."""
+        """Return the sum of the points as text, using the newest result of each test."""
         results = [assume(blank, self._status(test)) for test, blank in self._blanks.items()]
         return f"{points.total(results)} of {points.max_points(results)} points"
 

@@ -11,8 +11,8 @@ How it works, and why:
   pass. In the simulation, all seeds have to pass, because one failed seed proves a mistake.
 * Some runs give no verdict, for example because the machine was too busy. Such a run never counts as passed. If it
   could have changed the result, the test is "inconclusive".
-* A run that failed on a busy machine is repeated, but it is still recorded. If only the second run counted, a
-  submission that sometimes fails could seem to pass always. So a test is called "reliable" only if it passes often
-  enough even when these runs count as failures. It is called "unreliable" only if it fails too often even when these
-  runs are ignored.
+* A run that failed on a busy machine is repeated, but it is still recorded, as a "starved" run. If only the second
+  run counted, a submission that sometimes fails could seem to pass always. So a test is called "reliable" only if it
+  passes often enough even when starved runs count as failures. It is called "unreliable" only if it fails too often
+  even when starved runs are ignored.
 """

@@ -7,8 +7,8 @@ interval for small numbers of runs.
 Wald's sequential test (1945) decides when there were enough runs. It compares two hypotheses: the test passes 99 % of
 the time, or it passes 90 % of the time. A pass is 1.1 times as likely under the first hypothesis as under the second.
 A failure is 10 times as likely under the second. The runs end as soon as one hypothesis is 19 times as likely as the
-other, so at most about one test in twenty is judged wrongly. The first hypothesis needs 31 passes without a failure, or
-57 runs with one failure. For the second one, two failures within the first 19 runs are enough.
+other, so at most about one test in twenty is judged wrongly. A test is judged reliable after 31 passes without a
+failure, or after 57 runs with one failure. It is judged unreliable if it fails twice within the first 19 runs.
 """
 
 from collections.abc import Sequence
@@ -16,9 +16,9 @@ from math import log, sqrt
 from typing import Final, Literal, NamedTuple, get_args
 
 Policy = Literal["all", "best", "majority", "weighted"]
-"""A test gets its points if all runs pass, if at least one passes (best), or if more than half pass.
+"""Which runs of a test must pass for its points: all ("all"), at least one ("best"), or more than half ("majority").
 
-With "weighted", each pass gives a share of the points.
+With "weighted", each run that passes gives a share of the points.
 """
 POLICIES: Final[Sequence[Policy]] = get_args(Policy)
 Decision = Literal["", "reliable", "unreliable"]
@@ -69,6 +69,7 @@ def interval(counts: RunCounts) -> tuple[float, float] | None:
 
 
 def _wilson(passed: int, failed: int) -> tuple[float, float]:
+    """Return the lower and the upper end of Wilson's interval."""
     runs = passed + failed
     square = DEVIATIONS**2
     middle = (passed + square / 2) / (runs + square)
@@ -85,7 +86,7 @@ def decide(counts: RunCounts) -> Decision:
     enough even when these runs count as failures. It is called unreliable only if it fails too often even when these
     runs are ignored.
     """
-    enough = log((1 - ERROR) / ERROR)
+    enough = log((1 - ERROR) / ERROR)  # the evidence at which one hypothesis is 19 times as likely as the other
     if _evidence(counts.passed, counts.failed + counts.starved) >= enough:
         return "reliable"
     return "unreliable" if _evidence(counts.passed, counts.failed) <= -enough else ""

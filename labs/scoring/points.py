@@ -29,7 +29,10 @@ class SuiteScore:
 
     @property
     def failed_essential(self) -> list[TestResult]:
-        """The essential tests that limit the suite. In a grade, this includes essential tests that did not run."""
+        """The essential tests that limit the suite to half of its points.
+
+        In a grade, this includes essential tests that did not run.
+        """
         return [test for test in self.tests if test.limits_suite]
 
     @property
@@ -39,7 +42,7 @@ class SuiteScore:
 
     @property
     def points(self) -> Points:
-        """The points that count."""
+        """The points that count: `earned`, but at most half of `max_points` if an essential test has failed."""
         return min(self.earned, rounded(self.max_points / 2)) if self.failed_essential else self.earned
 
 

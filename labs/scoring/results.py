@@ -20,7 +20,7 @@ Points = int | float
 """Whole numbers stay `int` when they are written and read, so that the same grades always give the same files."""
 
 RESULT: Final = "result.json"
-"""The file in a run's folder with the same content as `--json` writes."""
+"""The file in a run's folder with the `RunResult`. `--json` writes the same content."""
 ATTEMPTS: Final = "attempts.jsonl"
 """The file in a run's folder with one `Attempt` per line. The line is added as soon as a pytest item finishes."""
 REMARK: Final = "remark.txt"
@@ -33,7 +33,10 @@ _WORST_REPEAT_FIRST: Final[tuple[Repeat, ...]] = ("failed", "inconclusive", "pas
 SEARCH: Final = "Real processes do not repeat exactly. To look for a seed that fails every time:"
 CATCHES: Final = "This test catches:"
 ALL_LOGS: Final = 30_000
-"""How many characters of all servers' logs a failure keeps. The grader has the failures of a whole class in memory."""
+"""A failure keeps at most this many characters of all servers' logs together.
+
+There is a limit because the grader has the failures of a whole class in memory.
+"""
 
 
 class Failure(msgspec.Struct):
@@ -57,13 +60,13 @@ class Failure(msgspec.Struct):
     stuck: str = ""
     """If a time limit was exceeded, this says which servers were waiting for which others, and which links were cut."""
     parting: str = ""
-    """A random delay or fault without which the run passes, as in `RunVerdict`."""
+    """Describes a random delay or fault without which the run passes. Empty if none is known."""
     turning: int = 0
     """If `parting` is the delay or the fault of a message, the id of that message's call."""
     story: list[str] = []
-    """What happened in the run (`labs/story`), below a heading. Only the failure that is shown first has a story."""
+    """A heading, and lines that tell what happened (`labs/story`). Only the failure that is shown first has them."""
     table: list[str] = []
-    """The lab's state table at the end, below a heading. Only the failure that is shown first has one."""
+    """A heading, and the rows of the lab's state table at the end. Only the failure that is shown first has them."""
     again: str = ""
     """A note about the second run, in which a failed test records all messages. Empty in the simulation.
 
@@ -87,7 +90,8 @@ class Failure(msgspec.Struct):
         """Shorten long texts, and make control characters visible, because servers may have written them."""
 
         def tidied(text: str, most: int = LONGEST) -> str:
-            return shortened(printable(shortened(text, most)), most)  # escaping makes a text up to six times as long
+            escaped = printable(shortened(text, most))
+            return shortened(escaped, most)  # shorten again, because escaping makes a text up to six times as long
 
         self.message = tidied(self.message)
         self.stuck = tidied(self.stuck)
@@ -139,6 +143,7 @@ class Attempt(msgspec.Struct):
     essential: bool = False
     """Whether a failure limits the points of the suite, see `labs.scoring.points`."""
     repeat: Repeat = ""
+    """If the test is essential and has failed: the result of its second run."""
     episodes: tuple[int, int] = 0, 0
     """If the test is a sweep: how many episodes were played, and how many there are."""
     missed_episodes: int = 0
@@ -179,7 +184,7 @@ class TestResult(msgspec.Struct):
 
     @property
     def limits_suite(self) -> bool:
-        """Whether this result limits its suite to half. A busy machine or an error of the harness limits nothing."""
+        """Whether this result limits its suite to half of its points. An inconclusive test or an error never does."""
         return self.essential and self.status == "failed" and self.repeat in ("", "failed")
 
 
@@ -245,7 +250,7 @@ def _message_of(failure: Failure) -> str:
 
 
 def assume(blank: Attempt, status: Status) -> TestResult:
-    """Return the result that a test would have with this status, for example "skipped" if it has not run."""
+    """Return the result that the test of the empty attempt `blank` would have with this status, such as "skipped"."""
     return summarise([msgspec.structs.replace(blank, status=status, policy="all")])
 
 
@@ -305,7 +310,7 @@ def by_test(attempts: Iterable[Attempt]) -> list[list[Attempt]]:
 def folder_name(nodeid: str) -> PurePosixPath:
     """Return a test's folder within the run's folder: `paxos/test_x.sim` for `…/test_paxos.py::test_x[sim]`.
 
-    The file of a test outside of the project is left out, because pytest's id of such a test does not have it.
+    For a test outside of the project, the folder is not named after the file, because pytest's id lacks the file then.
     """
     file, _, name = nodeid.rpartition("::")
     suite = "" if file.startswith("/") else PurePosixPath(file).stem.removeprefix("test_")

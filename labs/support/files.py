@@ -16,11 +16,14 @@ LEFT_OUT: Final = re.compile(
 )
 """Paths that are not part of a student's work."""
 LEFTOVERS: Final = ("~", "#", ".bak", ".orig", ".pyc")
-"""The ends of the names of backups and compiled files. These may contain a solution that was deleted from the file."""
+"""The endings of backups and compiled files. They may still contain a solution that was deleted from the source."""
 
 
 def matching(folder: Path, patterns: Iterable[str] = ("**/*",)) -> dict[Path, Path]:
-    """Return the files that match a pattern, by their paths in the folder. Skip hidden files and `LEFTOVERS`."""
+    """Return the files in `folder` that match a pattern, except hidden files and `LEFTOVERS`.
+
+    Each key is a file's path relative to `folder`, and its value is the file's whole path.
+    """
     files: dict[Path, Path] = {}
     for pattern in patterns:
         if not _is_valid(pattern):
@@ -42,7 +45,7 @@ def _is_hidden(path: Path) -> bool:
 
 
 def copy_all(files: dict[Path, Path], folder: Path) -> None:
-    """Copy files to their paths in a folder."""
+    """Copy files into `folder`. Each key of `files` is a path within `folder`, and its value is the file to copy."""
     for name, source in files.items():
         copy(source, folder / name)
 

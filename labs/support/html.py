@@ -36,5 +36,5 @@ def _environment() -> "Environment":
 
 
 def _sha256(text: str) -> str:
-    """Return the hash of a script, which the page's security policy contains to allow this script."""
+    """Return the hash of a script. A page's security policy allows the script by listing this hash."""
     return base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()

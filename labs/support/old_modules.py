@@ -26,4 +26,4 @@ RENAMED = {
     "labs.mistakes": {"Kind": "MistakeKind"},
     "labs.storm": {"Blow": "Fault"},
 }
-"""The names that have changed inside these modules."""
+"""For each old module, the names in it that have changed: the new name by the old one."""

@@ -35,8 +35,8 @@ def packages_folder() -> Path:
 def python_path() -> str:
     """Return a PYTHONPATH with which a new Python process finds our packages where this process has found them.
 
-    If they are installed, the checkout stays out of it. Staff may have put submissions there, and Python imports some
-    names just to see whether they exist.
+    The checkout is only included if it is in this process's `sys.path`. Including it without need is a risk: staff may
+    have put submissions there, and Python tries to import some modules just to see whether they exist.
     """
     entries = []
     if packages_folder().resolve() in (Path(folder).resolve() for folder in sys.path):
@@ -54,7 +54,7 @@ def lab_folders() -> list[Path]:
 
 
 def editions() -> dict[Path, str]:
-    """Return the name of each edition, by its `course.toml`."""
+    """Return the name of each edition, by the path of its `course.toml`."""
     names = {}
     for folder in lab_folders():
         for file in folder.glob("course.toml"):

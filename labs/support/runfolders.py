@@ -20,7 +20,10 @@ MOST_BYTES: Final = 200 * 10**6
 ALWAYS_KEPT: Final = 2
 """This many of the newest runs keep their folders, however large they are."""
 MARKER: Final = ".made-by-lab"
-"""This file marks run folders that the user did not choose. Only these may be deleted. A run locks its file."""
+"""A file with this name marks a run folder that the user did not choose. Only such folders may be deleted.
+
+While a run is in progress, it holds a lock on its marker file, so that its folder is not deleted.
+"""
 
 _locked: list[IO[bytes]] = []
 """The open marker files of this process's runs. The system unlocks them when the process ends, even if it is killed."""
@@ -85,7 +88,7 @@ def prune(folder: Path) -> None:
 
 
 def _size(run: Path, marker: IO[bytes]) -> int:
-    """Return the bytes of a finished run. They are counted only once, and then written into its marker."""
+    """Return the size of a finished run's folder in bytes. It is computed once, and then saved in the marker file."""
     if (noted := marker.read()).isdigit():
         return int(noted)
     size = 0
@@ -105,6 +108,7 @@ class RunLock:
     def taken(self, alone: bool = False) -> Iterator[None]:
         """Wait until this test may run, and hold the lock. If `alone` is true, no other test runs at the same time."""
         self._folder.mkdir(parents=True, exist_ok=True)
+        # A test holds the lock `room` while it runs. It holds the lock `gate` only while it waits for `room`.
         with (self._folder / ".gate").open("wb") as gate, (self._folder / ".room").open("wb") as room:
             fcntl.flock(gate, fcntl.LOCK_EX)  # a test that waits to run alone keeps this lock, so no other can start
             fcntl.flock(room, fcntl.LOCK_EX if alone else fcntl.LOCK_SH)

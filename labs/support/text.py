@@ -106,7 +106,7 @@ def contrast(actual: object, expected: object) -> tuple[str, str]:
 
 
 def differing_parts(actual: object, expected: object) -> list[str]:
-    """Return the parts of two strings that `contrast` shows. Other values have none."""
+    """Return the part of each value that `contrast` shows. A value that is not a string is left out."""
     start = _start_of_contrast(actual, expected)
     return [value[start : start + SHOWN] for value in (actual, expected) if isinstance(value, str)]
 

@@ -52,10 +52,10 @@ class Bench:
     def run(self, test: Test, within: float = 60.0, record: bool | None = False, **more: Any) -> WorldReport:
         """Run a test. `more` are options of `lab test`."""
         item = GradedItem("test_x", Path(__file__), test, GradingInfo("x", "A", 1, within), TOY, "test_x")  # type: ignore[arg-type]
-        turns = RunLock(self.folder)
+        run_lock = RunLock(self.folder)
         asked_for = options.TestOptions(course=inherited_course(), submission=HERE, record=record, **more)
         launcher = Distrusting(inherited_course(), "verdicts") if asked_for.sandbox else None
-        runner = Runner("verdicts", asked_for, turns=turns, launcher=launcher)
+        runner = Runner("verdicts", asked_for, run_lock=run_lock, launcher=launcher)
         try:
             return runner.run(item, "process", [1], self.folder / "test_x")
         finally:

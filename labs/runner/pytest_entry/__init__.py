@@ -1,8 +1,8 @@
 """Load the plugin for graded tests, but only if pytest is about to collect one.
 
 Pytest imports this module in every project that shares an environment with the labs. Such a project may have its own
-`common`, `labs` or `--seed`. So this module adds no options, imports nothing of ours, and is installed under a name of
-its own (see setup.cfg).
+`common`, `labs` or `--seed`. So this module adds no options, imports nothing of ours, and is installed outside of the
+package `labs` (see setup.cfg).
 
 The plugin's options must exist before pytest imports any test, so graded tests are recognised by their text. If yours
 are not recognised, run pytest with `-p labs.runner.pytest_plugin`.
@@ -42,8 +42,8 @@ def _targets(config: pytest.Config, parser: pytest.Parser, args: list[str]) -> l
     options = {word for word in unknown if word.startswith("-")}
     words = [word for word in (*known.file_or_dir, *unknown) if word not in options]
     # A word after an unknown option may be its value, as in `--submission mine`.
-    values = {word for before, word in pairwise(args) if before in options and "=" not in before}
-    if values.issuperset(words):  # perhaps no word is a path, so add the places where pytest looks by default
+    possible_values = {word for before, word in pairwise(args) if before in options and "=" not in before}
+    if possible_values.issuperset(words):  # perhaps no word is a path, so add the places where pytest looks by default
         patterns = config.getini("testpaths") if config.invocation_params.dir == config.rootpath else []
         test_paths = [path for pattern in patterns for path in glob.glob(pattern, recursive=True)]
         words += test_paths or ["."]
