@@ -1,4 +1,4 @@
-"""The real world: each server is a process, and the links between servers are files that name a TCP port.
+"""Runs each server as a real process. The links between servers are files that name a TCP port.
 
 * `launcher`: The interface through which the runner starts servers, plain or confined.
 * `process_cluster`: The cluster of a graded test, made of processes.
@@ -29,6 +29,8 @@ How it works, and why:
 * A tap answers a lost request with an error, so the caller learns at once that no reply will come. The tap does not
   close the connection, because other calls use it, too.
 * A submission can be written in any language. Then the keeper starts a command instead of importing a package; see
-  `docs/students/process-contract.md`. The harness asks such a server for a snapshot only if it offers that, as the Go
-  kit does. Other programs may use the signal for something else. For example, Node.js starts its debugger.
+  `docs/students/process-contract.md`.
+* The harness asks a server for a snapshot by sending it the signal SIGUSR1. A server that was started by a command gets
+  this signal only if it offers snapshots, as the Go kit does. Other programs may use SIGUSR1 for something else. For
+  example, Node.js starts its debugger.
 """

@@ -9,8 +9,8 @@ make the loop wait on an idle machine, for example by keeping its own folder loc
 In these labs, a server that is silent for half a second is considered dead. The limit for the delay,
 `MOST_LAG`, is well below that. Correct solutions tolerate shorter delays, so on a machine that is only a little busy,
 failures still count. But if every delay is long, each message is slow, and a correct solution can miss a time limit
-that it keeps easily on a calm machine. So the average has a limit, too. `crowding` delays the start of tests, so
-that tests which run side by side seldom reach this limit.
+that it keeps easily on a calm machine. So the average delay has a limit, too. The module `crowding` postpones the start
+of tests, so that tests which run side by side seldom reach this limit.
 
 Linux also reports "steal": processor time that the hypervisor gave to other virtual machines. If too much time is
 stolen, the machine counts as busy, too. The same holds if tasks wait for the disk most of the time: then servers can be
@@ -41,17 +41,20 @@ TICK: Final = 0.05
 WINDOW: Final = 1.0
 """The steal and the pressure are averages over this many seconds."""
 STEPS: Final = 4
-"""A new window begins this many times in each `WINDOW`, so that the end of a window cannot cut a delay in two."""
+"""The windows overlap: a new one begins this many times in each `WINDOW`.
+
+Without the overlap, a short busy period could be split between two windows, and neither would show all of it.
+"""
 MOST_LAG: Final = 0.15
 """The longest acceptable delay, in seconds."""
 MOST_MEAN_LAG: Final = 0.01
 """The highest acceptable average of the delays before a failure, in seconds.
 
-One of our slow but correct solutions begins to fail at about twice as much. This limit holds only on Linux, because
-macOS may wake a thread that late to save energy.
+One of our slow but correct solutions begins to fail at about twice this average. The limit holds only on Linux, because
+macOS may wake a thread this late on purpose, to save energy.
 """
 MEAN_TICKS: Final = 200
-"""The delays are averaged over this many measurements, about ten seconds. The time before a test counts as calm."""
+"""The delays are averaged over this many measurements, about ten seconds. In a shorter test, the missing ones are 0."""
 MOST_STEAL: Final = 0.2
 """The highest acceptable share of processor time that other virtual machines take, measured over one second."""
 MOST_STALL: Final = 0.5
@@ -59,13 +62,14 @@ MOST_STALL: Final = 0.5
 MOST_OWN: Final = 0.7
 """If the test's own servers used more than this share of the processors during a delay, they caused the delay.
 
-The processor time of the harness itself is left out. A server can make it work, for example with a long reply.
+The share refers to the processor time that the harness has left over, because a server can also keep the harness busy,
+for example with a long reply.
 """
 MOST_WORK: Final = 0.05
 """A delay does not count if the harness itself used more processor time than this meanwhile, in seconds.
 
 A server can give the harness so much work that its threads have to wait for each other. A busy machine also causes
-delays at times when the harness has little to do, so it is still noticed.
+delays at times when the harness has little to do, so we still notice a busy machine.
 """
 MOST_TRAFFIC: Final = 8 * 2**20
 """If the test's own servers read and wrote more than this many bytes on the disk, they kept the disk busy themselves.
@@ -80,7 +84,7 @@ A server that reads small pieces waits for each of them. So it needs only few by
 MOST_BUFFERED: Final = 128 * 2**20
 """If more bytes than this wait in the test's own connections, a lack of memory for TCP excuses no failure."""
 PORTS: Final = 20
-"""Before a test, the harness tries this many ports. Other tests cannot use them meanwhile."""
+"""Before a test, the harness checks that it can get this many free ports. Other tests cannot use them meanwhile."""
 MOST_OCCUPIED: Final = 0.75
 """A test does not start while more than this share of the ports is occupied. Other tests need the rest, too."""
 CONNECT_WITHIN: Final = 1.0
@@ -153,8 +157,8 @@ class BusynessMeter:
         """The highest values so far.
 
         `lag` and `own_lag` are delays of the harness, in seconds. Other programs caused `lag`, and the test's own
-        servers caused `own_lag`. The others are shares of the time, from 0 (never) to 1 (always). They come from the
-        fields `stolen`, `pressed` and `stalled` of `Counters`.
+        servers caused `own_lag`. `steal`, `pressure` and `stall` are shares of the time, from 0 (never) to 1 (always).
+        They come from the fields `stolen`, `pressed` and `stalled` of `Counters`.
         """
         self._lags = deque[float](maxlen=MEAN_TICKS)
         """The latest delays. A delay counts as 0 if the test's servers or the harness itself caused it."""
@@ -180,7 +184,8 @@ class BusynessMeter:
         self._thread.join()
 
     def _watch(self) -> None:
-        counters = deque([read_counters()], maxlen=STEPS)
+        """Take measurements until `stop` is called. The meter's thread runs this."""
+        counters = deque([read_counters()], maxlen=STEPS)  # the readings of the latest window, the oldest first
         server_time = self.used()
         while not self._stopped.is_set():
             server_time = self._tick(server_time)
@@ -205,6 +210,7 @@ class BusynessMeter:
         return server_time
 
     def _check_tcp_memory(self) -> None:
+        """Record if Linux has too little memory for TCP, and how much of it the test's own connections then hold."""
         if not has_tcp_memory():
             self._had_tcp_memory = False
             if self._has_own_network and self._buffered <= MOST_BUFFERED:
@@ -216,7 +222,8 @@ class BusynessMeter:
         The other arguments are the processor time that the harness and the test's own servers used meanwhile.
         """
         lag = took - TICK
-        if server_time > MOST_OWN * (cores() * took - harness_time):
+        available_time = cores() * took - harness_time
+        if server_time > MOST_OWN * available_time:
             self.own_lag = max(self.own_lag, lag)
             lag = 0.0
         elif harness_time > MOST_WORK:
@@ -229,7 +236,8 @@ class BusynessMeter:
         seconds = now.clock - before.clock
         self.steal = max(self.steal, (now.stolen - before.stolen) / seconds / (os.cpu_count() or 1))
         self.pressure = max(self.pressure, min(1.0, (now.pressed - before.pressed) / seconds))
-        # Threads that wait for each other at a page of memory also count as stalled, but they leave the disks idle.
+        # Linux also counts threads as stalled if they wait for each other at a page of memory. The disks are idle then.
+        # So count no more time than the disks have really worked.
         stalled = min(now.stalled - before.stalled, now.disks - before.disks)
         self.stall = max(self.stall, min(1.0, stalled / seconds))
 
@@ -307,7 +315,7 @@ def has_free_ports() -> bool:
 
 
 def _occupied_ports() -> float:
-    """Return the share of the ports for new sockets that other sockets occupy, or 0 if it is unknown."""
+    """Linux gives new sockets their ports from a fixed range. Return the share of it that is in use, 0 if unknown."""
     with contextlib.suppress(OSError):
         first, last = map(int, _read("/proc/sys/net/ipv4/ip_local_port_range").split())
         occupied = {entry.port for entry in tcp_table.read() if first <= entry.port <= last}
@@ -347,7 +355,7 @@ def read_counters() -> Counters:
     stolen = 0.0
     with contextlib.suppress(OSError, IndexError, ValueError):
         stolen = int(_field(_read("/proc/stat"), STEAL_FIELD)) / os.sysconf("SC_CLK_TCK")
-    return Counters(time.monotonic(), stolen, _pressure("cpu"), _pressure("io"), _disks())
+    return Counters(time.monotonic(), stolen, _pressure("cpu"), _pressure("io"), _busy_seconds_of_disks())
 
 
 def memory_kills() -> int:
@@ -358,7 +366,7 @@ def memory_kills() -> int:
     return 0
 
 
-def _disks() -> float:
+def _busy_seconds_of_disks() -> float:
     """Return for how many seconds the disks had requests to work on, all together."""
     with contextlib.suppress(OSError, IndexError, ValueError):
         disks = _read("/proc/diskstats").splitlines()
@@ -377,7 +385,7 @@ def _pressure(resource: str) -> float:
 
 
 def _field(text: bytes, index: int) -> bytes:
-    """Return the word with this index. Raises `IndexError`."""
+    """Split `text` at white space, and return the word with this index. Raises `IndexError`."""
     return text.split(maxsplit=index + 1)[index]
 
 

@@ -46,7 +46,7 @@ class ClusterLogs:
         self._followers[name] = logs.Follower(self.files[name], name)
 
     def follow(self, name: str) -> None:
-        """Record the new lines of a server's log."""
+        """Copy the new lines of a server's log to the trace, if the run is recorded."""
         recorder, now = self._cluster.recorder, self._cluster.now()
         if recorder is not None:
             for line in self._followers[name].lines():
@@ -56,7 +56,7 @@ class ClusterLogs:
                 recorder.add(Event(written_at, "log", name, text=cut_text(line.text, BODY_CHARACTERS)))
 
     async def look(self) -> None:
-        """Record the new lines of all logs, and shorten those that have become too long."""
+        """Copy the new lines of all logs to the trace, and shorten the logs that have become too long."""
         began = self._cluster.now()
         for name, file in list(self.files.items()):
             self.follow(name)
@@ -67,11 +67,14 @@ class ClusterLogs:
             self._cluster.recorder.flush(began)
 
     def mark(self, name: str, event: str) -> "asyncio.Future[None]":
-        """Write a line to a server's log. If the server is running, do not wait for the result."""
+        """Write a line about an event, such as "killed", to a server's log.
+
+        Await the returned future only if the server is not running, because a running server can keep its log locked.
+        """
         return self.change(name, partial(logs.append, text=f"--- {self._cluster.now():.3f} s: {event}\n"))
 
     def change(self, name: str, change: Callable[[Path], R]) -> "asyncio.Future[R]":
-        """Call `change` with a server's log. The writer thread does this, after all earlier changes."""
+        """Call `change` with the path of a server's log. The writer thread does this, after all earlier changes."""
         return asyncio.get_running_loop().run_in_executor(self._writer, change, self.files[name])
 
     def tail(self, name: str) -> str:

@@ -23,9 +23,9 @@ TASKS_FIELD: Final = 3
 MOST_RUNNABLE: Final = 2
 """The machine is crowded if more tasks than this are ready to run, for each processor."""
 ALL_BUSY: Final = 90
-"""It is not crowded if the processors are busy for a smaller percentage of the time.
+"""The machine counts as crowded only if the processors are also busy for at least this percentage of the time.
 
-A container may see only its own processors, but the tasks of the whole machine.
+The number of tasks alone can mislead: a container may see only its own processors, but the tasks of the whole machine.
 """
 LOOKS: Final = 5
 """The runnable tasks are counted this many times, and the average decides."""

@@ -37,12 +37,13 @@ class DiskConnection(PacedChannel, Served):
     """A connection from a server to its disk. All connections to one disk share a limit of unanswered requests."""
 
     def frame_received(self, frame: RequestFrame | ResponseFrame) -> None:
-        if len(self._host.tasks) > 2 * MAX_RUNNING:  # a single connection is slowed down long before this
+        # A single connection is slowed down long before it reaches this limit.
+        if len(self._host.tasks) > 2 * MAX_RUNNING:
             raise Malformed("too many requests are waiting")
         super().frame_received(frame)
 
     def malformed(self, reason: str) -> None:
-        """Print nothing, because a server could fill the harness's output in this way."""
+        """Do not print a malformed message's reason, because a server could fill the harness's output with them."""
 
 
 class DiskServer:
@@ -96,7 +97,10 @@ class DiskServer:
 
 
 def _valid(name: str) -> str:
-    """Check a file's name before the request waits. Waiting requests with huge names would fill our memory."""
+    """Return a file's name, or raise `BadRequest` if it is invalid.
+
+    Call this before a request waits for its turn. Waiting requests with huge names would fill our memory.
+    """
     try:
         return links.check_name(name)
     except ValueError as error:

@@ -20,7 +20,10 @@ class TamperedFile(AssertionError):
 
 
 def read(path: Path, most: int) -> bytes:
-    """Return up to `most` bytes of a regular file. Raises `FileNotFoundError`, or `ValueError` for anything else."""
+    """Return up to `most` bytes of a regular file.
+
+    Raises `FileNotFoundError` if nothing is at `path`, and `ValueError` if it cannot be opened as a regular file.
+    """
     try:
         descriptor = os.open(path, os.O_RDONLY | _SAFE_FLAGS)
     except FileNotFoundError:
@@ -42,7 +45,10 @@ def is_missing(path: Path) -> bool:
 
 
 def write(path: Path, text: str) -> None:
-    """Replace whatever is at `path` by a new file with this text. Raises `TamperedFile`, unless the disk is full."""
+    """Replace whatever is at `path` by a new file with this text.
+
+    Raises `OSError` if the disk is full, and `TamperedFile` if the file cannot be written for another reason.
+    """
     draft = f".{secrets.token_hex(8)}"
     folder = os.open(path.parent, os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:

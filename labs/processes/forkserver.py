@@ -77,9 +77,11 @@ class ForkServer:
         self._awaited: dict[int, list[int]] = {}
         """The servers that were killed for each unanswered command, by the command's id.
 
-        We do not wait for them. One server can keep another one from ending, and meanwhile we could pause nobody.
+        A command is answered when all its servers have ended. The keeper must not block until then: one server can keep
+        another one from ending, and a blocked keeper could not pause servers, as it has to in the sandbox.
         """
         self._received = b""
+        # Python writes the number of each signal to this pipe. So one `select` can wait for signals and for commands.
         self._signals, self._wakeup = os.pipe()
         for end in (self._signals, self._wakeup):
             os.set_blocking(end, False)
@@ -96,7 +98,7 @@ class ForkServer:
         """
         try:
             gc.collect()
-            gc.freeze()  # otherwise, garbage collection in a server would copy these shared pages
+            gc.freeze()  # otherwise, garbage collection in a server would copy the memory that it shares with us
             self.send(ready=True, shapes=msgspec.to_builtins(shapes))
             while self._handle_events():
                 pass
@@ -177,7 +179,7 @@ class ForkServer:
         self._awaited[command["id"]] = victims
 
     def _start(self, command: dict[str, Any]) -> tuple[int, int | None]:
-        """Start a server. Return its process id and its `ServerProcess.listener`."""
+        """Start a server. Return its process id, and its `ServerProcess.listener`, which only the sandbox has."""
         pid = os.fork()
         if pid == 0:
             self._become_server(command)
@@ -229,12 +231,12 @@ class ForkServer:
             os._exit(status & EXIT_STATUS_MASK)
 
     def _load(self, command: dict[str, Any]) -> None:
-        """Load the server's code. A program replaces this process, and a package is imported already."""
+        """If the server is a program, replace this process by it. A Python package is imported already."""
         if "argv" in command:
             execute(command["argv"], command["folder"])
 
     def _reap(self) -> None:
-        """Kill the processes that servers have left behind when they ended. Then report these servers."""
+        """Find the servers that have ended, kill the processes that they left behind, and then tell the harness."""
         ended = []
         with contextlib.suppress(ChildProcessError):
             while True:
@@ -267,7 +269,10 @@ def execute(argv: list[str], folder: str) -> NoReturn:
 
 
 class OwnPackages:
-    """An import hook that looks for some packages only in the submission, so that it cannot use ours instead."""
+    """An import hook that looks for some packages only in the submission's folders.
+
+    So if the submission lacks one of these packages, it cannot import the reference solution's package instead.
+    """
 
     def __init__(self, packages: Collection[str], folders: list[str]) -> None:
         self._packages = packages

@@ -16,14 +16,14 @@ MAX_REPLY: Final = 16 * 1024 * 1024
 MAX_REPLIES: Final = 256 * 1024 * 1024
 """The maximum length of all replies to the harness during a test. No graded test needs more than 190 MB."""
 BYTES_PER_ELEMENT: Final = 64
-"""Each element of a list or a map in a reply counts as this many more bytes, because it needs them when decoded."""
+"""A decoded reply needs more memory than its bytes. So each element of a list or a map adds this much to its length."""
 
 
 class HarnessClient(PacedChannel, Client):
     """The harness's own connection to a server. It limits how many bytes the server may send."""
 
     def __init__(self, endpoint: links.Endpoint, is_right: Callable[[], bool], count: Callable[[int], bool]) -> None:
-        """`is_right` says whether the server itself listens at this address.
+        """`is_right` says whether the expected server listens at `endpoint`, and not another process.
 
         `count` is called with the length of each piece of a reply. It returns True if the replies in this test are too
         long in total.

@@ -18,7 +18,8 @@ T = TypeVar("T")
 def held_back() -> Iterator[None]:
     """Postpone Ctrl-C until the end of this `with` block.
 
-    A child process that starts here inherits this. So Python prints no traceback if Ctrl-C comes during its start.
+    A child process that is started in the block also has Ctrl-C postponed. So the child prints no traceback if Ctrl-C
+    comes while Python is starting.
     """
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
     try:
@@ -30,8 +31,9 @@ def held_back() -> Iterator[None]:
 def hide_errors_of_abandoned_generators() -> None:
     """From now on, print no traceback if the cleanup of an abandoned generator fails. Call this when a process ends.
 
-    Ctrl-C can come anywhere, even between a `with` block and its cleanup. If a generator has this cleanup, Python runs
-    it only when it collects the generator. Pytest has many such generators, and they fail once pytest has ended.
+    Ctrl-C can come anywhere, even between a `with` block and its cleanup. If the cleanup is a part of a generator, it
+    then runs only when the generator is garbage collected. Pytest has many such generators, and their cleanup fails if
+    pytest has already ended.
     """
     show = sys.unraisablehook
 
@@ -53,12 +55,12 @@ def run(main: Coroutine[Any, Any, T]) -> T:
     connection if its callback raises an exception, and then continues. If the coroutine does not end, a second signal
     raises `KeyboardInterrupt` at once.
     """
-    arrived: list[int] = []
+    received_signals: list[int] = []
     task: asyncio.Task[T] | None = None
 
     def interrupt(number: int, frame: FrameType | None) -> None:
-        arrived.append(number)
-        if len(arrived) > 1:
+        received_signals.append(number)
+        if len(received_signals) > 1:
             raise KeyboardInterrupt
         if task is not None and not task.done():
             task.get_loop().call_soon_threadsafe(task.cancel)  # call_soon would not wake a sleeping loop
@@ -66,7 +68,7 @@ def run(main: Coroutine[Any, Any, T]) -> T:
     async def cancellable() -> T:
         nonlocal task
         task = asyncio.current_task()
-        if arrived and task is not None:
+        if received_signals and task is not None:
             task.cancel()
         return await main
 
@@ -78,5 +80,5 @@ def run(main: Coroutine[Any, Any, T]) -> T:
             with asyncio.Runner(loop_factory=new_event_loop) as runner:
                 return runner.run(cancellable())
     finally:
-        if arrived:
-            signal.raise_signal(arrived[0])
+        if received_signals:
+            signal.raise_signal(received_signals[0])

@@ -4,7 +4,7 @@ import math
 from collections.abc import Sequence
 from pathlib import Path
 
-from labs.building import Announce, built
+from labs.building import Announce, announce_nothing, built
 from labs.course import Course, given
 from labs.course.submission import SubmissionCommand, lent_labs
 from labs.processes.busyness import BusynessMeter
@@ -16,18 +16,18 @@ class Launcher:
     """Starts servers as plain processes, with all rights of the user."""
 
     cluster: type[ProcessCluster] = ProcessCluster
-    """Makes the cluster for a test, with one of `keepers`."""
+    """The class of each test's cluster. A cluster starts its servers through one of `self.keepers`."""
     most_kept = math.inf
-    """A process keeps this many bytes of its tests' logs, traces and histories. It deletes further ones."""
+    """Each process that runs tests keeps this many bytes of their logs, traces and histories, and deletes the rest."""
     shares_ports = False
-    """Whether other submissions use the same ports. An earlier one could have occupied all of them."""
+    """Whether other submissions use the same ports. An earlier submission could have occupied all ports."""
     shares_disk = True
     """Whether the folders of the servers are on a disk that other programs can fill."""
     is_trusted = True
     """Whether the servers are the user's own, and so do not try to disturb the harness."""
 
     def __init__(self, course: Course, run: str, lends: tuple[str, ...] | None = None) -> None:
-        """`lends` are the labs whose reference solutions a submission may build on. None means all."""
+        """`run` is the run's id. `lends` are the labs whose reference solutions a submission may use, None for all."""
 
         def starter(
             package: str, run: str, folders: Sequence[Path], command: SubmissionCommand | None
@@ -50,7 +50,11 @@ class Launcher:
         """Before a test is repeated, wait for resources that another submission may still hold."""
 
     def build(
-        self, command: SubmissionCommand, builds: Path | None = None, race: bool = False, announce: Announce = str
+        self,
+        command: SubmissionCommand,
+        builds: Path | None = None,
+        race: bool = False,
+        announce: Announce = announce_nothing,
     ) -> SubmissionCommand:
         """Build a submission, as `labs.building.built` describes."""
         return built(command, builds, race, announce)

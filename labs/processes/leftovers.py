@@ -18,7 +18,7 @@ from labs.support.text import counted
 KEEPERS: Final = frozenset({"labs.processes.forkserver", "labs.sandbox.confined_forkserver"})
 """The modules that a keeper can run."""
 FIRST_HIGH_ID: Final = 0x60000000
-"""The ids of users and groups from here on are not used on any machine."""
+"""The first id for the users and groups that the sandbox gives to servers. No machine uses ids that are this high."""
 FIRST_LOW_ID: Final = 20_000
 """The first id to use in containers that have only 65,536 ids."""
 HIGH_IDS: Final = 0x60000000
@@ -97,9 +97,9 @@ def belonging(run: str) -> Iterator[psutil.Process]:
 def kill_orphans(run: str, servers: Collection[int], keepers: Collection[int]) -> None:
     """Kill the processes that this process inherited from a dead keeper, and wait for them.
 
-    These are the dead keeper's `servers` and the processes that they had started. The other `keepers` are not killed.
-    The function needs the process ids of the servers. It cannot recognize them by their environment, because the
-    environment of a dead process cannot be read.
+    These are the dead keeper's servers and the processes that they had started. `keepers` are the process ids of the
+    living keepers, which are not killed. `servers` are the process ids of the dead keeper's servers. We cannot
+    recognize these by `LAB_RUN`, because some may be dead, too, and the environment of a dead process cannot be read.
     """
 
     def is_orphan(pid: int) -> bool:
@@ -109,7 +109,7 @@ def kill_orphans(run: str, servers: Collection[int], keepers: Collection[int]) -
 
 
 def kill_servers(harness: int) -> None:
-    """Kill the servers of another process of the harness. Its keepers stay, because they have to delete files."""
+    """Kill all servers below the harness process with this id. Their keepers stay, because they must delete files."""
     for child in system.children(harness):
         with contextlib.suppress(psutil.Error):  # it has just ended
             is_keeper = any(word in KEEPERS for word in psutil.Process(child).cmdline())
@@ -138,7 +138,7 @@ def group_of(run: str) -> int:
 
 
 def free_ids() -> tuple[int, int]:
-    """Return the first free id, and the number of free ids."""
+    """Return the range of ids for the sandbox's users and groups: the first id, and the number of ids."""
     uid_map = Path("/proc/self/uid_map")
     ranges = uid_map.read_text().splitlines() if uid_map.exists() else []
     for line in ranges:

@@ -14,8 +14,7 @@ KEPT_END: Final = 64 * 1024
 MOST_KEPT: Final = KEPT_START + KEPT_END
 """The maximum length of a submission's log after the test, so that all logs together do not fill the disk."""
 MOST_AT_ONCE: Final = 64 * 1024
-"""The maximum number of new bytes of a log that are added to the trace at a time. If there are more, only the last are
-added."""
+"""At most this many new bytes of a log are read at a time. If more are new, the older ones are skipped."""
 HALF_A_DAY: Final = timedelta(hours=12)
 
 _MARK: Final = re.compile(r"--- \d+\.\d{3} s: (start as|killed|paused|resumed)")
@@ -93,7 +92,7 @@ def append(log: Path, text: str) -> None:
 
 
 def ending(log: Path, most: int) -> str:
-    """Return at most the last `most` bytes. A server can make its log as long as it likes, even without writing."""
+    """Return the end of a log, at most `most` bytes. The whole log may be huge: a server can make it a sparse file."""
     with log.open("rb") as file:
         size = file.seek(0, os.SEEK_END)
         file.seek(max(0, size - most))

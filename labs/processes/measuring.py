@@ -15,7 +15,7 @@ FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY)}|Threads|Uid):\s*(\d+)".encode
 CPUCLOCK_SCHED: Final = 2
 """The kind of clock that counts the exact processor time."""
 CLOCK_KIND_BITS: Final = 3
-"""The id of a process's clock has its kind in this many low bits, and the inverted process id in the others."""
+"""In the id of a process's clock, this many low bits hold the kind of clock. The others hold the inverted pid."""
 
 
 def memory_of(process: int) -> int | None:
@@ -43,8 +43,8 @@ class Processors:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._used: dict[int, float] = {}
-        """The processor time of each running process."""
-        self._ended = 0.0
+        """The processor time of each running process, by process id."""
+        self._used_by_ended = 0.0
         """The processor time of all processes that have ended."""
 
     def seconds(self) -> float:
@@ -54,8 +54,8 @@ class Processors:
                 try:
                     self._used[process] = time.clock_gettime(clock_of(process))
                 except OSError:
-                    self._ended += self._used.pop(process)
-            return self._ended + sum(self._used.values())
+                    self._used_by_ended += self._used.pop(process)
+            return self._used_by_ended + sum(self._used.values())
 
     def add(self, processes: Iterable[int]) -> None:
         """Measure these processes from now on, too."""

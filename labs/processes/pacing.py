@@ -16,7 +16,7 @@ from common.tcp import Channel
 PIECE: Final = 4096
 """A connection handles this many bytes in one turn."""
 LARGE_PIECE: Final = 16 * PIECE
-"""Inside a long message, a turn grows to this many bytes, because they need only be copied."""
+"""In the middle of a long message, one turn may handle up to this many bytes, because they only have to be copied."""
 BUDGET: Final = 0.01
 """Seconds of processor time for all connections together, in one iteration of the event loop."""
 LARGE_BLOCK: Final = 31 * 2**20
@@ -55,7 +55,7 @@ class _Pacer:
         self._loop = loop
         self._waiting: deque[PacedChannel] = deque()
         self._budget_left: float | None = None
-        """The rest of the budget, or None if no connection has had a turn in this iteration."""
+        """The seconds that are left of `BUDGET`, or None if no connection has had a turn in this iteration."""
         _reuse_large_buffers()
 
     def add(self, channel: PacedChannel) -> None:
@@ -86,8 +86,8 @@ def _reuse_large_buffers() -> None:
     At first, glibc returns each large buffer to the system, and then pays a page fault for every 4 KiB of the next one.
     Once it has freed a block of some size, it keeps up to twice as much. See M_MMAP_THRESHOLD in mallopt(3).
     """
-    bytes(LARGE_BLOCK)  # never touched, so it uses no memory
+    bytes(LARGE_BLOCK)  # allocates a block and frees it at once; it is never touched, so it uses no memory
 
 
 _pacer = lru_cache(maxsize=1)(_Pacer)
-"""Returns the pacer of an event loop. A process runs one loop after the other."""
+"""`_pacer(loop)` returns the pacer of this event loop. One cached pacer is enough: only one loop runs at a time."""

@@ -92,7 +92,7 @@ class ProcessCluster(Cluster):
 
     world = "process"
     _is_trusted = True
-    """Whether the servers are the user's own. Then longer logs are kept, and files that they name are read."""
+    """Whether the servers are the user's own. Then we keep longer logs, and quote the files named in snapshots."""
     _new_server: Callable[[str, dict[str, Any]], Server] = Server
 
     def __init__(
@@ -120,7 +120,7 @@ class ProcessCluster(Cluster):
         self.net = self._make_net()
         self._servers: dict[str, Server] = {}
         self._tapped: dict[tuple[str, str], Tap] = {}
-        """The taps. Those of dead servers are kept, because they have counted requests and may hold some."""
+        """The taps, by (src, dst). Those of dead servers are kept: they have counted requests, and may hold some."""
         self._began = time.monotonic()
         self.processors = Processors()
         """The processor time that the servers have used."""
@@ -129,9 +129,10 @@ class ProcessCluster(Cluster):
         self.max_replies: float = MAX_REPLIES
         """The maximum length of all replies to the harness, in bytes. `lab up` has no maximum."""
         self._received = 0
-        """The length of all replies so far."""
+        """The length of all replies to the harness so far, in bytes."""
         self._stopped: Callable[[], Exception] | None = None
-        """Makes the error for the test, if the servers were stopped, for example because one broke a rule."""
+        """None while all is well. If the servers were stopped, for example because one broke a rule, a function that
+        returns the error for the test."""
         self._check_tasks: list[asyncio.Task[None]] = []
         self._spawned: WeakSet[asyncio.Task[Any]] = WeakSet()
         """The background tasks of the test."""
@@ -170,7 +171,8 @@ class ProcessCluster(Cluster):
         """Wait until servers can be started. The first time, this copies or imports the lab, which takes a while."""
         try:
             await self._keeper.open()
-            if self.recorder is not None and not self.shapes:  # this process has imported only official messages
+            if self.recorder is not None and not self.shapes:
+                # Prefer the keeper's shapes. It also knows the solution's own messages, and we only the official ones.
                 self.shapes = self._keeper.shapes or loaded_shapes()
         except PackageNotImported:
             self.not_loaded = True
@@ -263,7 +265,7 @@ class ProcessCluster(Cluster):
         await self._launch(name)
 
     def _empty_folder(self, name: str, deaths: int) -> None:
-        """Delete all files of a dead server, and write how often it has run. Its data survives only on a disk."""
+        """Delete the files in a dead server's folder, and write there how often it has run. Only its disk survives."""
         folder = self.net / name
         remove_tree(folder)
         folder.mkdir(0o700)  # keep other servers out until the keeper gives the folder to this one
@@ -275,7 +277,8 @@ class ProcessCluster(Cluster):
         if name in self.disks:
             await self._serve_disk(name, server)
         await self._logs.mark(name, f"start as {server.role}")
-        await self.prepare()  # wait for the keeper now, so that the test cannot end between the check and the start
+        # Wait for the keeper now. If `_keeper.start` had to wait for it, the test could end after `_check_not_over`.
+        await self.prepare()
         self.record("start", name, text=server.role)
         self._check_not_over(name)
         self._link_from(name)
@@ -303,6 +306,7 @@ class ProcessCluster(Cluster):
         files.write(link, links.text(server.disk.endpoint))
 
     def _ended(self, name: str, process: ServerProcess) -> None:
+        """Called when a server's process has ended. Record a crash, unless the harness has killed the process."""
         if process.killed:
             return
         try:
@@ -310,7 +314,7 @@ class ProcessCluster(Cluster):
             self.record("crash", name, text=process.how or "")
             if self._disk_after_death(name):
                 self._bury(name, process)  # a server has to stop when its disk has failed
-        except Exception as error:  # the other servers may still have links to its port, so they must not go on
+        except Exception as error:  # stop the other servers, because they may still have links to the dead one's port
             if not self._stopped:
                 self._stopped = partial(copy.copy, error)
             self._kill_at_once()
@@ -518,7 +522,7 @@ class ProcessCluster(Cluster):
         return reply
 
     def _is_right(self, name: str) -> bool:
-        """Whether the server itself listens at its address. Only the sandbox can check this."""
+        """Whether this server listens at its address, and not another process. Only the sandbox can check this."""
         return True
 
     def _count(self, name: str, received: int) -> bool:
@@ -565,9 +569,10 @@ class ProcessCluster(Cluster):
         self._write_link(src, dst)
 
     def _target(self, src: str, dst: str) -> links.Endpoint | None:
-        """Return the address of dst or of the tap on the link. Return None if calls must fail at once.
+        """Return the address to which the link leads: that of dst, or of a tap. Return None if calls must fail at once.
 
-        A tap that the test has put on the link also counts and holds the requests to a dead server.
+        If the test has put a tap on the link, the link stays even while dst is dead. So the tap can still count and
+        hold requests.
         """
         link, tap = self.link(src, dst), self._tapped.get((src, dst))
         endpoint = self._servers[dst].endpoint if dst in self._servers else None
@@ -578,6 +583,7 @@ class ProcessCluster(Cluster):
         return endpoint
 
     def _write_link(self, src: str, dst: str) -> None:
+        """Create, replace or delete the file `net/src/dst`, so that it contains the address from `_target`."""
         path, target = self.net / src / dst, self._target(src, dst)
         if target is None:
             path.unlink(missing_ok=True)

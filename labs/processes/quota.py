@@ -20,7 +20,7 @@ HARNESS_MEMORY: Final = 100 * 2**20
 
 
 class Quota(NamedTuple):
-    """The limits of control groups, or infinity if there is none."""
+    """The limits that Linux's control groups (cgroups) set for a process. Infinity means that there is no limit."""
 
     cores: float = math.inf
     memory: float = math.inf
@@ -39,8 +39,8 @@ def memory() -> float:
 
 def tests_at_once(per_core: int) -> int:
     """Return how many tests to run at the same time, if each core can run `per_core` tests."""
-    fitting = (memory() - HARNESS_MEMORY) // TEST_MEMORY
-    return max(1, round(min(per_core * cores(), fitting)))
+    most_in_memory = (memory() - HARNESS_MEMORY) // TEST_MEMORY
+    return max(1, round(min(per_core * cores(), most_in_memory)))
 
 
 @cache
@@ -52,10 +52,10 @@ def _own_quota() -> Quota:
 
 
 def read_quota(membership: str, control_groups: Path) -> Quota:
-    """Read the quota of a process, from its /proc/self/cgroup. Versions 1 and 2 of control groups have different files.
+    """Read the quota of a process. `membership` is the text of its /proc/self/cgroup, which lists its control groups.
 
-    The limits of all groups around a group also apply to it. Inside a container, often only the container's own control
-    group is visible. Its files are then directly in `control_groups`.
+    Each group is a folder below `control_groups`, and the limits of its parent groups also apply to it. Inside a
+    container, often only the container's own group is visible. Its files are then directly in `control_groups`.
     """
     quotas = [Quota()]
     for line in membership.splitlines():

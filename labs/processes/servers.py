@@ -55,11 +55,14 @@ class ServerProcess:
         self._keeper = keeper
         self.net = net
         self.listener = listener
-        """An open file that reports some calls of a confined server (sandbox/seccomp.py). The gate closes it."""
+        """In the sandbox, the descriptor at which the server's system calls arrive if the harness has to answer them.
+
+        See sandbox/seccomp.py. The server's `Gate` (sandbox/gate.py) closes this descriptor.
+        """
         self.how: str | None = None
         """How the process ended, such as "signal SIGKILL". None while it runs."""
         self.code: int | None = None
-        """The exit code behind `how`: its own, or its keeper's if that ended first. Negative for a signal."""
+        """The exit code of the process, or of its keeper if the keeper ended first. Negative for a signal."""
         self.killed = False
         """Whether the harness killed it."""
         self.paused = False
@@ -141,21 +144,22 @@ class ServerStarter:
         self._import_limit = import_limit
         self._process: subprocess.Popen[bytes] | None = None
         self._output = ""
+        """The output of the keeper process. We read it only when the keeper has ended."""
         self._failure: PackageNotImported | NotConfined | None = None
         """Why the keeper process ended before it was ready."""
         self._loop: asyncio.AbstractEventLoop | None = None
         self._ready: asyncio.Future[None]
         self._answers: dict[int, asyncio.Future[dict[str, Any]]] = {}
-        self._numbers = itertools.count(1)
+        self._command_ids = itertools.count(1)
         self._processes: dict[int, ServerProcess] = {}
         self._received = b""
         self._unsent = bytearray()
-        """Commands that did not fit into the socket's buffer yet. On macOS, it holds only 8 KiB."""
+        """Commands that did not fit into the socket's buffer yet. On macOS, this buffer holds only 8 KiB."""
         self._descriptors: list[int] = []
         """The open files from messages that were received, but not processed yet."""
         self._is_ready = False
         self.shapes: list[Shape] = []
-        """The shapes of the solution's messages. Empty if the keeper has not imported it."""
+        """Descriptions of the solution's message types. Empty if the keeper has not imported the solution."""
 
     # --- for the cluster ---------------------------------------------------------------------------------------------
 
@@ -214,7 +218,7 @@ class ServerStarter:
             await self._ask(do="end", net=str(net))
 
     def close(self) -> None:
-        """End the keeper and all its servers. It can be opened again."""
+        """End the keeper and all its servers. A later `open` starts a new keeper."""
         if self._process is not None:
             self._shut_down("its keeper was closed")
 
@@ -278,7 +282,7 @@ class ServerStarter:
         self._loop = None
 
     def _send(self, **command: Any) -> None:
-        """Send a command without waiting. If we waited, the keeper could at the same time wait for us to read."""
+        """Send a command without blocking. Blocking could deadlock, because the keeper may be sending to us, too."""
         self._unsent += json.dumps(command).encode() + b"\n"
         self._flush()
 
@@ -336,7 +340,7 @@ class ServerStarter:
 
     def _handle_answer(self, message: dict[str, Any]) -> None:
         """Give the answer to the task that waits for it."""
-        if "pid" in message:  # create the process now, because the next message may already report its end
+        if "pid" in message:  # record the new server now, because the next message may already report its end
             listener = self._descriptors.pop(0) if "listener" in message else None
             assert self._process is not None
             process = ServerProcess(message["pid"], self._process.pid, message["net"], listener)
@@ -349,13 +353,14 @@ class ServerStarter:
             _abandon(message)
 
     async def _ask(self, **command: Any) -> dict[str, Any]:
+        """Send a command to the keeper, and return its answer. Raises `KeeperFailed`."""
         if self._process is None:
             raise KeeperFailed(f"the keeper of {self.package} has ended:\n{self._output}")
-        number = next(self._numbers)
+        command_id = next(self._command_ids)
         future: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
-        self._answers[number] = future
+        self._answers[command_id] = future
         try:
-            self._send(id=number, **command)
+            self._send(id=command_id, **command)
             async with asyncio.timeout(ANSWER_LIMIT):
                 await future
         except asyncio.CancelledError:
@@ -374,7 +379,8 @@ class ServerStarter:
             return
         self._detach()
         self._socket.close()
-        for server in system.children(process.pid):  # they may block the keeper, and nobody checks them while we wait
+        # Kill the servers first. They could block the keeper, and nobody checks their resources while we wait for it.
+        for server in system.children(process.pid):
             system.kill(server)
         try:
             process.wait(ANSWER_LIMIT)

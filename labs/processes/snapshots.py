@@ -37,7 +37,11 @@ class _RawSnapshot(Snapshot):
 async def take(
     send: Callable[[signal.Signals], None], folder: Path, log: Path, patience: float, is_trusted: bool
 ) -> Snapshot:
-    """Return a server's snapshot, or its traceback if its event loop is blocked. `send` sends it a signal."""
+    """Return a server's snapshot, or its traceback if its event loop is blocked.
+
+    `send` sends a signal to the server. After SIGUSR1, the server writes its snapshot into `folder`. After SIGUSR2, it
+    writes a traceback to `log`. The time limits for both are multiplied by `patience`.
+    """
     if raw := await _request_snapshot(send, folder, patience):
         return raw
     size_before = logs.size_of(log)
@@ -50,7 +54,8 @@ async def take(
     send(signal.SIGUSR2)
     await _wait_until(lambda: snapshot.is_whole(trace()), TRACE_WITHIN * patience)
     places = snapshot.read_trace(trace())
-    if is_trusted:  # a server could write the name of any file into its log
+    # Add the source code of each line, but only for a trusted server. Any other could name a secret file in its log.
+    if is_trusted:
         places = [place.read() for place in places]
     return Snapshot("busy", tasks=[snapshot.Task("busy", places)])
 
@@ -58,9 +63,10 @@ async def take(
 async def take_if_offered(
     send: Callable[[signal.Signals], None], folder: Path, patience: float, source: Path | None
 ) -> Snapshot:
-    """Return the snapshot of a program in another language. It is empty if the program offers none.
+    """Return the snapshot of a program in another language, or an empty snapshot if the program offers none.
 
-    The text of its lines is read from the folder `source`. Pass None for an untrusted server: it could name any file.
+    A snapshot names the files and line numbers at which the program's tasks are. The source code of these lines is read
+    from the folder `source`, and added. Pass None for an untrusted server, because it could name any file.
     """
     if files.is_missing(folder / OFFER):
         return Snapshot("running")

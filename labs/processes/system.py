@@ -35,7 +35,7 @@ def _prctl(option: int, value: int) -> None:
 
 
 def become_subreaper() -> None:
-    """Make this process the new parent of its descendants' orphans. Does nothing outside Linux."""
+    """From now on, adopt each descendant of this process whose own parent dies. Does nothing outside Linux."""
     _prctl(PR_SET_CHILD_SUBREAPER, 1)
 
 
@@ -100,12 +100,12 @@ def redirect(log: Path) -> None:
 
 
 def describe_end(code: int) -> str:
-    """Describe an exit code, for example "exit status 1" or "signal SIGKILL". Most real-time signals have no name."""
+    """Describe an exit code, for example "exit status 1" or "signal SIGKILL"."""
     if code >= 0:
         return f"exit status {code}"
     try:
         return f"signal {signal.Signals(-code).name}"
-    except ValueError:
+    except ValueError:  # most real-time signals have no name
         return f"signal {-code}"
 
 

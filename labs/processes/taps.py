@@ -69,7 +69,10 @@ class Tap:
         random: Random,
         is_right: Callable[[], bool] = lambda: True,
     ) -> None:
-        """`server` returns the address of `dst`, and `is_right` whether dst itself listens there."""
+        """`server` returns the address of `dst`, or None while it does not run.
+
+        `is_right` says whether `dst` listens at this address, and not another process.
+        """
         self.faults: Faults = NONE
         """The odds of each fault. They can be changed at any time, and apply to all requests that arrive afterwards."""
         self.counts = True
@@ -77,7 +80,7 @@ class Tap:
         self.seen = 0
         """The number of counted requests, including notifications and lost requests."""
         self.seen_bytes = 0
-        """The size of their params."""
+        """The total size of the params of the counted requests."""
         self.is_cut = False
         """Whether new requests are refused. Requests that came before, even held ones, go on and get their replies."""
         self.records = True
@@ -100,7 +103,7 @@ class Tap:
         self.slowdown: Slowdown | None = None
         self._upstream: Upstream | None = None
         self.catchers: list[Catcher] = []
-        """The test's catchers. They can catch the counted requests, and the replies to these."""
+        """The test's catchers, such as traps. They are offered each counted request and its reply, and may take it."""
         listener = socket.create_server(("127.0.0.1", 0), backlog=BACKLOG)
         self.endpoint = links.Endpoint(*listener.getsockname())
         links.publish(net / FOLDER, src, dst, self.endpoint)
@@ -124,7 +127,7 @@ class Tap:
             self._carry_out(call)
 
     def _carry_out(self, call: "TappedCall") -> None:
-        """Draw the faults for a request. Then lose it, or send each of its copies after its delay."""
+        """Choose random faults for a request. Then lose it, or send it on: maybe late, and maybe more than once."""
         call.fate = UNHARMED if self.faults == NONE else self.faults.draw(self.random)
         call.silent = self.faults.silent
         if not call.fate.copies:
@@ -133,7 +136,10 @@ class Tap:
             self.pass_on(delay, partial(self._forward, call, self._server()), partial(call.lost, "lose request"))
 
     def pass_on(self, delay: float, deliver: Callable[[], None], lose: Callable[[], None]) -> None:
-        """Deliver a message after `delay` seconds, or later during a slowdown. Lose it if the slowdown is over then."""
+        """Call `deliver` after `delay` seconds.
+
+        A slowdown of the link adds its own delay. If the slowdown ends before the message is due, call `lose` instead.
+        """
         slowdown = self.slowdown
         if slowdown is not None:
             self._loop.call_later(delay + slowdown.delay, lambda: lose() if slowdown.is_over else deliver())
@@ -143,7 +149,11 @@ class Tap:
             deliver()
 
     def _forward(self, call: "TappedCall", endpoint: links.Endpoint | None) -> None:
-        """Send a request to the process that was at `endpoint` when its delay began. It fails if that one has died."""
+        """Send a request to dst.
+
+        `endpoint` is the address that dst had when the request's delay began. If dst was dead then, or has died since,
+        the call fails.
+        """
         if endpoint is None or endpoint is not self._server():
             call.fail()
             return
@@ -210,8 +220,8 @@ class TappedCall:
         self._has_reply = False
         self._is_over = frame.msgid is None
         """Whether the caller needs no further answer. A notification never gets one."""
-        # `params` is a view of the received frame. So the whole frame stays in memory, with a second copy of the
-        # method's name.
+        # The method's name counts twice: `params` is a view of the received bytes, so these stay in memory, and they
+        # contain the name, too.
         self._size = REQUEST_OVERHEAD + 2 * sys.getsizeof(frame.method) + len(memoryview(frame.params))
         tap.waiting += self._size
 
@@ -227,7 +237,7 @@ class TappedCall:
         return is_caught(TappedMessage(tap, self, reply), tap.catchers)
 
     def copy(self) -> "TappedCall":
-        """Return the same request, for which no caller waits."""
+        """Return a duplicate of this request. The reply to the duplicate is not sent to the caller."""
         copy = TappedCall(self._tap, self._caller, self.frame)
         copy.id = self.id
         copy._is_recorded = self._is_recorded
@@ -275,7 +285,7 @@ class TappedCall:
         if self._is_over:
             return
         answer = encode((RESPONSE, self.frame.msgid, frame.error, frame.result))
-        if len(answer) > MAX_FRAME:  # the caller's message id can be longer than ours
+        if len(answer) > MAX_FRAME:  # the reply can grow, because the caller's message id may need more bytes than ours
             self.lost("lose reply")
             return
         self._is_over = True
@@ -389,7 +399,7 @@ class Upstream(TapConnections):
             return
         msgid = next(self._msgids) & MSGID_MASK
         request = encode((REQUEST, msgid, frame.method, frame.params))
-        if len(request) > MAX_FRAME:  # our message id can be longer than the caller's
+        if len(request) > MAX_FRAME:  # the request can grow: our message id may need more bytes than the caller's
             call.lost("lose request")
             return
         self._calls[msgid] = call

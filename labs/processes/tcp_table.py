@@ -1,4 +1,4 @@
-"""The kernel's table of TCP sockets. Servers in the sandbox cannot use IPv6."""
+"""The kernel's table of TCP sockets. We read only the one for IPv4, because servers in the sandbox cannot use IPv6."""
 
 import struct
 from collections.abc import Iterator
