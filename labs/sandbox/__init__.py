@@ -7,14 +7,14 @@
 * `confined_forkserver`, `confined_starter`: The keeper, which confines each server, and the harness's connection to it.
 * `confined_build`, `build_filter`: Builds a submission in a compiled language, and limits what the build can reach.
 * `toolchains`: Finds the compilers of a build, wherever they are installed.
-* `layers`, `probing`: The layers, and the trial that finds which of them this machine supports.
+* `layers`, `probing`: The sandbox's independent protections ("layers"), and the test of which ones work here.
 * `plan`: The sandbox of one run: the active layers, and the files that servers may read.
 * `cell`: What all servers of a submission share: a group of users, and a compiled copy of the code.
 * `compiled`: Compiles a submission's modules once for all its servers.
 * `confine`: Confines a new process before it runs any code of the submission.
 * `system_calls`: The system calls that servers may make.
 * `permissions`: Closes our files to other users, if no other layer protects them.
-* `gate`: Makes a server's connections for it: to its taps, its disk and itself.
+* `gate`: Opens each connection that a server asks for, but only to its own taps, to its disk and to itself.
 * `foreign`: Uses a server's socket without blocking the other threads of the harness.
 * `consumption`: Measures the servers' memory, disk space and processor time, and finds those that use too much.
 * `limits`: The limits for memory, disk space and other resources.
@@ -32,6 +32,6 @@ How it works, and why:
 * If the harness runs as root, each server runs as another user. These users must be able to read Python.
 
 We deliberately avoid some common tools. Control groups, and a network namespace for each server, are not available in
-Docker, on Gradescope, or to many ordinary users. So we would still need another solution there. Bubblewrap can only
-start a new interpreter for each server, which takes much longer than a fork.
+Docker, on Gradescope, or to many ordinary users. So we would still need another solution there. The sandbox tool
+Bubblewrap would have to start a new interpreter for each server, which takes much longer than a fork.
 """

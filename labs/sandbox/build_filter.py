@@ -1,7 +1,8 @@
 """The seccomp filter for builds.
 
-Nobody can list the system calls of all toolchains. So this filter allows every call, except those that reach something
-outside of the build which no other layer protects. Calls that are newer than this list fail as on an older kernel.
+Nobody can list the system calls of all toolchains. So this filter allows calls by default. It blocks those that could
+reach something outside of the build, unless another layer prevents that. Calls that are newer than `NEWEST_CALL` fail
+as they would on an older kernel.
 """
 
 import errno
@@ -40,13 +41,16 @@ UNSUPPORTED: Final = """
     setxattr 188 5, lsetxattr 189 6, fsetxattr 190 7, removexattr 197 14, lremovexattr 198 15, fremovexattr 199 16,
     getxattr 191 8, lgetxattr 192 9
 """
-"""Landlock does not protect the attributes of files. Programs are prepared for file systems that have none."""
+"""These calls fail as on a file system without extended attributes, because Landlock does not protect those.
+
+Programs are prepared for such file systems.
+"""
 IGNORED: Final = """
     flock 73 32, sync 162 81, syncfs 306 267, sync_file_range 277 84, chown 92 -, fchown 93 55, lchown 94 -,
     fchownat 260 54, setpriority 141 140, ioprio_set 251 30, sched_setaffinity 203 122, sched_setparam 142 118,
     sched_setscheduler 144 119, sched_setattr 314 274
 """
-"""These calls could delay others or change their files. A build gives the same result if they do nothing."""
+"""These calls do nothing, because they could delay other programs or change their files. A build does not need them."""
 SIGNALS: Final = """
     kill 62 129, tkill 200 130, tgkill 234 131, rt_sigqueueinfo 129 138, rt_tgsigqueueinfo 297 240,
     pidfd_send_signal 424 424
@@ -67,7 +71,7 @@ AS_FOR_SERVERS: Final = (
     "setrlimit",
     "prlimit64",
 )
-"""A build has the same conditions for these calls as a server. Programs are prepared for their errors."""
+"""These calls are restricted in the same way as for a server. Programs can cope with the resulting errors."""
 LOCK_COMMANDS: Final = (kernel.F_SETLK, kernel.F_SETLKW, kernel.F_OFD_SETLK, kernel.F_OFD_SETLKW)
 """The commands of `fcntl` that lock a file."""
 NOTIFY_COMMANDS: Final = (kernel.F_SETOWN, kernel.F_SETOWN_EX, kernel.F_SETLEASE, kernel.F_NOTIFY)
@@ -78,7 +82,7 @@ def program(layers: Collection[Name]) -> bytes:
     """Return the filter for a build that has these layers."""
     results = _fixed_results(layers)
     steps = seccomp.first_steps()
-    steps += [step(seccomp.JUMP_IF_GREATER, NEWEST_CALL, if_false=1), refuse(errno.ENOSYS)]
+    steps += [step(seccomp.JUMP_IF_GREATER, NEWEST_CALL, if_false=1), refuse(errno.ENOSYS)]  # refuse newer calls
     for table, result in results.items():
         steps += [for_call(number, result) for number in system_calls.parse(table).values()]
     numbers = system_calls.allowed()
@@ -89,7 +93,7 @@ def program(layers: Collection[Name]) -> bytes:
 
 
 def _fixed_results(layers: Collection[Name]) -> dict[str, bytes]:
-    """Return the tables of calls whose arguments do not matter, each with the result of its calls."""
+    """Map some of the tables above to the result that all their calls get, whatever the arguments are."""
     version = landlock.version() if "landlock" in layers else 0
     hides_others = "processes" in layers or "user" in layers
     results = {MISSING: refuse(errno.ENOSYS), UNSUPPORTED: refuse(errno.EOPNOTSUPP), IGNORED: DO_NOTHING}
@@ -101,7 +105,10 @@ def _fixed_results(layers: Collection[Name]) -> dict[str, bytes]:
 
 
 def _conditions(layers: Collection[Name]) -> dict[str, list[bytes]]:
-    """Return the steps that check the arguments of some system calls."""
+    """Return the steps that check the arguments of some system calls.
+
+    In each check, the first number is the index of the argument, from 0.
+    """
     server_checks = seccomp.conditions(process=0)
     checks = {name: server_checks[name] for name in AS_FOR_SERVERS}
     checks["clone"] = refuse_flags(0, seccomp.NEW_NAMESPACES)

@@ -61,7 +61,7 @@ class SandboxCell:
         self._copies = {folder: str(self.home / f"code-{number}") for number, folder in enumerate(folders)}
         for folder, copy in self._copies.items():
             shutil.copytree(folder, copy, symlinks=True, ignore=LEFT_OUT)  # only servers may follow the links
-        borrowed = self.home / "borrowed"
+        borrowed = self.home / "borrowed"  # for the code that the submission gets from us
         borrowed.mkdir()
         for solution in map(Path, settings.solutions):
             shutil.copytree(solution, borrowed / solution.name, ignore=LEFT_OUT)
@@ -74,15 +74,15 @@ class SandboxCell:
             subprocess.run(["chmod", "-R", "a+rX", code], check=True)
         self._root = self.home / "root"
         self._root.mkdir()
-        # Do not let the servers read all of `home`. It contains `root`. For Landlock, every file that a server can see
-        # lies below `root`, so the servers could then read every file.
+        # A server's own file system is built in the folder `root`. So for Landlock, every file that the server can see
+        # lies below `home`. If we made all of `home` readable, and not just the code, the server could read every file.
         self.settings = msgspec.structs.replace(settings, readable=[*settings.readable, *self._module_path])
         common_main.event_loop_maker()  # imports the event loop's module before the fork
         for name in PRELOADED:
             importlib.import_module(name)
 
     def copy_of(self, folder: str) -> str:
-        """Return the copy of this folder of the submission. The folder of a build needs no copy."""
+        """Return the copy of this folder of the submission. The folder of a build has no copy, and is returned."""
         return self._copies.get(folder, folder)
 
     def make_folder(self, folder: Path) -> Path:
@@ -96,17 +96,17 @@ class SandboxCell:
         return folder
 
     def start(self, folder: Path, log: Path, body: Callable[[], NoReturn]) -> Started:
-        """Start a process that can write to this folder. Raises `confine.Unconfined`."""
+        """Start a confined process that runs `body` and can write to `folder`. Raises `confine.Unconfined`."""
 
-        def with_their_modules() -> NoReturn:
-            # Only in the server: the keeper is not confined, so it must not load modules that a submission has written.
+        def with_submission_modules() -> NoReturn:
+            # Only the new process gets this module path. The keeper is not confined, so it must not import from it.
             sys.path[:0] = self._module_path
             sys.meta_path.insert(0, self._compiled)
             body()
 
         owner = folder.stat()
         user = User(owner.st_uid, owner.st_gid) if self._has_users else None
-        return confine.start(self.settings, FilesAndUser(folder, log, self._root, user), with_their_modules)
+        return confine.start(self.settings, FilesAndUser(folder, log, self._root, user), with_submission_modules)
 
     def remove(self) -> None:
         """Delete all files of the cell."""

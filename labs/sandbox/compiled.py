@@ -20,7 +20,7 @@ from labs.processes import system
 from labs.sandbox.limits import NO_CORE
 
 MOST_COMPILED: Final = 2 * 2**20
-"""Compiling in advance ends when it has written this many bytes. Small modules can give very large files."""
+"""No more modules are compiled once the results have this many bytes. Even a small module can give a huge file."""
 COMPILER_LIMITS: Final = {
     resource.RLIMIT_CPU: 10,
     resource.RLIMIT_DATA: 2**29,
@@ -34,19 +34,21 @@ class CompiledModules:
     """A finder for `sys.meta_path`. Modules that it does not know are imported in the usual way."""
 
     def __init__(self, packages: Sequence[Path]) -> None:
-        """Compile the modules in these folders, and read the results."""
+        """Compile the modules in the folders `packages`, and read the results."""
         self._specs: dict[str, ModuleSpec | None] = {}
         package_of: dict[Path, Path] = {}
         for package in packages:
             if not package.is_symlink():
-                package_of |= dict.fromkeys(package.rglob("*"), package)
-        # A link could lead to a file that is secret.
+                for file in package.rglob("*"):
+                    package_of[file] = package
+        # Skip symbolic links, because they could lead to a secret file.
         modules = [file for file in package_of if file.suffix == ".py" and not file.is_symlink()]
         if modules:
             _compile(modules)
         namesakes = Counter(_without_suffixes(file) for file in package_of)
         for file in modules:
-            if namesakes[_without_suffixes(file)] > 1:  # Python prefers the folder `x` and the library `x.so` to `x.py`
+            # If there is a folder `x` or a library `x.so` beside `x.py`, Python may prefer it. So let Python choose.
+            if namesakes[_without_suffixes(file)] > 1:
                 continue
             parts = file.relative_to(package_of[file].parent).parts
             name = ".".join(parts).removesuffix(".py").removesuffix(".__init__")
@@ -76,8 +78,8 @@ def _without_suffixes(file: Path) -> Path:
 def _compile(modules: list[Path]) -> None:
     """Write the compiled code of these modules to `__pycache__`.
 
-    A module can be made to exhaust the compiler. So this happens in another process, and errors are ignored. Servers
-    find the same errors again when they import the module.
+    A malicious module can make the compiler use up time or memory. So another process compiles, with limits. Errors are
+    ignored, because servers get the same errors again when they import the module.
     """
     compiler = os.fork()
     if compiler == 0:
@@ -85,10 +87,10 @@ def _compile(modules: list[Path]) -> None:
             system.die_with_parent(os.getppid())
             system.redirect(Path(os.devnull))  # each warning would quote a line, which can be very long
             system.lower_limits(COMPILER_LIMITS)
-            room = MOST_COMPILED
+            bytes_left = MOST_COMPILED
             for module in modules:
-                if room > 0 and module.is_file():
-                    room -= _compile_module(module)
+                if bytes_left > 0 and module.is_file():
+                    bytes_left -= _compile_module(module)
         finally:
             os._exit(0)
     os.waitpid(compiler, 0)

@@ -35,11 +35,15 @@ PROC: Final = (
     "/proc/self/statm",
     "/proc/self/status",
 )
-"""Files that programs read to learn about the machine and about themselves. The rest of /proc stays closed.
-By reading the list of mounts, a server could delay the start of all others."""
+"""Files that programs read to learn about the machine and about themselves.
+
+The rest of /proc stays closed. For example, by reading the list of mounts, a server could delay the start of others.
+"""
 PACKAGES: Final = tuple(site.getsitepackages())
-"""Python can only import a package if it can list the folder of all packages. If the harness was installed by pip, its
-own files are there, too. Servers can see their names, but cannot read them."""
+"""The folders of installed packages. Servers may list them, because otherwise Python could not import from them.
+
+If the harness was installed by pip, its own files are there, too. Servers can see their names, but cannot read them.
+"""
 ANSWER_LIMIT: Final = 10.0
 """The time limit for confining a process, in seconds. Normally it takes milliseconds."""
 MOST_DESCRIPTORS: Final = 2**20
@@ -48,7 +52,7 @@ OVERSHOOT: Final = 1.5
 """The kernel's limits for the number of processes and for the disk are our own limits times this factor. So a server
 can exceed our limit, and the harness can report it."""
 CONFINED: Final = "confined"
-"""The new process sends this word when it is confined, and after it the descriptor of its listener, if there is one."""
+"""The new process sends this word when it is confined. The number of its `Started.listener` follows, if it has one."""
 MAX_MESSAGE: Final = 60_000
 """The maximum length of an error message, in bytes."""
 GO: Final = b"go"
@@ -83,7 +87,10 @@ class Started(NamedTuple):
 
     pid: int
     listener: int | None
-    """With the layer "links", the calls of the process that we have to answer arrive here (seccomp.py). Else None."""
+    """The descriptor at which the process's system calls arrive if the harness has to answer them (seccomp.py).
+
+    None without the layer "links".
+    """
 
 
 class FilesAndUser(NamedTuple):
@@ -105,8 +112,8 @@ def start(settings: SandboxSettings, files_and_user: FilesAndUser, body: Callabl
     The child has its own session, and dies with this process. Raises `Unconfined`.
     """
     if "calls" in settings.layers and not settings.builds:
-        # Fill two caches for all children: the table of system calls, and the filter for a process with the id 1.
-        # Each server has this id if it has its own PID namespace.
+        # This call only fills two caches, which all children inherit: the table of system calls, and the filter for a
+        # process with the id 1. Each server has this id if it has its own PID namespace.
         seccomp.program("links" in settings.layers, 1)
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     keeper = os.getpid()
@@ -198,7 +205,7 @@ def _restrict_files(settings: SandboxSettings, files_and_user: FilesAndUser) -> 
     os.chdir(files_and_user.folder)
     kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)  # Landlock and seccomp need this
     with contextlib.suppress(OSError):
-        kernel.prctl(kernel.PR_SET_THP_DISABLE, 1)  # a part of a large page would keep all of it in memory
+        kernel.prctl(kernel.PR_SET_THP_DISABLE, 1)  # no huge pages: one used byte would keep all of one in memory
     if "landlock" in settings.layers:
         if has_own_tmp:  # then /proc and /tmp show nothing but the build itself
             readable = [*settings.readable, "/proc"]
@@ -235,13 +242,13 @@ def _drop_privileges(settings: SandboxSettings, user: User | None) -> None:
 
 
 def _limit(limits: Limits, user: User | None) -> None:
-    """Set the kernel's limits for this process. The kernel counts all processes of a user together."""
+    """Set the kernel's limits for this process."""
     wanted = {
         resource.RLIMIT_DATA: limits.memory,
         resource.RLIMIT_FSIZE: max(limits.disk, limits.output),
         resource.RLIMIT_NOFILE: limits.files,
         resource.RLIMIT_CORE: NO_CORE,
     }
-    if user is not None:
+    if user is not None:  # the kernel counts all processes of a user together, so this limit needs a separate user
         wanted[resource.RLIMIT_NPROC] = int(limits.processes * OVERSHOOT)
     system.lower_limits(wanted)

@@ -37,7 +37,7 @@ PROCESSOR_LIMIT: Final = 300.0
 WAIT_LIMIT: Final = 900.0
 """After this many seconds, we give up without a verdict."""
 CORES: Final = 2
-"""A build sees this many cores. Its tools start a compiler for each, and many compilers would exceed our limits."""
+"""A build sees only this many cores. Build tools start one compiler per core, and too many would exceed our limits."""
 NICENESS: Final = 10
 """A build has a lower priority, so that the tests of other submissions come first."""
 DISK_FACTOR: Final = 4
@@ -51,7 +51,7 @@ POLL: Final = 0.02
 READ_SIZE: Final = 2**16
 """At most this many bytes of output are read at once."""
 MOST_OUTPUT: Final = 2 * 2**20
-"""This many bytes are kept of the beginning of the output, and as many of its end."""
+"""Of a very long output, we keep this many bytes from its beginning, and the same number from its end."""
 _OWN_PATH: Final = os.pathsep.join(os.get_exec_path())
 
 
@@ -71,10 +71,11 @@ class BuildResult(msgspec.Struct):
     status: int = 1
     output: str = ""
     code: str = ""
-    """The folder in which it ran."""
+    """The folder in which the build ran."""
     readable: tuple[str, ...] = ()
+    """The files and folders that the built servers may read, so that they find the same libraries as the build."""
     path: str = ""
-    """Its servers get these files and this PATH, so that they find the same libraries."""
+    """The PATH of the build. The built servers get it, too."""
     problem: str = ""
     """Why the machine could not carry out the build, or ""."""
 
@@ -108,14 +109,14 @@ def _build(cell: SandboxCell, order: BuildOrder) -> BuildResult:
     code = shutil.copytree(order.source, home / "code")
     owner = home.stat()
     if order.toolchains.cache:
-        with suppress(OSError):  # the compiler makes again what is missing
+        with suppress(OSError):  # the compiler rebuilds whatever is missing in its cache
             shutil.copytree(order.toolchains.cache, home / ".cache")
     for path in home.rglob("*"):
         os.chown(path, owner.st_uid, owner.st_gid)
     _try_compiler(cell, code, order)
     status, output = _run(cell, code, through_shell(order.words))
     _seal(home)
-    # The build could replace `code` by a link to any folder, but it cannot replace `home`.
+    # Make `home` readable, not `code`. The build could replace `code` by a link to any folder, but not `home`.
     readable = (*order.toolchains.readable, str(tools), str(home))
     return BuildResult(status, output, str(code), readable, os.environ["PATH"])
 
@@ -144,12 +145,13 @@ def _set_up_path(cell: SandboxCell, toolchains: Toolchains) -> Path:
 def _copy(source: Path, target: Path) -> None:
     """Copy a file or folder, with hard links if the file system allows that."""
     target.parent.mkdir(parents=True, exist_ok=True)
-    if subprocess.call(["cp", "-alT", source, target], stderr=subprocess.DEVNULL):
+    status = subprocess.call(["cp", "-alT", source, target], stderr=subprocess.DEVNULL)
+    if status != 0:  # copy the files that could not be linked
         subprocess.call(["cp", "-anT", source, target], stderr=subprocess.DEVNULL)
 
 
 def _try_compiler(cell: SandboxCell, code: Path, order: BuildOrder) -> None:
-    """Raise `OSError` if the build's program is installed in such a way that it cannot even print its version here."""
+    """Check that the build's program works in the sandbox. Raises `OSError` if it cannot even print its version."""
     name = order.words[0]
     file = order.toolchains.programs.get(name)
     if file and not is_of_system(Path(file)):
@@ -163,7 +165,7 @@ def _try_compiler(cell: SandboxCell, code: Path, order: BuildOrder) -> None:
 
 
 def _run(cell: SandboxCell, code: Path, words: list[str]) -> tuple[int, str]:
-    """Run a confined command, and return its exit status and its output. Kill all that it has started."""
+    """Run a confined command, and return its exit status and its output. Then kill its remaining processes."""
     os.environ["PWD"] = str(code)
     tmp = code.parent / "tmp"
     tmp.mkdir()
@@ -250,8 +252,9 @@ def _disk_excess(home: Path, limits: Limits) -> str:
 
 
 def _seal(home: Path) -> None:
-    """Let the servers read the build's files, but not talk through them. This runs with the build's own rights."""
-    # Take away the right of others to write. Then delete special files, such as pipes and sockets.
+    """Let the servers read the build's files, but prevent them from using these files to talk to each other."""
+    # Take away the right of others to write. Then delete special files, such as pipes and sockets. The script runs as
+    # the build's user, so it can change no more than the build could.
     script = 'chmod -R u+w,a+rX,go-w,ug-s "$0" && find "$0" ! -type f ! -type d ! -type l -delete'
     user = group = None
     if os.geteuid() == 0:

@@ -40,7 +40,7 @@ class ConfinedServer(Server):
         self.gate: Gate | None = None
         """The gate decides which addresses the server may connect to."""
         self.linked: dict[str, links.Endpoint] = {}
-        """The address in each of its link files."""
+        """The address in each of the server's link files, by the name of the destination."""
         self.taps: set[links.Endpoint] = set()
         """The addresses of the taps on its links."""
         self.has_folder = False
@@ -79,7 +79,7 @@ class ConfinedCluster(ProcessCluster):
 
     async def _launch(self, name: str) -> None:
         self._servers[name].linked.clear()
-        # Servers can delay `mkdir`. So the keeper must not make the folder: it has to stay able to pause them.
+        # Make the folder here, not in the keeper. Servers can delay a `mkdir`, and a waiting keeper cannot pause them.
         (self.net / name).mkdir(0o700, exist_ok=True)
         self._servers[name].has_folder = True
         await super()._launch(name)
@@ -157,7 +157,7 @@ class ConfinedCluster(ProcessCluster):
         `src` can change this file. That does no harm, because its gate allows only the connections to its own taps.
         """
         server = self._servers.get(src)
-        if server is None or not server.has_folder:  # its links are written just before it starts
+        if server is None or not server.has_folder:  # `src` has not started yet, and gets its links when it does
             return
         target = self._target(src, dst)
         if target == server.linked.get(dst):
@@ -174,7 +174,10 @@ class ConfinedCluster(ProcessCluster):
             files.write(path, links.text(target))
 
     def _check_ports(self, names: Iterable[str]) -> None:
-        """Stop a server that lends its port to another one. New connections to this port are refused anyway."""
+        """Stop each of these servers at whose port another socket now listens.
+
+        The harness refuses new connections to such a port even before this check.
+        """
         for name in names:
             server = self._servers[name]
             if server.endpoint is not None and socket_at(server.endpoint.port) not in (None, server.socket):
@@ -201,19 +204,20 @@ class ConfinedCluster(ProcessCluster):
     async def _guard(self, thoroughly: bool = False) -> None:
         """Check the resources that the servers in the sandbox use. Stop a server that uses too much.
 
-        A measurement is expensive, and most servers mostly wait. So unless `thoroughly` is true, a server's `Meter`
+        A measurement is expensive, and servers are usually idle. So unless `thoroughly` is true, a server's `Meter`
         decides whether its last measurement is still good enough.
         """
         sandbox = self._keeper.sandbox
         running = self._running_servers()
-        trees: dict[str, list[int]] = {name: [] for name in self._servers}  # dead servers still have their files
+        # The process ids of each server. Dead servers have none, but are measured, too, because they still have files.
+        trees: dict[str, list[int]] = {name: [] for name in self._servers}
         trees |= {name: sandbox.processes_of(self.pid(name)) for name in running}
         all_processes = [process for tree in trees.values() for process in tree]
         # Without the layer "calls", a server can start processes that work and end between two checks.
         measure_all = thoroughly or not sandbox.has("calls")
         due = {name: tree for name, tree in trees.items() if self._servers[name].meter.is_due(tree) or measure_all}
         self._check_ports(due.keys() & running)
-        late = await self._measure(due, sandbox.limits) if due else []
+        too_slow = await self._measure(due, sandbox.limits) if due else []
         used = {name: self._usage(name, name in running) for name in trees}
         self.processors.add(all_processes)
         if self._greed.is_lasting(self.processors.seconds()):
@@ -221,8 +225,8 @@ class ConfinedCluster(ProcessCluster):
         offence = consumption.excess(used, sandbox.limits)
         if offence is not None:
             self._stop(*offence)
-        elif late:
-            self._stop(late[0], "it prevented a search for hidden files", ServerSuspected)
+        elif too_slow:
+            self._stop(too_slow[0], "it prevented a search for hidden files", ServerSuspected)
 
     def _lower_priority(self, servers: Iterable[ConfinedServer]) -> None:
         """Give these servers the lowest priority. Skip those that have ended, because their ids may be used again."""
@@ -233,12 +237,15 @@ class ConfinedCluster(ProcessCluster):
         consumption.make_way(processes)
 
     async def _measure(self, trees: dict[str, list[int]], limits: Limits) -> list[str]:
-        """Measure these servers, given with their processes. Return those that have delayed this for too long."""
+        """Measure the servers in `trees`, which maps their names to their process ids, and search for hidden files.
+
+        Return the names of the servers whose search did not finish within `SEARCH_LIMIT`.
+        """
 
         def measured() -> dict[str, consumption.Usage]:
             return {name: consumption.of_processes(tree, self.net / name, limits) for name, tree in trees.items()}
 
-        # Use a thread. If this delayed the event loop, the harness would take the machine for too busy.
+        # Use a thread. If this delayed the event loop, the harness would conclude that the machine is too busy.
         used = await asyncio.to_thread(measured)
         # The searches come last, because a server can delay them.
         searches = {name: self._search(self._servers[name], tree) for name, tree in trees.items()}
@@ -255,7 +262,7 @@ class ConfinedCluster(ProcessCluster):
         return asyncio.get_running_loop().run_in_executor(None, consumption.hidden_files, processes, epolls)
 
     def _usage(self, name: str, is_running: bool) -> consumption.Usage:
-        """Return the latest measurement of a server, together with its log and its messages in the harness."""
+        """Return a server's latest measurement, plus the size of its log and of its messages in our own memory."""
         server = self._servers[name]
         usage = server.meter.usage
         log = self._logs.files[name]

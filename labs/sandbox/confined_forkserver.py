@@ -4,10 +4,10 @@
 
 SETTINGS is `SandboxSettings` as JSON. labs/processes/forkserver.py explains the other arguments and the messages.
 
-This keeper also pauses the servers if the harness has not checked their resources for a while. A server
-may find a way to delay this check, or a reply that takes very long to decode. While such a reply is decoded, no thread
-of the harness can run, so only another process can do this. The harness resumes the servers after its next check.
-If no check comes for a long time, the keeper kills them.
+This keeper also pauses the servers if the harness has not checked their resources for a while. A server may find a way
+to delay this check. For example, it could send a reply that takes very long to decode. While such a reply is decoded,
+no thread of the harness can run, so only another process can pause the servers. The harness resumes them after its next
+check. If no check comes for a long time, the keeper kills them.
 
     to the keeper     {"do": "checked"}
     to the harness    {"paused": true}, after "checked", if the servers have to be resumed
@@ -37,7 +37,7 @@ IMPORTING: Final = ".importing"
 So the harness knows that an import has failed, however the process ends and whatever it prints.
 """
 MOST_PAUSES: Final = 8
-"""If this many checks in a row are missing, the servers are killed. Paused servers still hold what they have taken."""
+"""If this many checks in a row are missing, the servers are killed. Pausing does not free their memory and files."""
 
 
 class ConfinedForkServer(ForkServer):

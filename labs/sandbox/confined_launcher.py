@@ -9,7 +9,7 @@ from tempfile import TemporaryDirectory, gettempdir
 
 import msgspec
 
-from labs.building import Announce, Build, NotBuilt
+from labs.building import Announce, Build, NotBuilt, announce_nothing
 from labs.course import Course
 from labs.course.submission import SubmissionCommand
 from labs.processes.busyness import wait_for_tcp_memory
@@ -34,7 +34,10 @@ class ConfinedLauncher(Launcher):
     cluster = ConfinedCluster
     is_trusted = False
     most_kept = 512 * 1024**2
-    """Each file has a limit, but all together could fill the disk. The reference solution needs about 120 MiB."""
+    """The most bytes of logs, traces and histories that are kept. The reference solution needs about 120 MiB.
+
+    Each of these files has its own limit, but all together could fill the disk.
+    """
 
     def __init__(self, course: Course, run: str, sandbox: Sandbox) -> None:
         self.keepers = Keepers(run, partial(ConfinedStarter, course=course, sandbox=sandbox))
@@ -51,9 +54,13 @@ class ConfinedLauncher(Launcher):
         wait_for_tcp_memory()  # the closed connections of an earlier submission can hold this memory
 
     def build(
-        self, command: SubmissionCommand, builds: Path | None = None, race: bool = False, announce: Announce = str
+        self,
+        command: SubmissionCommand,
+        builds: Path | None = None,
+        race: bool = False,
+        announce: Announce = announce_nothing,
     ) -> SubmissionCommand:
-        """Build in the sandbox. The result is kept only until `close`."""
+        """Build a submission in the sandbox. The built files are deleted when this launcher is closed."""
         build = Build.of(command, race)
         announce(build.announcement)
         try:
@@ -76,7 +83,7 @@ class ConfinedLauncher(Launcher):
             env={**harmless(), **OFFLINE, **build.environment, **ours},
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            start_new_session=True,  # it has to clean up after Ctrl-C
+            start_new_session=True,  # Ctrl-C must not reach this process, because it has to delete the build's files
         )
         self._builds.enter_context(process)
         assert process.stdin

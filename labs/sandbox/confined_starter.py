@@ -17,7 +17,8 @@ from labs.sandbox.plan import Sandbox, harmless
 class ConfinedStarter(ServerStarter):
     """Starts confined servers. They run only as long as `checked` is called regularly."""
 
-    # No code of this submission has run yet, but another submission may keep a folder locked.
+    # If this keeper is not ready in time, the submission is not to blame, because none of its code has run yet. For
+    # example, another submission may keep a folder locked.
     _timeout_error = NotConfined
 
     def __init__(self, *arguments: Any, course: Course, sandbox: Sandbox, **options: Any) -> None:
@@ -34,7 +35,7 @@ class ConfinedStarter(ServerStarter):
     def checked(self) -> None:
         """Tell the keeper that the servers' resources were checked. If it has paused them, they are resumed soon.
 
-        This does not wait for the keeper, because a server can delay it, and with it the next check.
+        This does not wait for an answer. A server can delay the keeper, and would then delay our next check, too.
         """
         self._checks += 1
         if self._has_paused:
@@ -66,7 +67,7 @@ class ConfinedStarter(ServerStarter):
     def _pause_unchecked(self, keeper: "subprocess.Popen[bytes]") -> None:
         """Pause servers whose resources were not checked for a while. A thread runs this while the keeper lives.
 
-        The keeper does this, too. But servers can hold a lock of the kernel that the keeper needs to start a server.
+        The keeper pauses them, too, but it can be blocked: servers can hold a kernel lock that it needs to start one.
         """
         while self._process is keeper:
             checks_before = self._checks

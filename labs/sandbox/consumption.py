@@ -28,17 +28,21 @@ SHARED_MEMORY: Final = "/dev/zero"
 SOCKET: Final = " socket:["
 """In the kernel's list of mapped files, the name of a socket begins like this."""
 INODE_FIELD: Final = 4
-"""The index of the inode in a line of this list."""
+"""The index of the inode in a line of the kernel's list of mapped files."""
 MOST_MAPS: Final = 4_000_000
 """At most this many bytes of the kernel's list of mapped files are read. A longer list would take seconds."""
 TOO_MANY: Final = "too many"
 """Stands for a list of mapped files that is longer than `MOST_MAPS`."""
 HEADLESS: Final = "it ended its first thread, so the harness cannot measure its memory and files"
+"""The reason for stopping a "headless" process: one whose first thread has ended while others still run."""
 UNREADABLE: Final = "it ran a program that nobody may read, so the harness cannot measure its files"
 DYING_WITHIN: Final = 1.0
 """When a process dies, its other threads may end this many seconds later than its first one."""
 ATTEMPTS: Final = 10
-"""How often the files are counted if they move meanwhile. The harness itself moves some when it changes links."""
+"""If files move while a folder is measured, we start again, up to this many attempts.
+
+One move is no reason to stop a server: the harness itself moves files when it changes links.
+"""
 BETWEEN_ATTEMPTS: Final = 0.002
 """Seconds between two of these attempts."""
 POLL: Final = 0.01
@@ -50,9 +54,9 @@ DEEPEST: Final = 100
 MOST_WATCHERS: Final = 50
 """How many epolls and similar objects a server may have. All processes of a user share the kernel's limit for them."""
 MOST_WATCHES: Final = 10_000
-"""How many files all its epolls may watch. A server can add the same file many times, under different descriptors."""
+"""How many files all epolls of a server may watch. It can add the same file many times, under different descriptors."""
 MOST_WATCHES_PER_FILE: Final = 100
-"""How often they may watch the same file. The kernel tells all watchers about each event, often in an interrupt."""
+"""How many times a server may watch one file. The kernel tells all watchers about each event, often in an interrupt."""
 LEAST_FILE: Final = 4096
 """Every file counts as at least this many bytes, even if it is empty."""
 SOME_WORK: Final = 0.04
@@ -87,22 +91,22 @@ class Meter:
     def __init__(self) -> None:
         self.usage = Usage()
         self._processes: list[int] = []
-        self._worked = 0.0
+        self._processor_time = 0.0
         """The processor time that `_processes` had used when they were last measured."""
         self._measured_at = 0.0
 
     def is_due(self, processes: list[int]) -> bool:
         """Whether the server must be measured again. If so, the caller has to do that now, and to set `usage`."""
         try:
-            worked = sum(time.clock_gettime(clock_of(process)) for process in processes)
+            processor_time = sum(time.clock_gettime(clock_of(process)) for process in processes)
         except OSError:  # a process has just ended
             return True
         now = time.monotonic()
-        is_idle = processes == self._processes and worked - self._worked < SOME_WORK
+        is_idle = processes == self._processes and processor_time - self._processor_time < SOME_WORK
         if is_idle and now - self._measured_at < OLDEST:
             return False
         self._processes = processes
-        self._worked = worked
+        self._processor_time = processor_time
         self._measured_at = now
         return True
 
@@ -135,7 +139,7 @@ def _describe_excess(resource: str, own: int, total: int, limit: int) -> str:
 
 
 def of_processes(processes: Iterable[int], folder: Path, limits: Limits) -> Usage:
-    """Return the resources that these processes and the server's folder use, without the files that they hide.
+    """Return the resources that a server's processes and its folder use. `hidden_files` searches for further files.
 
     Stop counting the files in the folder as soon as they are larger than the limit.
     """
@@ -159,7 +163,9 @@ def of_processes(processes: Iterable[int], folder: Path, limits: Limits) -> Usag
 def hidden_files(processes: Iterable[int], epolls: "Iterable[select.epoll] | None" = None) -> str:
     """Describe how these processes keep files open without a descriptor. Return "" if they have no such files.
 
-    `epolls` are all their epolls, if the harness has made these. Otherwise only those with a descriptor are found.
+    If the harness has made the epolls for these processes, pass them as `epolls`. With None, the search finds only the
+    epolls for which a process still has a descriptor.
+
     A process can delay this search, by changing its own memory map.
     """
     for process in processes:
@@ -189,7 +195,7 @@ def _has_first_thread(status: dict[str, int]) -> bool:
 
 
 def size_of_files(processes: Iterable[int], folder: Path, enough: int = sys.maxsize) -> int:
-    """Return the size of all files in the folder, and of the open files of these processes that are in no folder.
+    """Return the size of all files in the folder, plus that of the deleted files that these processes keep open.
 
     Stop counting the files in the folder when they have more than `enough` bytes.
     """
@@ -214,9 +220,10 @@ def is_headless(process: int) -> bool:
 
 
 def _is_headless_alive(process: int) -> bool:
-    """Whether a process is headless, and not because it is just dying.
+    """Whether a process is headless, and lives on.
 
-    A process can also get a new first thread, by running a program.
+    A dying process is headless for a moment, too, so we wait and see. If the process stops being headless but is still
+    alive, it has got a new first thread by running a program. Then the result is True, too.
     """
     if not is_headless(process):
         return False
@@ -245,7 +252,8 @@ def _hidden_files(proc: str, epolls: "Iterable[select.epoll] | None") -> str:
     """Describe how one process hides files, or return "". `proc` is its folder in /proc."""
     mapped = _deleted_maps(proc)
     files = list(_open_files(proc))
-    # Take only deleted files, because a file on another device can have the same inode.
+    # The inodes of the deleted files that are still open. Other files are left out, because a file on another device
+    # can have the same inode.
     opened = {str(file.st_ino) for _, file in files if file.st_nlink == 0}
     # An epoll or a similar object has no file type.
     watchers = [f"{proc}/fdinfo/{descriptor}" for descriptor, file in files if stat.S_IFMT(file.st_mode) == 0]
@@ -313,12 +321,13 @@ def size_of(folder: Path, enough: int) -> int:
     """Return the size of all files below a folder in bytes. Stop counting as soon as the size is above `enough`.
 
     Raises `OSError` if a folder cannot be read, for example because it is nested too deeply. Also raises it if
-    files always move while they are counted, because then no attempt sees all of them.
+    files move during each of the `ATTEMPTS`, because then no attempt sees all of them.
     """
     for _ in range(ATTEMPTS):
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):  # a file has just moved
-            size, names, changed_at = _count(folder, enough)
-            was_one_step = len(changed_at) == 1 and names <= NAMES_AT_ONCE
+            size, file_count, changed_at = _count(folder, enough)
+            # No file was missed if the kernel has listed them all in one step, or if no folder has changed since.
+            was_one_step = len(changed_at) == 1 and file_count <= NAMES_AT_ONCE
             if size > enough or was_one_step or changed_at == _change_times(changed_at):
                 return size
         if not folder.exists():
@@ -338,7 +347,7 @@ def _change_times(folders: Iterable[str]) -> dict[str, int]:
 
 def _count(folder: Path, enough: int) -> tuple[int, int, dict[str, int]]:
     """Return the size of all files, their number, and the time of each folder's last change before it was read."""
-    size = names = 0
+    size = file_count = 0
     unread = [str(folder)]
     changed_at: dict[str, int] = {}
     while unread and size <= enough:
@@ -348,13 +357,13 @@ def _count(folder: Path, enough: int) -> tuple[int, int, dict[str, int]]:
         changed_at |= _change_times([current])
         with os.scandir(current) as entries:
             for entry in entries:
-                names += 1
+                file_count += 1
                 size += max(LEAST_FILE, entry.stat(follow_symlinks=False).st_blocks * BLOCK)
                 if entry.is_dir(follow_symlinks=False):
                     unread.append(entry.path)
                 if size > enough:
                     break
-    return size, names, changed_at
+    return size, file_count, changed_at
 
 
 class Greed:
@@ -362,6 +371,7 @@ class Greed:
 
     def __init__(self) -> None:
         self._checked_at = self._modest_at = time.monotonic()
+        """The time of the latest check, and of the latest check at which the servers were not greedy."""
         self._used_before = 0.0
 
     def is_lasting(self, used: float) -> bool:

@@ -1,4 +1,4 @@
-"""Duplicates of the sockets of servers.
+"""Lets the harness inspect a server's socket, through a duplicate of the server's file descriptor.
 
 A server can keep its socket locked for seconds. Some methods of Python's own sockets let no other thread run while they
 wait for the kernel, so they would stop the whole harness. All calls here let other threads run.
@@ -32,7 +32,7 @@ def take(process: int, descriptor: int) -> int:
 
 
 class ForeignSocket:
-    """A duplicate of a server's socket for IPv4. If it is something else, or not connected, methods raise `OSError`."""
+    """A duplicate of a server's TCP socket. If the descriptor is something else, reading options raises `OSError`."""
 
     def __init__(self, process: int, descriptor: int) -> None:
         self._descriptor = take(process, descriptor)

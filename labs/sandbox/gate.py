@@ -1,5 +1,8 @@
 """Make each connection that a server asks for, if the server may have it.
 
+When a confined server calls `connect`, the kernel lets it wait and notifies the harness through a descriptor, the
+"listener" (see seccomp.py). The harness then connects in the server's place.
+
 A server may connect to its taps, to its disk and to itself. For any other address it gets the error "connection
 refused". So every request to another server passes a tap, which refuses it if the link is cut.
 
@@ -51,7 +54,7 @@ NLM_F_REQUEST: Final = 1
 NLM_F_ACK: Final = 4
 """With this flag, the kernel answers each request."""
 INET_DIAG_NOCOOKIE: Final = b"\xff" * 8
-"""A cookie is a number that only one socket ever has. A request with this value instead fits any socket."""
+"""A request can select a socket by its "cookie", which is a unique number. This value means that any cookie matches."""
 NLMSGHDR: Final = struct.Struct("=IHHII")
 """The header of each message: length, type, flags, sequence number, and port id."""
 INET_DIAG_REQ_V2: Final = struct.Struct("=BBBxI 2s2s 4s12x 4s12x 4x8s")
@@ -81,7 +84,7 @@ class Gate:
         self._listener = listener
         self._process = process
         self._is_allowed = is_allowed
-        self._waiting = threading.Semaphore(MOST_WAITING)
+        self._free_slots = threading.Semaphore(MOST_WAITING)
         self.epolls: list[select.epoll] = []
         """All epolls that the server has made, even those that it has closed."""
         self.read = 0
@@ -108,12 +111,12 @@ class Gate:
             pending_call = seccomp.receive(self._listener)
             if pending_call is None:
                 return
-            if self._waiting.acquire(blocking=False):
-                # With `threading`, the event loop would wait until the thread runs.
+            if self._free_slots.acquire(blocking=False):
+                # `threading.Thread.start` would block the event loop until the new thread runs. This call does not.
                 _thread.start_new_thread(self._perform, (os.dup(self._listener), pending_call))
             else:
                 seccomp.answer(self._listener, pending_call, errno.EAGAIN)
-        elif events:
+        elif events:  # the server has ended
             self.close()
 
     def _perform(self, listener: int, pending_call: seccomp.PendingSystemCall) -> None:
@@ -122,7 +125,7 @@ class Gate:
         finally:
             self.read += resource.getrusage(resource.RUSAGE_THREAD).ru_inblock * BLOCK
             os.close(listener)
-            self._waiting.release()
+            self._free_slots.release()
 
     @contextlib.contextmanager
     def _connection(self, host: str, port: int) -> Iterator[socket.socket]:
@@ -157,6 +160,7 @@ def is_pending(connection: socket.socket) -> bool:
 
 
 def _has_one_end(connection: socket.socket) -> bool:
+    """Whether the kernel has not yet created the socket at the other end of this connection."""
     answer = _ask(Endpoint(*connection.getpeername()), Endpoint(*connection.getsockname()))
     if len(answer) <= IDIAG_STATE_OFFSET or answer[NLMSG_TYPE_OFFSET] == NLMSG_ERROR:
         return False
@@ -165,7 +169,7 @@ def _has_one_end(connection: socket.socket) -> bool:
 
 @cache
 def _kernel_answers() -> bool:
-    """Whether the kernel finds a socket that we ask for. Without its module tcp_diag, it never finds any."""
+    """Whether `_ask` works on this machine. Without the kernel module tcp_diag, it never finds a socket."""
     with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", 0)) as listener:
         answer = _ask(Endpoint(*listener.getsockname()), NO_PEER)
         return bool(answer) and answer[NLMSG_TYPE_OFFSET] == SOCK_DIAG_BY_FAMILY
@@ -203,7 +207,8 @@ def own_socket(process: int, port: int) -> int | None:
     Return None if it does not belong to this process or one of its descendants.
     """
     listener = _listener(port)
-    try:  # psutil reads the user from a text file, and a process could fool it by calling itself "Uid: 0 0 0"
+    # Do not ask psutil for the user. It parses a text file, and a process could fool it by naming itself "Uid: 0 0 0".
+    try:
         user = os.stat(f"/proc/{process}").st_uid
     except OSError:
         return None
@@ -217,7 +222,7 @@ def own_socket(process: int, port: int) -> int | None:
 
 
 def is_right(port: int, expected: int | None) -> bool:
-    """Whether the expected socket listens at this port."""
+    """Whether the socket with the inode `expected` listens at this port. If `expected` is None, return True."""
     return expected is None or socket_at(port) == expected
 
 

@@ -1,7 +1,7 @@
 """The system calls and the constants of Linux that Python lacks, at least on some systems.
 
-All functions raise `OSError`. Each constant has the name that it has in the kernel's headers, and the same value on
-x86_64 and aarch64.
+All functions raise `OSError`. The constants have the same values on x86_64 and aarch64. They have the same names as in
+the headers of the kernel or the C library, except `NO_ROOT_BITS` and `LAST_CAPABILITY`, which are our own.
 """
 
 import ctypes
@@ -116,6 +116,8 @@ SO_RCVLOWAT: Final = 18
 SO_RCVTIMEO: Final = 20
 SO_SNDTIMEO: Final = 21
 MSG_FASTOPEN: Final = 0x20000000
+
+# From the kernel's internal header linux/net.h.
 SOCK_TYPE_MASK: Final = 0xF
 """Selects the type in the second argument of `socket`. The other bits are flags, such as SOCK_NONBLOCK."""
 
@@ -144,6 +146,7 @@ SECBIT_NO_SETUID_FIXUP_LOCKED: Final = 1 << 3
 _LINUX_CAPABILITY_VERSION_3: Final = 0x20080522
 _LINUX_CAPABILITY_U32S_3: Final = 2
 
+# Our own constants.
 NO_ROOT_BITS: Final = SECBIT_NOROOT | SECBIT_NOROOT_LOCKED | SECBIT_NO_SETUID_FIXUP | SECBIT_NO_SETUID_FIXUP_LOCKED
 """With these bits, a process does not get any capabilities by running as root. It cannot clear them again."""
 LAST_CAPABILITY: Final = 63

@@ -46,7 +46,7 @@ HIGHEST_RIGHT: Final = {
     3: LANDLOCK_ACCESS_FS_TRUNCATE,
     4: LANDLOCK_ACCESS_FS_TRUNCATE,
 }
-"""The access right with the highest bit, for each old version."""
+"""For each old version of Landlock, its access right with the highest bit. It also has all rights with lower bits."""
 
 READ: Final = LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_READ_DIR
 RIGHTS_OF_A_FILE: Final = (
@@ -56,7 +56,7 @@ RIGHTS_OF_A_FILE: Final = (
     | LANDLOCK_ACCESS_FS_TRUNCATE
     | LANDLOCK_ACCESS_FS_IOCTL_DEV
 )
-"""All other rights apply only to folders."""
+"""The rights that a rule for a single file can have. All other rights apply only to folders."""
 DEVICE_RIGHTS: Final = LANDLOCK_ACCESS_FS_MAKE_CHAR | LANDLOCK_ACCESS_FS_MAKE_BLOCK | LANDLOCK_ACCESS_FS_IOCTL_DEV
 """No confined process may create or control devices."""
 BUILD_RIGHTS: Final = LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_REMOVE_DIR
@@ -88,9 +88,8 @@ def restrict(
 ) -> None:
     """Let this process read only the paths in `readable` and `writable`, and change only those in `writable`.
 
-    It cannot run the programs in `writable`, nor delete or move folders there. A deleted folder keeps its disk space as
-    long as a file below it is open, and the harness cannot measure this space. Only a build may do this:
-    set `builds` for it.
+    Unless `builds` is true, the process cannot run programs in `writable`, nor delete or move folders there. A deleted
+    folder keeps its disk space as long as a file below it is open, and the harness cannot measure this space.
 
     `devices` can be read and written, but not created. In `listable` folders, the process can see the names of all
     files. Missing files are ignored. The process must have `PR_SET_NO_NEW_PRIVS`. If the kernel supports it, the

@@ -20,7 +20,7 @@ from labs.support.usage import BadUsage
 Name = Literal["limits", "privileges", "landlock", "calls", "links", "processes", "network", "user"]
 
 FOUND: Final = "LAB_LAYERS"
-"""The environment variable with the layers that were found before any submission ran.
+"""The environment variable that holds the result of `probe` as JSON, from before any submission ran.
 
 A running submission could use up something that a layer needs, so that a later probe would miss this layer. So the
 layers are probed only once. If one of them fails later, no server is started without it, and the test is repeated.

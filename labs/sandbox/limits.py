@@ -10,8 +10,11 @@ from labs.support.usage import BadUsage
 UNCHECKED: Final = 1.5
 """In the sandbox, servers are paused after this many seconds without a check of their resources."""
 NO_CORE: Final = 1
-"""With this limit for core files, Linux writes none. With 0, it would still start a crash reporter, such as Ubuntu's
-apport. That program would keep the machine busy outside of the sandbox."""
+"""With this limit for the size of core files, Linux writes no core file when a process crashes.
+
+With the limit 0, Linux would still start a crash reporter, such as Ubuntu's apport. That program would keep the machine
+busy outside of the sandbox.
+"""
 UNITS: Final = {"": 1, "KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "TiB": 2**40}
 _SIZE: Final = re.compile(r"(\d+(?:\.\d+)?) ?([KMGT]iB)?")
 

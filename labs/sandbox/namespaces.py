@@ -38,14 +38,14 @@ from labs.sandbox.kernel import (
 SERVER_NAMESPACES: Final = CLONE_NEWPID | CLONE_NEWIPC | CLONE_NEWNS | CLONE_NEWUTS
 """The namespaces of each server. When the first process in a PID namespace ends, the kernel kills all others in it."""
 USER, GROUP = os.geteuid(), os.getegid()
-"""The user and the group of the harness. A process in a new user namespace cannot ask for them."""
+"""The user and the group of the harness. We read them now, because a process in a new user namespace cannot."""
 
 OCTAL: Final = re.compile(rb"\\([0-7]{3})")
 """In /proc/self/mountinfo, the kernel writes some characters of a path as a backslash and an octal number."""
 MOUNT_POINT_FIELD: Final = 4
 """The index of the mount point in a line of /proc/self/mountinfo."""
 BYTES_PER_INODE: Final = 4096
-"""Our own file system can hold one file for this many bytes of its size."""
+"""The file system that `mount_own_disk` makes can hold as many files as its size divided by this number."""
 ST_RELATIME: Final = 4096
 
 # The `ioctl` requests that get and set the flags of a network interface, and the flag that turns it on.
@@ -104,8 +104,8 @@ def enter_root(root: str, readable: Iterable[str], writable: Iterable[str], tmp:
 
     The process must already have its own namespaces, see `fork_server`.
 
-    `root` is an empty folder, in which the new file system is built. Missing files are ignored. With the folder `tmp`,
-    the file system gets what scripts expect: this folder as /tmp, and links such as /dev/stderr.
+    `root` is an empty folder, in which the new file system is built. Missing files are ignored. If a folder `tmp` is
+    given, the file system also gets what scripts expect: this folder as /tmp, and links such as /dev/stderr.
     """
     mount("none", "/", "none", MS_REC | MS_PRIVATE)  # so that the following mounts are not visible outside
     mount("tmpfs", root, "tmpfs", 0)
@@ -113,7 +113,7 @@ def enter_root(root: str, readable: Iterable[str], writable: Iterable[str], tmp:
         _add_usual_files(root, tmp)
     for path in readable:
         _show(path, root)
-    try:  # a folder that is shown can contain more mounts
+    try:  # make all mounts below the root read-only, also those that were already inside a readable folder
         make_read_only(root)
     except OSError:  # Linux is older than 5.12
         for point in _mounts_below(root):

@@ -2,7 +2,7 @@
 
 This is needed if the harness is root in a container whose kernel has no Landlock. In that case, each server runs as a
 different user. Without this module, it could still read every public file, such as the reference solution. Servers
-could also exchange data through public folders such as /tmp. With Landlock, only `hide` is needed.
+could also exchange data through public folders such as /tmp. With Landlock, only the function `hide` is needed.
 """
 
 import atexit
@@ -33,13 +33,14 @@ def close(secret: Iterable[Path]) -> None:
         try:
             _revoke(path, stat.S_IRWXO)
         except OSError as error:
-            if all(folder.stat().st_mode & stat.S_IXOTH for folder in path.parents):
+            others_can_reach_it = all(folder.stat().st_mode & stat.S_IXOTH for folder in path.parents)
+            if others_can_reach_it:
                 raise BadUsage(
                     f"Every submission could read {path}, because its permissions cannot be changed "
                     f"({error.strerror}). Make it writable, or move it into a folder that only root can enter."
                 ) from None
     for path in public:
-        with contextlib.suppress(OSError):  # nobody can write to it
+        with contextlib.suppress(OSError):  # for example, its file system is read-only, and nobody can write to it
             _revoke(path, stat.S_IWOTH)
 
 
@@ -49,7 +50,7 @@ def make_read_only(folder: Path) -> None:
     os.umask(umask | stat.S_IWOTH)  # Python may add compiled modules to the folder
     for parent, _, names in os.walk(folder.resolve()):
         for path in (parent, *(os.path.join(parent, name) for name in names)):
-            with contextlib.suppress(OSError):  # nobody can write to it
+            with contextlib.suppress(OSError):  # for example, its file system is read-only, and nobody can write to it
                 if os.lstat(path).st_mode & stat.S_IWOTH:
                     _revoke(Path(path), stat.S_IWOTH)
 

@@ -30,14 +30,14 @@ VERSION: Final = 1
 DISK: Final = ".servers"
 """The folder in the run's folder at which `Sandbox.disk` is mounted."""
 LEAST_DISK: Final = 64 * 2**20
-"""The least size of this file system, in bytes. It also contains the links."""
+"""The minimum size of `Sandbox.disk`, in bytes. Besides the servers' own files, it has to hold their link files."""
 OWN_MEMORY: Final = 2 * 2**30
 """The most memory that a process of the harness may use while it tests a submission, in bytes."""
 
 SYSTEM: Final = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/nix/store")
 """Folders with programs and their libraries."""
 PRIVATE: Final = ("/usr/src", "/usr/tmp")
-"""Folders in `SYSTEM` that no program needs, and in which people keep their own files. Some are links."""
+"""These folders in `SYSTEM` stay hidden: no program needs them, and people keep their files there. Some are links."""
 SETTINGS: Final = (
     "ld.so.cache",
     "ld.so.conf",
@@ -57,7 +57,7 @@ SETTINGS: Final = (
 )
 """Files in /etc that programs read, and that contain no secrets."""
 JAVA_SETTINGS: Final = ("java*", "crypto-policies")
-"""Folders in /etc that Java needs, for example to make a random id. Servers in Python start faster without them."""
+"""Folders in /etc that Java needs, for example to make a random id. Python servers do not get them, to start faster."""
 LIBRARIES: Final = ("lib", "lib64", "libexec", "conf")
 """A program in a folder `bin` may need files from these folders, which are next to `bin`."""
 HARMLESS: Final = ("PATH", "LANG", "LANGUAGE", "TZ", "TERM", "PYTHONIOENCODING", "PYTHONUTF8", "LAB_LOOP")
@@ -174,7 +174,7 @@ class Sandbox(msgspec.Struct, frozen=True):
 
     def check_secret(self, *secret: Path) -> None:
         """Raise `BadUsage` if one of these resolved paths is in a folder that every server may read."""
-        if self.has("landlock") or not self.has("user"):  # otherwise, `close_files` protects them
+        if self.has("landlock") or not self.has("user"):  # otherwise, `close_files` protects the secret paths
             allowed = [folder.resolve() for folder in readable(self.other_labs)]
             for path in secret:
                 for folder in allowed:
@@ -250,7 +250,7 @@ def missing_layers(run: Path) -> list[Name]:
 
 
 def original_paths(text: str) -> str:
-    """Replace paths of copied files in `text` by the original ones.
+    """Shorten the paths of copied files in `text`, so that they are relative to the folder that was copied.
 
     The servers run copies of the files, so their tracebacks contain the paths of the copies.
     """
@@ -287,10 +287,10 @@ def _of_other_labs(course: Course) -> tuple[str, ...]:
 
 
 def _without_ours(paths: Iterable[Path], other_labs: Iterable[str]) -> Iterator[Path]:
-    """Yield the paths that exist, but nothing that contains our tests, the harness or the reference solution.
+    """Yield those of the paths that exist, but leave out our tests, the harness and the reference solutions.
 
-    If the harness was installed by pip, they are in the same folder as other packages. In a checkout, everything is
-    hidden except `common` and Python.
+    If the harness was installed by pip, our files are in the same folder as other packages, which stay readable. In a
+    checkout of our repository, everything is hidden except `common` and Python.
     """
     hidden = [path for path in packages_folder().resolve().iterdir() if _is_ours(path)]
     hidden += [Path(folder).resolve() for folder in PRIVATE]
@@ -312,7 +312,7 @@ def _is_ours(path: Path) -> bool:
 
 
 def _without(path: Path, hidden: list[Path]) -> Iterator[Path]:
-    """Yield `path`. If something inside it is hidden, yield everything else inside it instead.
+    """Yield `path` if it contains none of the `hidden` paths. Otherwise, yield all its parts that are not hidden.
 
     `path` can be a link. For example, `lib64` in a virtual environment leads to `lib`.
     """

@@ -33,11 +33,11 @@ from labs.sandbox.plan import readable
 
 LIMITS: Final = Limits(files=64)
 PATIENCE: Final = 10.0
-"""The time limit for one test, in seconds. Normally it takes milliseconds."""
+"""The time limit for the test of one layer, in seconds. Normally it takes milliseconds."""
 POLL: Final = 0.005
-"""Seconds between two checks for the answer."""
+"""Seconds between two checks whether the confined process has printed its answer."""
 MAX_ANSWER: Final = 10_000
-"""The maximum length of the answer, in bytes."""
+"""The maximum length of this answer, in bytes."""
 
 
 class Missing(Exception):
@@ -57,8 +57,13 @@ class Outside(NamedTuple):
     """The port of a server that the process may connect to."""
 
 
+# Each of the following functions checks the layer with its name. It returns details for `Layer.found` if the layer
+# works, and raises `Missing` or `OSError` if not.
+
+
 def _limits(_: Outside) -> str:
-    if resource.getrlimit(resource.RLIMIT_NOFILE)[0] > LIMITS.files:
+    most_files, _hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if most_files > LIMITS.files:
         raise Missing("a process may open more files than it should")
     return "of each process"
 
@@ -120,12 +125,13 @@ CHECKS: Final[dict[Name, Callable[[Outside], str]]] = {
 }
 """The layers for a single server, in the order in which they are added. Each check returns details of its layer.
 
-"processes" comes before "user", because with its own file system, another user can read a Python that lies in /root.
+"processes" comes before "user". If Python is installed in /root, another user can reach it only in the file system that
+the layer "processes" builds.
 """
 
 
 def _writes(outside: Outside) -> str:
-    """Return "yes" if the process can change the file or replace it."""
+    """Return "yes" if the process can change or replace the forbidden file, and otherwise "no"."""
     file = outside.forbidden
     aside = file.with_suffix(".aside")
     with contextlib.suppress(OSError):

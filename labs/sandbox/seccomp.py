@@ -11,13 +11,14 @@ A server cannot wait until its files are on the disk. No lab needs that, because
 in the harness. A server that waits could keep the disk busy with a few bytes, and so disturb others.
 
 Processes of the same user can send each other signals, and change each other's limits. Servers of different submissions
-may run as the same user, and so may the harness. So a server can do this only to itself. It cannot send itself
-SIGCONT, because this would cancel the signal with which a test pauses it.
+may run as the same user, and so may the harness. So the filter lets a server signal and limit only itself. It cannot
+send itself SIGCONT, because this would cancel the signal with which a test pauses it.
 
-If `ask` is true, each `connect` also waits for the harness. The harness reads the address. If there is a link to it,
-the harness makes a connection of its own, and puts it in the place of the server's socket. It never lets the server's
-own `connect` continue, because the server could change the address in its memory after the harness has read it. And it
-never connects the server's own socket, because the server could use or change that one at the same time.
+With the layer "links" (the argument `ask` below), each `connect` waits for the harness. The harness learns of the call
+through a descriptor, the "listener", and reads the address. If there is a link to it, the harness makes a connection of
+its own, and puts it in the place of the server's socket. It never lets the server's own `connect` continue, because the
+server could change the address in its memory after the harness has read it. And it never connects the server's own
+socket, because the server could use or change that one at the same time.
 
 Each `socketpair` waits for the harness, too. Many programs need this call, for example asyncio. But it makes local
 sockets, and a server could hide open files from us in messages between them. So the harness makes two TCP sockets.
@@ -25,7 +26,7 @@ sockets, and a server could hide open files from us in messages between them. So
 The harness also makes each epoll, and keeps it. Otherwise, a server could close an epoll while a thread waits for it.
 The epoll would then go on watching files, and we could not count them.
 
-No other call may wait for the harness. A signal can interrupt such a call, and few programs would repeat it.
+We let no other call wait for the harness: a signal can interrupt a waiting call, and few programs would then repeat it.
 """
 
 import contextlib
@@ -140,8 +141,8 @@ own, a thread could hide files from us."""
 
 OPEN_MODE_MASK: Final = os.O_ACCMODE | os.O_TRUNC
 OPEN_MODES: Final = (os.O_RDONLY, os.O_WRONLY, os.O_RDWR, os.O_WRONLY | os.O_TRUNC, os.O_RDWR | os.O_TRUNC)
-"""How `open` may open a file. Before version 3, Landlock lets a server empty each file that it may read, by opening it
-with O_RDONLY and O_TRUNC."""
+"""The allowed modes of `open`. O_RDONLY with O_TRUNC is left out: before version 3 of Landlock, a server could use this
+mode to empty each file that it may read."""
 O_DIRECT: Final = getattr(os, "O_DIRECT", 0)
 PAST_THE_CACHE: Final = O_DIRECT | os.O_SYNC
 """With these flags, each `write` waits for the disk."""
@@ -199,9 +200,12 @@ TCP_OPTIONS: Final = (
     kernel.TCP_QUICKACK,
     kernel.TCP_CONGESTION,
 )
-"""The allowed options of TCP. With TCP_FASTOPEN_CONNECT, `connect` would only seem to work: the first data opens the
-connection, and by then another server could listen at the port. With TCP_USER_TIMEOUT or TCP_LINGER2, a closed
-connection could occupy its port long after the end of the server."""
+"""The allowed options of TCP. Some are left out on purpose.
+
+With TCP_FASTOPEN_CONNECT, `connect` would only seem to work: the first data opens the connection, and by then another
+server could listen at the port. With TCP_USER_TIMEOUT or TCP_LINGER2, a closed connection could occupy its port long
+after the end of the server.
+"""
 
 ADVICE: Final = (
     kernel.MADV_NORMAL,
@@ -215,9 +219,11 @@ ADVICE: Final = (
 """The allowed values for `madvise`. With others, a server can keep its memory map locked for seconds. Meanwhile, we can
 neither read the address in a `connect` nor measure the server."""
 SHARED_WITHOUT_FILE: Final = kernel.MAP_SHARED | kernel.MAP_ANONYMOUS
-"""With both of these flags of `mmap`, a process can share memory with its children. Servers have no children, so they
-do not need this. And we could not measure it: all the memory stays in use even if the server unmaps everything but one
-page."""
+"""`mmap` is refused if it has both of these flags, which let a process share memory with its children.
+
+Servers have no children, so they do not need such memory. And we could not measure it: all of it stays in use even if
+the server unmaps everything but one page.
+"""
 REFUSED_MAP_FLAGS: Final = (
     kernel.MAP_LOCKED  # with this flag or the next, a server can keep its memory map locked for seconds
     | kernel.MAP_POPULATE
@@ -293,7 +299,8 @@ def _refuse_if(index: int, comparison: int, value: int, error: int = errno.EPERM
 def if_equal(index: int, value: int, steps: Sequence[bytes]) -> list[bytes]:
     """Run these steps only if argument `index` has this value.
 
-    Some commands of a call have fewer arguments than others. A filter sees random values in the place of the rest.
+    Use this to check an argument that only some commands of a call have, such as the third one of `fcntl`. For the
+    other commands, the filter sees a random value in its place.
     """
     return [_load_argument(index), step(AND, ALL_BITS), step(JUMP_IF_EQUAL, value, if_false=len(steps)), *steps]
 
@@ -332,7 +339,7 @@ def conditions(process: int) -> dict[str, list[bytes]]:
 
     In each check, the first number is the index of the argument, from 0. The manual page of the call lists them.
     """
-    only_itself = refuse_unless(0, (0, process))
+    only_itself = refuse_unless(0, (0, process))  # the process id 0 means the caller, or its own process group
     return {
         "fork": [refuse(errno.EPERM)],  # "not permitted" is clearer than "not implemented"
         "vfork": [refuse(errno.EPERM)],

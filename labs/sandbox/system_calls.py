@@ -3,7 +3,8 @@
 A list of forbidden calls would never be complete, because each new version of Linux adds calls. Programs are prepared
 for old kernels: if a call does not exist, they use another one.
 
-`mremap` is missing on purpose. With it, a server could move a mapped file while the harness reads the list of them.
+`mremap` is missing on purpose. The harness reads the list of the files that a server has mapped into its memory. With
+`mremap`, the server could move a mapping meanwhile, so that the harness misses it.
 
 `timerfd_create` and `signalfd` are missing, too. With them, a timer could wake thousands of watchers of one file. The
 kernel does that in an interrupt, and counts the time for whichever process runs. So the harness would blame the wrong
@@ -15,6 +16,8 @@ import re
 from functools import cache
 from typing import Final
 
+# Each entry of this table is the name of a call, its number on x86_64, and its number on aarch64. A "-" means that the
+# call does not exist there. The lines that end with a colon are only headings.
 ALLOWED: Final = """
 only with some arguments, see `conditions` in seccomp.py:
     fork 57 -, vfork 58 -, open 2 -, openat 257 56, socket 41 198, socketpair 53 199, connect 42 203,
@@ -53,7 +56,7 @@ the process itself:
     getresgid 120 150, capget 125 90, getrlimit 97 163, setrlimit 160 164, getrusage 98 165, sysinfo 99 179,
     uname 63 160, getrandom 318 278
 """
-"""The name of each call, and its numbers on x86_64 and on aarch64. Some calls exist only on x86_64."""
+"""The calls that servers may make."""
 ONLY_OURS: Final = "capset 126 91, seccomp 317 277"
 """The harness needs these calls to confine a server. The server itself may not make them."""
 MACHINES: Final = ("x86_64", "aarch64")
@@ -71,7 +74,7 @@ def number_of(name: str) -> int:
 
 @cache
 def parse(table: str) -> dict[str, int]:
-    """Return the numbers on this machine, from a table like `ALLOWED`."""
+    """Parse a table like `ALLOWED`. Return the number that each call has on this machine, by its name."""
     machine = platform.machine()
     if machine not in MACHINES:
         raise OSError(f"this works only on {' and '.join(MACHINES)}, not on {machine}")

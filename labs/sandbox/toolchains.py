@@ -1,4 +1,6 @@
-"""Find the toolchains of a build outside of the system's folders. Nothing here runs a program that a submission names.
+"""Find the compilers and other tools that a build needs, even if they are not in system folders such as /usr.
+
+This code is not confined, so it never runs a program that a submission names.
 
 A toolchain may be in a home folder, beside settings and credentials. So a build gets only the programs in PATH that
 its commands mention, and the usual folders of their installations.
@@ -22,7 +24,7 @@ from labs.course import go
 from labs.sandbox.plan import LIBRARIES, SYSTEM, harmless, is_inside
 
 VARIABLE: Final = "LAB_TOOLCHAINS"
-"""Staff can name further files and folders in this variable, separated as in PATH."""
+"""In this environment variable, staff can name more files and folders that builds may read, separated as in PATH."""
 IMPLIED: Final = ("cc", "c++", "gcc", "g++", "as", "ld", "ar", "make", "ninja")
 """Build tools start these programs without being told to."""
 PARTS: Final = ("bin", *LIBRARIES, "include", "share", "jmods", "boot", "release", "*-linux-*")
@@ -53,7 +55,7 @@ class Toolchains(msgspec.Struct):
     """The real file of each program, by its name."""
     readable: list[str] = []
     cache: str = ""
-    """The build's cache folder begins as a copy of this one."""
+    """A folder that is copied to become the build's cache folder, or "" if the build starts without a cache."""
 
 
 def find(build: Build) -> Toolchains:
@@ -75,7 +77,10 @@ def find(build: Build) -> Toolchains:
 
 
 def real_command(build: Build) -> tuple[str, ...]:
-    """Return the command for the real compiler. In `cargo +stable build`, the second word is for rustup's proxy."""
+    """Return the build's command without a Rust version, such as `+stable` in `cargo +stable build`.
+
+    Only rustup's proxy for `cargo` understands this word, and the sandbox runs the real `cargo`.
+    """
     program, *arguments = build.words
     if program in ("cargo", "rustc") and "".join(arguments).startswith("+"):
         return (program, *arguments[1:])
@@ -94,7 +99,11 @@ def _names_in_path() -> set[str]:
 
 
 def _add(tools: Toolchains, name: str, file: Path, is_named: bool, build: Build) -> None:
-    """Add a program and its installation to `tools`. `is_named` is false if a command or script only mentions it."""
+    """Add a program and its installation to `tools`.
+
+    `is_named` is true if we expect the program to run, for example because it is the first word of the build's command.
+    It is false if its name only occurs somewhere in the build's arguments or scripts.
+    """
     parts = _managed(name, build)
     if parts:
         bin_folder = parts[0]
@@ -103,7 +112,8 @@ def _add(tools: Toolchains, name: str, file: Path, is_named: bool, build: Build)
         tools.programs[name] = str(file)
     else:
         parts = _installation(file)
-        if not parts and (is_named or _is_compiled(file)):  # any other script of the user may contain a password
+        # Leave out a script that is only mentioned, because a script of the user may contain a password.
+        if not parts and (is_named or _is_compiled(file)):
             parts = [file]
         if parts:
             tools.programs[name] = str(file)
@@ -123,7 +133,8 @@ def _installation(program: Path) -> list[Path]:
     if program.parent.name != "bin":
         is_unpacked = (program.parent / "lib").is_dir() and not home.is_relative_to(program.parent)
         return [program, program.parent / "lib"] if is_unpacked else []
-    if home.is_relative_to(prefix) or prefix.name.startswith("."):  # such as ~/.local, with the data of all programs
+    # A folder such as ~ or ~/.local also holds the data of other programs. Take only the parts named after this one.
+    if home.is_relative_to(prefix) or prefix.name.startswith("."):
         own: list[Path] = []
         for part in (*LIBRARIES, "share"):
             own += prefix.glob(f"{part}/{program.name}*")
@@ -182,7 +193,8 @@ def _ask(*words: str) -> str:
 def go_cache(words: Sequence[str], environment: Mapping[str, str]) -> str:
     """Return a cache folder with `GO_LIBRARY`, compiled as by the command `words`. Return "" if Go has no cache.
 
-    Go has come without a compiled library since 1.20, and compiling it takes ten times as long as a submission.
+    Since version 1.20, Go's standard library does not come compiled. Compiling it takes ten times as long as compiling
+    a submission.
     """
     match _ask("go", "env", "GOROOT", "GOCACHE", "GOVERSION").splitlines():
         case [root, cache, version] if os.path.isabs(cache):
