@@ -177,11 +177,11 @@ class DebugSession:
         choice = Choice(original.of, original.number, original.time, original.value + extra_seconds, original.simplest)
         description = f"{flight.method} #{flight.id} ({flight.what} {flight.src} > {flight.dst}) {words}"
         change = RunChange(description, choice, self.place)
-        before = self.timeline
+        before, earlier_changes = self.timeline, self.changes
         other_changes = [each for each in self.changes if not _is_same_choice(each.choice, choice)]
         self._set_changes([*other_changes, change])
         if self.timeline.same_until(before) < self.place:
-            self._set_changes([each for each in self.changes if each is not change])
+            self._set_changes(earlier_changes)
             raise CommandRefused("this would also change the run before this moment, so nothing was changed")
         return change
 

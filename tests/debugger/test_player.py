@@ -120,6 +120,17 @@ def test_the_user_can_choose_which_message_arrives_first(player: WorkerPlayer) -
     assert state(session.look, "b")["texts"] == '["from c", "from a"]'
 
 
+def test_a_refused_change_keeps_the_earlier_change_of_the_same_message(player: WorkerPlayer, monkeypatch) -> None:
+    session = DebugSession(player)
+    session.find(lambda event: event.kind == "request" and event.method == "Echo", "request")
+    label = f"#{session.look.flights[-1].id}"
+    first = session.delay(label, 0.1)
+    monkeypatch.setattr(type(session.timeline), "same_until", lambda *_: 0)
+    with pytest.raises(CommandRefused, match="nothing was changed"):
+        session.delay(label, 0.1)
+    assert session.changes == [first]
+
+
 def test_a_dropped_message_never_arrives_and_its_call_times_out() -> None:
     with player_of("test_first_letter_wins") as player:
         session = DebugSession(player)
