@@ -48,9 +48,9 @@ class WorkerPlayer:
         return self._ask(RunOrder(job, outcome_only=outcome_only), RecordedRun)
 
     def look(self, instead: Sequence[Choice], time: float) -> StoppedRun:
-        """Play the run with these choices, and return its state after all events of this time.
+        """Play the run up to the moment `time`, including the events at that moment, and return its state.
 
-        Raises `CommandRefused`.
+        The choices in `instead` replace the run's own. Raises `CommandRefused`.
         """
         return self._ask(RunOrder(self._job, list(instead), time), StoppedRun)
 

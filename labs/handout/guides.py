@@ -11,7 +11,15 @@ Students write tests, too, so they get the reference for authors. They do not ge
 """
 _CHECKOUT_ONLY: Final = re.compile(r"<!-- not in a handout -->\n.*?<!-- end -->\n\n?", re.DOTALL)
 _OPTION: Final = " --submission mine"
-_COMMAND: Final = re.compile(rf"(?<=lab )([^`#\n]*){_OPTION}(?![\w/-])([^`#\n]*)(#?)")
+_COMMAND: Final = re.compile(
+    r"(?<=lab )(?P<before>[^`#\n]*)"
+    rf"{_OPTION}(?![\w/-])"  # not a longer path, such as mine/lab1
+    r"(?P<after>[^`#\n]*)(?P<comment>#?)"
+)
+"""Matches the arguments of a `lab` command that has `_OPTION`.
+
+In "lab test --submission mine lab1 # a remark", `before` is "test", `after` is " lab1 ", and `comment` is "#".
+"""
 
 
 def add_guides(project: Path, folder: Path) -> None:
@@ -27,7 +35,7 @@ def for_handout(text: str) -> str:
     """Remove the passages about a checkout, and `--submission mine`, which is the default in a handout."""
 
     def shortened(command: re.Match[str]) -> str:
-        before, after, comment = command.groups()
+        before, after, comment = command.group("before", "after", "comment")
         if comment:
             return before + after + " " * len(_OPTION) + comment  # the comment stays in its column
         return before + after

@@ -124,7 +124,8 @@ def _candidates(options: FreedomsOptions) -> tuple[list[Candidate], Counter[str]
         groups = combine(usable, course, lab) if runs_together else [[freedom] for freedom in usable]
         candidates += [Candidate(lab, group, affected_tests(merged(group), course, lab)) for group in groups]
     if not candidates:
-        raise BadUsage(f"this names only freedoms {' or '.join(left_out)}")
+        obstacles = " or ".join(left_out)  # such as "for another --course or --edition"
+        raise BadUsage(f"this names only freedoms {obstacles}")
     return candidates, left_out
 
 
@@ -159,7 +160,8 @@ def _chosen(options: FreedomsOptions) -> dict[Lab, list[Freedom]]:
 
 def _is_meant(target: str, lab: Lab, freedom: Freedom, course: Course) -> bool:
     """Whether a target names this freedom: by its lab, package or suite, or else by a part of its name."""
-    if any(target in (*each.names, each.package) for each in course.labs):
+    names_a_lab_or_suite = any(target in (*each.names, each.package) for each in course.labs)
+    if names_a_lab_or_suite:
         return target in (lab.name, lab.package, *_suites(freedom, lab))
     return target.lower() in freedom.name.lower()
 

@@ -62,14 +62,14 @@ MOST_STALL: Final = 0.5
 MOST_OWN: Final = 0.7
 """If the test's own servers used more than this share of the processors during a delay, they caused the delay.
 
-The share refers to the processor time that the harness has left over, because a server can also keep the harness busy,
-for example with a long reply.
+The harness's own processor time is subtracted from the total before the share is computed. The reason is that a server
+can also keep the harness busy, for example with a long reply.
 """
 MOST_WORK: Final = 0.05
 """A delay does not count if the harness itself used more processor time than this meanwhile, in seconds.
 
-A server can give the harness so much work that its threads have to wait for each other. A busy machine also causes
-delays at times when the harness has little to do, so we still notice a busy machine.
+A server can give the harness so much work that the harness's threads wait for each other. Such a delay is not the
+machine's fault. This rule does not hide a busy machine, because that delays the harness in its idle moments, too.
 """
 MOST_TRAFFIC: Final = 8 * 2**20
 """If the test's own servers read and wrote more than this many bytes on the disk, they kept the disk busy themselves.

@@ -21,14 +21,14 @@ FILE: Final = "report.html"
 
 def show(run: str, opens: bool, course: Course | None = None) -> int:
     """Make the report if needed, and open it if `opens` is true. Returns the exit status. Raises `BadUsage`."""
-    place = Path(run) if Path(run).is_file() else find_run(run)
-    file = place.with_suffix(".html") if place.is_file() else place.resolve() / FILE
-    if file == place:
-        raise BadUsage(f"{place} is already a report. Open it in a browser")
-    if not _is_up_to_date(file, place):
-        file = write(file, gather(place), course)
-    print(f"report  {short(file)}")
-    if opens and not open_in_browser(file):
+    run_path = Path(run) if Path(run).is_file() else find_run(run)  # a file, such as a trace, or a run's folder
+    report = run_path.with_suffix(".html") if run_path.is_file() else run_path.resolve() / FILE
+    if report == run_path:
+        raise BadUsage(f"{run_path} is already a report. Open it in a browser")
+    if not _is_up_to_date(report, run_path):
+        report = write(report, gather(run_path), course)
+    print(f"report  {short(report)}")
+    if opens and not open_in_browser(report):
         print("There is no screen here. Open the report in a browser.")
     return PASSED
 
@@ -44,12 +44,12 @@ def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
     return file
 
 
-def _is_up_to_date(file: Path, place: Path) -> bool:
+def _is_up_to_date(report: Path, run_path: Path) -> bool:
     """Whether the report exists and is newer than the results that it shows."""
-    if not file.is_file():
+    if not report.is_file():
         return False
-    sources = [place] if place.is_file() else [place / RESULT, place / ATTEMPTS]
-    return all(not each.exists() or each.stat().st_mtime <= file.stat().st_mtime for each in sources)
+    sources = [run_path] if run_path.is_file() else [run_path / RESULT, run_path / ATTEMPTS]
+    return all(not each.exists() or each.stat().st_mtime <= report.stat().st_mtime for each in sources)
 
 
 def open_in_browser(file: Path) -> bool:

@@ -42,7 +42,8 @@ _PANIC: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
 def points_of_parts(lab: str, parts: dict[str, str], selected: list[TestResult], label: str) -> Group:
     """Return the points of each suite of a lab, and their sum.
 
-    `parts` has the part of the assignment for each test id. `label` stands before the sum.
+    `parts` maps the id of each test to its part of the assignment, such as "A". The last row shows the sum, and its
+    title is the lab's name followed by `label`.
     """
     grid = Table.grid(padding=(0, 2))
     grid.add_column()
@@ -175,11 +176,13 @@ def difficulty(selected: list[Attempt], attempt: Attempt) -> tuple[object, ...]:
     trace = Path(failure.folder) / events.FILE
     size = trace.stat().st_size if trace.is_file() else 0
     suite = [each.suite for each in selected].index(attempt.suite)
-    # Split the part's name into numbers and single letters, and drop "+". So "2" sorts before "10", and "A+" like "A".
-    part = [(len(word), word) for word in re.findall(r"\d+|[^\d+]", attempt.part)]
-    certainty = WORST_FIRST.index(attempt.status), failure.repeats is False
-    simplicity = failure.cause == "no start", not failure.repeats, failure.episode != "", size
-    return certainty, suite, part, simplicity
+    # Split the part's name into numbers and single characters other than "+": "10A+" gives "10" and "A".
+    pieces = re.findall(r"\d+|[^\d+]", attempt.part)
+    part = [(len(piece), piece) for piece in pieces]  # with the length first, "2" sorts before "10"
+    # In the next two tuples, a larger value sorts later, and True is larger than False.
+    uncertainty = WORST_FIRST.index(attempt.status), failure.repeats is False
+    complexity = failure.cause == "no start", not failure.repeats, failure.episode != "", size
+    return uncertainty, suite, part, complexity
 
 
 def begin_with(failed: list[Attempt], first: Attempt) -> str:

@@ -21,14 +21,14 @@ PUBLIC: Final = ("/tmp", "/var/tmp", "/dev/shm", "/dev/mqueue", "/run/lock", "/d
 """Every user may write to these. By mapping /dev/zero, a server could use memory that the harness cannot measure."""
 
 
-def close(secret: Iterable[Path]) -> None:
-    """Until this process ends, do not let other users read the files in `secret`, or write to public folders.
+def deny_access(secrets: Iterable[Path]) -> None:
+    """Until this process ends, do not let other users read the files in `secrets`, or write to public folders.
 
-    The folders above `secret` count as public, too: a student may have made one of them, and allowed everybody to write
-    to it. Paths that lead through a link are ignored. Raises `BadUsage` if a file in `secret` stays readable.
+    The folders above a secret count as public, too: a student may have made one of them, and allowed everybody to write
+    to it. Paths that lead through a link are ignored. Raises `BadUsage` if a secret stays readable.
     """
     public = {Path(folder).resolve() for folder in (*PUBLIC, tempfile.gettempdir())}
-    for path in secret:
+    for path in secrets:
         public.update(path.parents)
         try:
             _revoke(path, stat.S_IRWXO)

@@ -153,7 +153,7 @@ class Sandbox(msgspec.Struct, frozen=True):
         The paths must be resolved already, because a student could put a link in the place of a submission.
         """
         if self.has("user") and not self.has("landlock"):
-            permissions.close([*self._own_files(), *secret])
+            permissions.deny_access([*self._own_files(), *secret])
             for code in (packages_folder() / "common", Path(sys.prefix), Path(sysconfig.get_path("stdlib"))):
                 permissions.make_read_only(code)  # root runs this code, too
         elif self.has("user") and not self.has("processes") and self.results:

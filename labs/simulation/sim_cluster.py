@@ -156,7 +156,7 @@ class SimCluster(Cluster):
             process.host.disk = self.disks[name].attach(process.host.sleep, DISK_ACCESS)
         self._mark(name, "start", role)
         await asyncio.sleep(START_SECONDS)
-        self.network.set_link(name, name, self.link(name, name))
+        self.network.set_link(name, name, self.link(name, name))  # a server can call itself
         self._link_from(name)
         await self._run_role(process, role, msgspec.msgpack.decode(arguments))
         self.check()

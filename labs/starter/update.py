@@ -106,8 +106,10 @@ def apply(handout: Path, repository: Path) -> Changes:
         changed.append(name)
     copy(handout / LIST, repository / LIST)
     # Report only those of the student's files that the newer handout would have changed.
-    kept = {_owner(name) for name in own if listed.get(name) != new.get(name)}
-    return Changes(changed if old else [], sorted(kept))
+    kept = {_reported_path(name) for name in own if listed.get(name) != new.get(name)}
+    if not old:  # the folder had no handout before, so the files are a first copy, and not changes
+        return Changes([], sorted(kept))
+    return Changes(changed, sorted(kept))
 
 
 def warn_of_outdated_assignments(repository: Path) -> None:
@@ -166,16 +168,22 @@ def _is_own(name: str, repository: Path, handed_out: dict[str, str]) -> bool:
     is_official_package = f"{top}/__init__.py" in handed_out  # such as the solution of a lab that later labs import
     if top in HARNESS or is_official_package:
         return False
-    if top == "mine":
-        lab = _lab_folder(name)
-        code = [file for file in handed_out if _is_code(file) and _lab_folder(file) == lab and file != lab]
-        has_deleted_code = any(not (repository / file).exists() for file in code)
-        if has_deleted_code and (_owner(name) == lab or not (repository / lab).exists()):
+    lab = _lab_folder(name)
+    if top == "mine" and _has_deleted_code(lab, repository, handed_out):
+        is_lab_deleted = not (repository / lab).exists()
+        replaces_lab_folder = name == lab
+        if _is_lab_code(name) or is_lab_deleted or replaces_lab_folder:
             return True
-    files = [repository / name]
-    if _owner(name) != name:
-        files = [file for file in all_files(repository / _owner(name)) if file.suffix in CODE]
-    return any(_is_changed(file, repository, handed_out) for file in files)
+    if _is_lab_code(name):
+        code = [file for file in all_files(repository / lab) if file.suffix in CODE]
+        return any(_is_changed(file, repository, handed_out) for file in code)
+    return _is_changed(repository / name, repository, handed_out)
+
+
+def _has_deleted_code(lab: str, repository: Path, handed_out: dict[str, str]) -> bool:
+    """Whether the student has deleted a source file that was handed out in the folder `lab`."""
+    code = [name for name in handed_out if _is_lab_code(name) and _lab_folder(name) == lab]
+    return any(not (repository / name).exists() for name in code)
 
 
 def _is_changed(file: Path, repository: Path, handed_out: dict[str, str]) -> bool:
@@ -183,13 +191,15 @@ def _is_changed(file: Path, repository: Path, handed_out: dict[str, str]) -> boo
     return file.is_file() and _digest(file) != handed_out.get(file.relative_to(repository).as_posix())
 
 
-def _owner(name: str) -> str:
-    """Return the lab's folder if the file is part of a student's code. Otherwise, return the name of the file."""
-    return _lab_folder(name) if _is_code(name) else name
+def _reported_path(name: str) -> str:
+    """Return the path under which a kept file is reported: the lab's folder for code, or else the file's own path."""
+    return _lab_folder(name) if _is_lab_code(name) else name
 
 
-def _is_code(name: str) -> bool:
-    return name.startswith("mine/") and name.endswith(CODE)
+def _is_lab_code(name: str) -> bool:
+    """Whether this is a source file inside a lab's folder, such as "mine/LAB/server.py"."""
+    is_directly_in_mine = name == _lab_folder(name)
+    return name.startswith("mine/") and name.endswith(CODE) and not is_directly_in_mine
 
 
 def _lab_folder(name: str) -> str:

@@ -23,8 +23,8 @@ from labs.traces.wording import content, format_value, is_below, scalars
 
 HASTE: Final = 100
 """A server that repeats a request this often in a second is hasty: it should pause between its tries."""
-STILL: Final = 2.5
-"""A request that is repeated until this many seconds before the end of a hang is still being tried."""
+RECENT_SECONDS: Final = 2.5
+"""A repeated request counts as still going on if it was last seen within this many seconds of the end of a hang."""
 MOST_OTHERS: Final = 6
 """A story has at most this many messages that do not name its subject."""
 MOST_OTHER_LOGS: Final = 3
@@ -37,8 +37,8 @@ Part = Exchange | list[Line]
 def the_episode(run: Slice) -> Sequence[Part]:
     """The message that a sweep has stopped, and the message whose delay or loss decides whether the run fails.
 
-    Also the notes about a gap in the trace and about the end of the episode's fault. The second is not needed if the
-    stopped message arrives late, because that arrival shows the end of the fault.
+    The rule also offers the notes about a gap in the trace, and the note that the episode's fault has ended. It omits
+    the note about the fault if the stopped message arrives late, because that arrival already shows the fault's end.
     """
     stopped: list[Exchange] = []
     turning: list[Exchange] = []
@@ -51,8 +51,11 @@ def the_episode(run: Slice) -> Sequence[Part]:
                 shows_end_of_fault = True
             if call.request.id == run.focus.turning:
                 turning.append(exchange)
-    notes = [[line] for line in remarks.notes(run.events) if line.kind == "note" or not shows_end_of_fault]
-    return [*stopped, *turning, *notes]
+    notes = list(remarks.notes(run.events))
+    if shows_end_of_fault:
+        notes = [line for line in notes if line.kind == "note"]  # the line about the fault's end has another kind
+    note_parts = [[line] for line in notes]
+    return [*stopped, *turning, *note_parts]
 
 
 def faults_in_force(run: Slice) -> Sequence[Part]:
@@ -85,13 +88,14 @@ def roles(run: Slice) -> Sequence[Part]:
         return [[line] for line in reversed(owners)]
     if run.has_all_messages and not run.groups.talk:  # the replies to the test show the roles
         return []
-    labels = [role for role in run.roles if role.text and role.server in run.servers]
-    labels = [role for role in labels if role.event < len(run.before_the_answer)]
-    last_of_answerer = [role for role in labels if role.server == run.answerer][-1:]
-    of_single_servers = [role for role in labels if len(run.groups.group(role.server)) == 1]  # such as a view service
-    of_leaders = [role for role in labels if role.kind == "leads"]
-    changes = of_single_servers or of_leaders
-    lines = remarks.roles(run.events, sorted(set(changes + last_of_answerer)))
+    # Each item of `run.roles` says that a server takes on a new role at some event.
+    changes = [role for role in run.roles if role.text and role.server in run.servers]
+    changes = [role for role in changes if role.event < len(run.before_the_answer)]
+    last_of_answerer = [role for role in changes if role.server == run.answerer][-1:]
+    of_single_servers = [role for role in changes if len(run.groups.group(role.server)) == 1]  # such as a view service
+    of_leaders = [role for role in changes if role.kind == "leads"]
+    of_view_or_leader = of_single_servers or of_leaders
+    lines = remarks.roles(run.events, sorted(set(of_view_or_leader + last_of_answerer)))
     return [[line] for line in reversed(lines)]
 
 
@@ -141,7 +145,12 @@ def _tries(run: Slice) -> list[Exchange]:
 
     Those that name a key, shard or the like come first. Apart from that, the most frequent come first.
     """
-    return sorted(kinds(run, run.attempts), key=lambda each: (run.topics[each] == "neither", -each.times))
+    return sorted(kinds(run, run.attempts), key=lambda each: (_has_no_topic(run, each), -each.times))
+
+
+def _has_no_topic(run: Slice, exchange: Exchange) -> bool:
+    """Whether an exchange names no value in dispute, key, shard or the like. A Ping is an example."""
+    return run.topics[exchange] == "neither"
 
 
 def _going_on(run: Slice) -> list[Exchange]:
@@ -157,11 +166,12 @@ def _going_on(run: Slice) -> list[Exchange]:
     for exchange in run.related:
         if exchange.request.src not in run.cast:
             continue
-        is_repeated = exchange.times > 1 and exchange.until >= run.events[-1].t - STILL
-        if run.topics[exchange] == "neither" and exchange.replies:
+        is_repeated = exchange.times > 1 and exchange.until >= run.events[-1].t - RECENT_SECONDS
+        if _has_no_topic(run, exchange) and exchange.replies:
             goes_on = is_repeated and exchange.request.src in waited_for and not is_below(exchange.request)
         else:
-            goes_on = is_repeated or any(not (call.reply or call.failure or call.lost) for call in exchange.calls)
+            have_all_calls_ended = all(call.reply or call.failure or call.lost for call in exchange.calls)
+            goes_on = is_repeated or not have_all_calls_ended
         if goes_on:
             ongoing.append(exchange)
     return kinds(run, ongoing)
@@ -184,7 +194,9 @@ def _for_the_answer(run: Slice) -> list[Exchange]:
 def disputed_values(run: Slice) -> Iterable[Part]:
     """The messages that contain a value in dispute. Proposals and the clients' requests come first."""
     with_value = varied(run, run.about("value"))
-    if run.focus.is_hang and run.attempts:  # other rules show the client's request, but not the agreement on it
+    if run.focus.is_hang and run.attempts:
+        # Other rules already show the client's own requests. So offer only messages with other methods, such as those
+        # with which the servers try to agree on the value.
         tried = {each.request.method for each in run.attempts}
         with_other_method = [each for each in with_value if each.request.method not in tried]
         yield from with_other_method[:2]
@@ -193,8 +205,9 @@ def disputed_values(run: Slice) -> Iterable[Part]:
         yield proposal
         yield from _earlier_round(run, proposal)
     of_clients = [each for each in with_value if each.request.src not in run.groups.servers]
-    writers = {each.request.src for each in of_clients}
-    writes_without_messages = [line for line in remarks.writes(run.events, run.subject) if writers.isdisjoint(line.dst)]
+    clients_with_messages = {each.request.src for each in of_clients}
+    writes = remarks.writes(run.events, run.subject)  # in these lines, `dst` holds the client that wrote
+    writes_without_messages = [line for line in writes if clients_with_messages.isdisjoint(line.dst)]
     for line in writes_without_messages[-2:]:
         yield [line]
     unusual = [each for each in of_clients if run.is_unusual(each)]
@@ -207,7 +220,9 @@ def disputed_values(run: Slice) -> Iterable[Part]:
 
 
 def _proposals(run: Slice) -> Iterator[Exchange]:
-    """For each disputed value of an instance, yield the last answered request that proposes it. Prefer a late one.
+    """For each disputed value of an instance, yield the last answered request that proposes it.
+
+    If some of these requests were slow, held back or overtaken, choose among those only.
 
     Solutions name their methods freely. So the method of the first request with the value is taken to be the one that
     proposes, such as Accept. The proposals end when another method carries the value, such as Decided.
@@ -223,14 +238,15 @@ def _proposals(run: Slice) -> Iterator[Exchange]:
                 break
             if exchange.replies:
                 answered.append(exchange)
-        late = [each for each in answered if any(call.arrives_late for call in each.calls)]
-        yield from (late or answered)[-1:]
+        delayed = [each for each in answered if any(call.arrives_late for call in each.calls)]
+        yield from (delayed or answered)[-1:]
 
 
 def _between_retries(run: Slice, requests: Sequence[Exchange]) -> list[Exchange]:
-    """Return the last move of another shard that happened between two tries of a client's request, and has its id.
+    """Return the last message that moves another shard while a client retries a request whose reply was lost.
 
-    Such a move carries a table of executed requests, which decides whether the retry is executed again.
+    The message must contain an id from the client's request. Then it carries a table of executed requests, which
+    decides whether the retry is executed again.
     """
     with_lost_reply = [each for each in requests if any(call.lost == "reply" for call in each.calls)]
     if not with_lost_reply:
@@ -285,8 +301,8 @@ def copies_of_the_data(run: Slice) -> Sequence[Part]:
 def the_subject(run: Slice) -> Sequence[Part]:
     """The messages that name the shard, instance or view, and one or two that have the key with another value.
 
-    Among the former, messages without a reply come last. If the subject has a shard, only requests from a server to
-    another group come early. A Move, or a message inside a group, comes last.
+    The messages that name the shard, instance or view are sorted: those with a reply come first. If the subject has a
+    shard, a message must also go from a server to another group to come first. A Move, for example, does not.
     """
 
     def comes_last(exchange: Exchange) -> bool:
@@ -382,7 +398,9 @@ def logs(run: Slice) -> Sequence[Part]:
     if run.has_all_messages:
         writers = (run.named & run.servers) or run.cast
         others = [line for line in others if line.dst[0] in writers][:MOST_OTHER_LOGS]
-    last_of_each_server = {line.dst: line for line in reversed(others)}
+    last_of_each_server = {}
+    for line in reversed(others):  # from old to new, so a server's newer line replaces its older one
+        last_of_each_server[line.dst] = line
     lines = [*named, *last_of_each_server.values(), *others]
     return [[line] for line in lines if (line.dst[0], line.time) not in roles_at]
 

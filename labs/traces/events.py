@@ -30,7 +30,8 @@ MESSAGES_GO_ON: Final = "the stopped messages go on"
 
 Kind = Literal[
     # A process. `src` is its name.
-    "start",  # The process begins. `text` is its role. The run's first start has the messages' shapes in `body`.
+    # In the first "start" event of a run, `body` describes the solution's types of messages: see `shapes.py`.
+    "start",  # The process begins. `text` is its role.
     "serve",  # The process now listens, and its socket file exists.
     "kill",  # The harness killed the process with SIGKILL.
     "crash",  # The process ended by itself. `text` is the reason.
@@ -58,7 +59,8 @@ Kind = Literal[
     "answer",  # `body` is the result.
     # Texts.
     "log",  # `src` wrote this line to its log.
-    "note",  # The harness wrote this remark. With a `src`, it says that a goroutine there is delayed at a Lock.
+    # A "note" has a `src` if it reports that the simulation delays a goroutine of that Go server before a call of Lock.
+    "note",  # The harness wrote the remark in `text`.
     "verdict",  # The run ended. `text` is the failure message, and `body` is a `RunVerdict`.
 ]
 
@@ -106,9 +108,12 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     proof: list[int] = []
     """The ids of the operations that prove that the history is not linearizable."""
     parting: str = ""
-    """A random delay or fault without which the run passes. Empty if there is none, or if none was looked for."""
+    """A text for the user about the turning point: the random delay or fault without which the run passes.
+
+    Empty if there is no turning point, or if none was looked for. The next field, `turning`, is about the same point.
+    """
     turning: int = 0
-    """If `parting` is the delay or the fault of a message, this is the id of its call."""
+    """The id of the call whose message was delayed or hit by a fault at the turning point. 0 if there is none."""
     answers: list[LastAnswer] = []
     """The servers' replies to the state table's questions, which are asked after the test."""
     subject: Subject = Subject()
@@ -137,7 +142,10 @@ class Header(msgspec.Struct, omit_defaults=True, kw_only=True):
     """Describes the run that was recorded."""
 
     trace: int = msgspec.field(default_factory=lambda: VERSION)
-    """The version of the format. It is always written."""
+    """The version of the format.
+
+    `omit_defaults` would leave a plain default out of the file. With this factory, the version is always written.
+    """
     world: Literal["process", "sim"]
     package: str
     """The lab's package, such as `lab1_pbservice`."""

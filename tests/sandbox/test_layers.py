@@ -753,7 +753,7 @@ def test_without_landlock_servers_cannot_change_code_that_root_runs(
     subprocess.run(["chmod", "-R", "777", tmp_path], check=True)
     monkeypatch.setattr(plan, "packages_folder", lambda: tmp_path)
     monkeypatch.setattr(sys, "prefix", str(tmp_path / ".venv"))
-    monkeypatch.setattr(permissions, "close", lambda _: None)  # it would close this machine's /tmp
+    monkeypatch.setattr(permissions, "deny_access", lambda _: None)  # it would close this machine's /tmp
     monkeypatch.setattr(atexit, "register", lambda *_: None)
     Sandbox([layers.Layer("user", True, "")], Limits()).close_files()
     assert {path.stat().st_mode & 0o777 for path in tmp_path.rglob("*")} == {0o775}
@@ -825,7 +825,7 @@ def test_a_secret_that_cannot_be_closed_stops_the_grading(monkeypatch: pytest.Mo
 
     monkeypatch.setattr(os, "fchmod", read_only)
     with pytest.raises(BadUsage, match="Every submission could read /usr"):
-        permissions.close([Path("/usr")])
+        permissions.deny_access([Path("/usr")])
 
 
 def test_a_file_system_that_ignores_chmod_stops_the_grading(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -833,7 +833,7 @@ def test_a_file_system_that_ignores_chmod_stops_the_grading(monkeypatch: pytest.
     monkeypatch.setattr(os, "fchmod", lambda *_: None)
     monkeypatch.setattr(atexit, "register", lambda *_: None)
     with pytest.raises(BadUsage, match=r"Every submission could read /usr.*ignores chmod"):
-        permissions.close([Path("/usr")])
+        permissions.deny_access([Path("/usr")])
 
 
 def test_files_that_are_added_to_read_only_code_are_read_only_too(tmp_path: Path) -> None:

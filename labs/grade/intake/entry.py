@@ -37,7 +37,10 @@ class StudentEntry:
     refused: str = ""
     """Why the work is not graded, although something was handed in."""
     trusted: Path | None = None
-    """The beginning of `source` that the staff have made. Only this part may contain links."""
+    """A folder above `source` that the staff have made, such as `repos` for `repos/eve/mine`.
+
+    The path to this folder may contain symbolic links. The rest of the path to `source` must not.
+    """
     team: str = ""
     """The student's team, or "". All members of a team have the same `source` and `only`."""
     remark: str = ""

@@ -31,8 +31,9 @@ class Owners:
         self._names = _grouped((name, row.line) for row, _ in without_path for name in self._names_of(row))
         self._namesakes = Counter(work.name for work in handed_in)
         """How many submissions have each name."""
-        is_participant = [bool(self._participant(work)) for work in handed_in if work.platform == "Moodle"]
-        self._are_participants = not self.teams and sum(is_participant) > len(is_participant) / 2
+        from_moodle = [work for work in handed_in if work.platform == "Moodle"]
+        of_participants = [work for work in from_moodle if self._participant(work)]
+        self._are_participants = not self.teams and len(of_participants) > len(from_moodle) / 2
         """Whether the numbers in a download from Moodle are those of participants, and not of groups."""
         self._repository_prefix = self._common_prefix([work for work in handed_in if not work.platform])
 
@@ -121,7 +122,10 @@ class Owners:
         return {in_any_order(f"{each} {self._table.name(row)}") for each in ("", *self._table.ids(row))}
 
     def _common_prefix(self, works: list[StudentEntry]) -> str:
-        """Return "lab-1-" if the submissions are repositories such as lab-1-alee, or else ""."""
+        """Return the text that stands before the student's login in the names of repositories, or "" if there is none.
+
+        For example, return "lab-1-" for the repositories lab-1-alee and lab-1-bkim.
+        """
         has_logins = self._table.column("github_username", "github_id") is not None
         beginnings: Counter[str] = Counter()
         for work in works:

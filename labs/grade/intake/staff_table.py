@@ -1,4 +1,6 @@
-"""Read a table of extensions or corrections. Its file, and the columns that name students, are as in a class list.
+"""Read a table of extensions or corrections.
+
+The table may have the same file formats as a class list, and it names students with the same columns.
 
 Invariant: each column that has content is either read or reported.
 """
@@ -58,28 +60,28 @@ class StaffTable(NamedTuple):
     """Notes about unread columns and sheets that seem to be meant for us. These need attention."""
 
 
-def read(file: Path, values: Sequence[str], optional: Sequence[str] = ()) -> StaffTable:
-    """Read the rows that have a value in one of the columns `values`. Also read their `optional` columns.
+def read(file: Path, required: Sequence[str], optional: Sequence[str] = ()) -> StaffTable:
+    """Read the rows that have a value in at least one of the `required` columns. Also read the `optional` columns.
 
     Both parameters name columns by their keys in `HEADINGS`. Raises `BadUsage`.
     """
-    value_headings = [name for value in values for name in HEADINGS[value]]
+    value_headings = [name for meaning in required for name in HEADINGS[meaning]]
     sheet = _sheet(file, [_PEOPLE, value_headings])
     if not sheet.rows:
         rows = _sheet(file, [_PEOPLE]).rows
         names = [repr(name) for name in rows[0].cells if name.strip()] if rows else []
         instead = f", but has {', '.join(names)}" if names else ""
-        wanted = " or ".join(map(repr, values))
+        wanted = " or ".join(map(repr, required))
         raise BadUsage(f"{file} needs a column 'student' or 'team', and a column {wanted}{instead}")
     head = sheet.rows[0].cells
-    columns = _columns(file, head, (*values, *optional))
+    columns = _columns(file, head, (*required, *optional))
     people = _positions(head, _PEOPLE)
     _check_cells(file, sheet, columns)
     rows = roster.Roster(sheet).rows
     entries = []
     for row in rows:
         entry = _entry(sheet, row, columns)
-        if entry and any(value in entry.values for value in values):
+        if entry and any(meaning in entry.values for meaning in required):
             entries.append(entry)
     where = f"the sheet {sheet.title!r} of {file}" if sheet.workbook else str(file)
     table = StaffTable(entries, [f"Rows with a value in {where}: {len(entries)}"], [])
@@ -87,7 +89,7 @@ def read(file: Path, values: Sequence[str], optional: Sequence[str] = ()) -> Sta
         table.doubts.append(f"The sheet {title!r} is not read. To use it, save the workbook while it is open")
     for position, name in enumerate(head):
         if position not in (*people, *columns.values()) and any(row.cells[position].strip() for row in rows):
-            _report(table, name.strip() or f"number {position + 1}", (*values, *optional))
+            _report(table, name.strip() or f"number {position + 1}", (*required, *optional))
     return table
 
 
@@ -159,10 +161,13 @@ def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> Entry | None:
         return [cell for cell in texts if not roster.is_empty(cell)]
 
     team = next(iter(cells(_TEAMS)), "")
-    ids = cells([name for name in (*IDS, "student") if name not in _ADDRESSES])
+    # Here the column "student" counts as an id, and not as a name. Email addresses do not count as ids.
+    id_headings = [heading for heading in (*IDS, "student") if heading not in _ADDRESSES]
+    ids = cells(id_headings)
     names = [*cells([name for name in NAMES if name != "student"]), " ".join(cells(FIRST_AND_LAST))]
     others = [name for name in names if name not in ("", team)]
-    if ids or others or not team:  # in a row that names only a team, an email address is just the team's contact
+    names_only_a_team = bool(team) and not ids and not others
+    if not names_only_a_team:  # then an email address stands for a student, and is not just a team's contact
         others += cells(_ADDRESSES)
     values = {}
     for meaning, position in columns.items():
@@ -171,7 +176,9 @@ def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> Entry | None:
             continue
         if (row.line, position) in sheet.percentages:
             cell = f"{100 * float(cell):.10g}%"
-        values[meaning] = f"{cell}%" if "%" in head[position] and "%" not in cell else cell
+        if "%" in head[position] and "%" not in cell:  # under a heading such as "Add (%)", 5 means 5%
+            cell += "%"
+        values[meaning] = cell
     return Entry(row.line, ids, others, team, values)
 
 

@@ -30,7 +30,7 @@ class Arrival(NamedTuple):
     time: str = ""
     """When it was handed in, or "". If there is a due date, the time is in the zone of the due date."""
     source: str = ""
-    """Where the time comes from, or why work without a time is in time."""
+    """Where `time` comes from, in words. If `time` is "", this may say why the work still counts as punctual."""
     days_late: int | None = None
     """None if there is no due date, or if we cannot know."""
     is_assumed: bool = False
@@ -79,7 +79,8 @@ def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
         return "", ""
     found_at = deadlines.at(evidence.found_at)
     if deadline.due and deadlines.local(clues.listed, deadline) > deadlines.local(found_at, deadline):
-        return "", ""  # we had these files before, so the list shows a later upload
+        # We saw these files before the time in the class list. So that time must belong to a later upload.
+        return "", ""
     return clues.listed, "from the class list"
 
 

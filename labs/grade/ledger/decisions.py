@@ -19,8 +19,10 @@ from labs.scoring.results import Points
 def correction(ledger: Ledger, new: list[Adjustment], time: float) -> Corrected:
     """Return the fact that records the `new` corrections.
 
-    The fact also sets an old correction to 0 points if a new one supersedes it. This happens if the student has it with
-    another spelling of the same reason, or got it as a member of a team that is now corrected for this reason again.
+    The fact also sets an old correction to 0 points in two cases:
+
+    - The same student gets a new correction for the same reason, but the reason is spelled differently.
+    - The old correction was for a team, and this team gets a new correction for the same reason.
     """
     exact_reasons = {(each.student, each.reason) for each in new}
     student_reasons = {(each.student, reason_key(each.reason)) for each in new}
@@ -28,10 +30,8 @@ def correction(ledger: Ledger, new: list[Adjustment], time: float) -> Corrected:
     removed = []
     for name, student in ledger.students.items():
         for reason, old in student.adjustments.items():
-            is_outdated = (name, reason_key(reason)) in student_reasons or (
-                old.team,
-                reason_key(reason),
-            ) in team_reasons
+            key = reason_key(reason)
+            is_outdated = (name, key) in student_reasons or (old.team, key) in team_reasons
             if old.points and is_outdated and (name, reason) not in exact_reasons:
                 removed.append(replace(old, points=0))
     return Corrected([*removed, *new], time)

@@ -18,7 +18,10 @@ PROGRESS_EVERY: Final = 1.0
 ALWAYS_PER_CORE: Final = 2
 """This many jobs on each core start even on a crowded machine."""
 WARM_UP: Final = 4.0
-"""In this many seconds, at most one further job starts for each core. A new job needs time until its load shows."""
+"""The seconds that we allow for the load of a new job to show.
+
+Once `ALWAYS_PER_CORE` jobs run on each core, further jobs start slowly: at most one per core in this time.
+"""
 
 
 class JobSource(Protocol):
