@@ -1,6 +1,7 @@
 """The commands that need a checkout: `lab check`, `lab manual` and `lab mutants`."""
 
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -69,11 +70,14 @@ def manual(out: Path | None, opens: bool) -> int:
     console = Console(highlight=False)
     _install(console, "requirements-manual.txt")
     site = (out or root() / "build/manual").absolute()
+    if out is None:
+        shutil.rmtree(site, ignore_errors=True)  # Sphinx would leave pages that no longer exist
     console.print("building the manual")
     if not build_site(root(), site):
         console.print(Text("lab manual: failed (see above)", "red"))
         return FAILED
     print(f"manual  {short(site / 'index.html')}")
+    print("It includes the code of a model answer, so do not publish it to students.")
     if opens and not open_in_browser(site / "index.html"):
         print("There is no screen here. Open the manual in a browser.")
     return PASSED

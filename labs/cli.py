@@ -97,7 +97,8 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
     """Run the graded tests.
 
     Name labs, suites, checkpoints or files. Without a name, all labs are tested. After `::`, you can add a part, a rule
-    of the assignment, or a test, as in lab1::A, pbservice::B5 or viewservice::test_first_backup.
+    of the assignment, or a test, as in lab1::A, pbservice::B5 or viewservice::test_first_backup. A part with a plus,
+    such as A+, has the tests that the original course lacked.
 
     \b
     lab test viewservice --submission mine --world sim --watch   simulate the tests again after each save
@@ -790,6 +791,7 @@ def demo(opens: bool) -> int:
     """Show a mistake that the tests of 2015 miss, and how ours find it.
 
     It puts the mistake into a copy of a reference solution, in runs/demo, and runs `lab test` on this copy.
+    It uses the usual rules, whatever your course or edition is.
     """
     from labs.mistakes import demo
 

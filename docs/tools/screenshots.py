@@ -142,7 +142,8 @@ def main() -> None:
         folder = Path(place)
         lab1, lab3 = failing_run(folder, LAB1), failing_run(folder, LAB3)
         with chromium() as browser:
-            picture(browser, "demo.png", failing_run(folder, DEMO), glance, "light", README_WIDTH)
+            # The demo's picture lies outside of `pictures`, because handouts get that folder.
+            picture(browser, "../demo.png", failing_run(folder, DEMO), glance, "light", README_WIDTH)
             picture(browser, "report-overview.png", lab1, overview, "light")
             picture(browser, "report-failure.png", lab1, story, "light")
             picture(browser, "report-timeline.png", lab1, timeline, "light")

@@ -5,10 +5,10 @@ The demo runs `lab test` as a user would. It checks that the old tests pass and 
 
 import os
 import shlex
-import shutil
 import subprocess
 import sys
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 import click
@@ -16,6 +16,7 @@ import click
 from labs.course import VARIABLE, built_in, choose, inherited_course, mistakes
 from labs.course.manifest import Lab
 from labs.report import showing
+from labs.support.files import copy_all, matching
 from labs.support.paths import command, python_path, runs_folder, short
 from labs.support.usage import FAILED, PASSED, BadUsage
 
@@ -36,8 +37,7 @@ def run(opens: bool) -> int:
     os.environ.pop(VARIABLE, None)
     if inherited_course().file:  # the course.toml of this checkout may have other labs, tests or rules
         choose(lab.folder)
-    folder = runs_folder() / "demo"
-    _plant(lab, folder)
+    folder = _wrong_solution(lab)
     submission = ("--submission", short(folder))
     _heading("1. A wrong solution")
     click.echo(f"{EXPLANATION}\nThe code is in {short(folder)}.")
@@ -50,23 +50,39 @@ def run(opens: bool) -> int:
     if _test(OUR_TEST, *submission) != FAILED:
         raise BadUsage(f"this test should have failed. `{command()} doctor` checks this machine")
 
-    _heading("4. The tests of 2015 give full points. Ours finds a stale read, and the report draws it")
+    _heading("4. The tests of 2015 have passed. Ours has found a stale read, and the report draws it")
     showing.show(str(runs_folder() / "latest"), opens)
     click.echo(f"The same test in real processes: {command()} test {OUR_TEST} {shlex.join(submission)}")
     return PASSED
 
 
-def _plant(lab: Lab, folder: Path) -> None:
-    """Write the wrong solution into `folder`, in the place of an earlier one. Raises `BadUsage`."""
+def _wrong_solution(lab: Lab) -> Path:
+    """Write the solution with the mistake into `runs/demo`, and return that folder. Raises `BadUsage`.
+
+    If the user has changed the solution of an earlier demo, it stays, and the new one gets a folder such as `demo-2`.
+    """
     (mistake,) = (each for each in mistakes.load(lab.mistakes / f"{LAB}.py") if each.name == MISTAKE)
-    try:
-        if (folder / lab.package).exists():
-            shutil.rmtree(folder / lab.package)
-        mistakes.plant(mistake, lab.solution / lab.package, folder)
-    except OSError as error:
-        raise BadUsage(f"cannot write {short(folder)}: {error.strerror or error}") from None
-    except ValueError:
-        raise BadUsage(f"the demo needs the unchanged reference solution in {lab.solution / lab.package}") from None
+    package = lab.solution / lab.package
+    with TemporaryDirectory() as scratch:
+        fresh = Path(scratch)
+        try:
+            mistakes.plant(mistake, package, fresh)
+        except ValueError:
+            raise BadUsage(f"the demo needs the unchanged reference solution in {package}") from None
+        folder = runs_folder() / "demo"
+        number = 1
+        while folder.exists() and _contents(folder) != _contents(fresh):
+            number += 1
+            folder = runs_folder() / f"demo-{number}"
+        try:
+            copy_all(matching(fresh), folder)
+        except OSError as error:
+            raise BadUsage(f"cannot write {short(folder)}: {error.strerror}") from None
+    return folder
+
+
+def _contents(folder: Path) -> dict[Path, bytes]:
+    return {name: file.read_bytes() for name, file in matching(folder).items()}
 
 
 def _heading(text: str) -> None:

@@ -53,6 +53,7 @@ def test_imported_helpers_are_packed_and_other_files_are_named(capsys):
     assert "diary.txt, lab3_shardkv" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_a_command_stays_executable_and_neither_git_nor_the_last_archive_is_packed():
     Path("go/.git").mkdir(parents=True)
     Path("go/.git/HEAD").touch()

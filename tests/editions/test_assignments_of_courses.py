@@ -89,6 +89,7 @@ def test_our_own_rules_change_no_word(tmp_path, name):
 
 
 @pytest.mark.parametrize("name", LABS)
+@pytest.mark.slow
 def test_any_rule_of_an_edition_can_be_dropped_alone(tmp_path, name):
     rules = {rule for each in map(edition, EDITIONS) for rule in each.dropped_rules(each.known[name])}
     for rule in rules:

@@ -24,6 +24,7 @@ def test_githubs_autograder_installs_go_only_for_go(language):
     assert any(action.startswith("actions/setup-go@") for action in actions) == (language == "go")
 
 
+@pytest.mark.slow
 def test_gradescopes_autograder_installs_go(tmp_path):
     with zipfile.ZipFile(autograders.gradescope(COURSE, tmp_path, ["lab1"], None, language="go")) as archive:
         assert "\nlanguage=go\n" in archive.read("setup.sh").decode()

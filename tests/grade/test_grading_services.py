@@ -83,6 +83,7 @@ def test_names_and_hidden_tests_reach_the_grader_as_they_are(tmp_path):
     assert f"|--lab|{name}|--tests|{tmp_path}/source/hidden|" in said
 
 
+@pytest.mark.slow
 def test_the_time_limit_fits_into_the_longest_timeout(tmp_path, capsys):
     script = run_autograder(tmp_path, 3000)
     assert "seconds=2340 " in script

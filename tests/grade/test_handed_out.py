@@ -90,6 +90,7 @@ def test_the_autograder_contains_no_solution(autograder: Path) -> None:
         subprocess.run(["sh", "-n", autograder / "source" / script], check=True)
 
 
+@pytest.mark.slow
 def test_the_autograder_can_contain_the_reference_of_an_earlier_lab(tmp_path: Path) -> None:
     bundle = autograders.gradescope(inherited_course(), tmp_path, ["lab3"], None, references=["lab2"])
     with zipfile.ZipFile(bundle) as archive:

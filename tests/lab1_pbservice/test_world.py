@@ -107,6 +107,7 @@ async def test_a_late_copy_of_the_first_ping_does_not_freeze_the_view(cluster: C
     await still_has_it(cluster, clerk)
 
 
+@pytest.mark.slow
 async def test_many_long_keys_at_once_do_not_stop_the_service(cluster: Cluster) -> None:
     clerk = await start(cluster, "pb-1", "pb-2")
     clerks = [await cluster.clerk(f"ck-{number}", viewserver="vs") for number in range(8)]

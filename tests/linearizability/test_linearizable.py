@@ -300,6 +300,7 @@ def test_the_saved_histories_of_a_run_are_judged(tmp_path: Path, command: str) -
     assert [each["linearizable"] for each in json.loads(result.output)["histories"]] == [True]
 
 
+@pytest.mark.slow
 def test_a_run_keeps_the_histories_of_its_tests_in_both_worlds(tmp_path: Path) -> None:
     words = [
         "test",

@@ -31,12 +31,16 @@ def test_the_tests_of_2015_pass_the_mistake_and_ours_finds_it(checkout):
     assert "had been overwritten" in (checkout / "runs/latest/report.html").read_text()
 
 
-def test_the_demo_runs_again_and_whatever_the_course_is(checkout):
+def test_the_demo_ignores_the_course_and_keeps_a_solution_that_was_changed(checkout):
     (checkout / "course.toml").write_text('edition = "eecs491"\nlabs = ["lab2"]')
-    (checkout / "runs/demo/lab1_pbservice").mkdir(parents=True)
-    done = lab_of(checkout, "demo", "--no-open")
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert statuses(checkout) == [["passed"] * 15, ["failed"]]
+    mended = checkout / "runs/demo/lab1_pbservice/roles.py"
+    mended.parent.mkdir(parents=True)
+    mended.write_text("# my own work")
+    for _ in range(2):
+        done = lab_of(checkout, "demo", "--no-open")
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert "The code is in runs/demo-2." in done.stdout
+    assert mended.read_text() == "# my own work"
 
 
 def test_the_demo_claims_nothing_if_the_tests_do_not_show_it(checkout):

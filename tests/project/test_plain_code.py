@@ -12,21 +12,31 @@ NOT_OURS = ("tests/releases/", "tests/solutions/lab", "tests/sandbox/submissions
 """Files of earlier releases, and code that stands for a student's."""
 PREDICATES = {"bool", "any", "all", "callable", "hasattr", "isinstance", "issubclass", "startswith", "endswith"}
 PREDICATES |= {"done", "exists", "isdir", "isfile", "isdigit", "isatty", "isdisjoint", "issubset"}
+NEEDED = (
+    ast.arg,
+    ast.FunctionDef,
+    ast.AsyncFunctionDef,
+    ast.ClassDef,
+    ast.Assign,
+    ast.AnnAssign,
+    ast.AugAssign,
+    ast.BinOp,
+)
 SAME_IDEA = {
     "BadUsage",  # `common` cannot import the harness
     "Mistake",  # a mistake in a server's code: one that a table plants, and one that a run has met
 }
 
 
-@pytest.fixture(scope="module")
-def modules():
-    found = {}
-    for folder in SOURCE:
+def modules_in(*folders):
+    """Return the nodes of each Python file, by its path."""
+    modules = {}
+    for folder in folders:
         for file in sorted((root() / folder).rglob("*.py")):
             name = file.relative_to(root()).as_posix()
             if not name.startswith(NOT_OURS):
-                found[name] = list(ast.walk(ast.parse(file.read_bytes())))
-    return found
+                modules[name] = [node for node in ast.walk(ast.parse(file.read_bytes())) if isinstance(node, NEEDED)]
+    return modules
 
 
 def name_of(node):
@@ -44,6 +54,8 @@ def is_condition(node, own, imported):
     match node:
         case ast.Compare() | ast.UnaryOp(op=ast.Not()):
             return True
+        case ast.Await(value=value):
+            return is_condition(value, own, imported)
         case ast.BoolOp(values=values):
             return is_condition(values[-1], own, imported)
         case ast.Attribute() | ast.Call() if name_of(node) in imported:
@@ -57,6 +69,8 @@ def declarations(nodes):
     for node in nodes:
         match node:
             case ast.arg(arg=name, annotation=type_) | ast.FunctionDef(name=name, returns=type_) if type_:
+                yield name, name_of(type_) == "bool"
+            case ast.AsyncFunctionDef(name=name, returns=type_) if type_:
                 yield name, name_of(type_) == "bool"
             case ast.AnnAssign(target=target, annotation=type_):
                 yield name_of(target), name_of(type_) == "bool"
@@ -82,13 +96,15 @@ def factors(node):
 def products_with_conditions(nodes, imported=PREDICATES):
     """Return the numbers of the lines that multiply by a condition."""
     own = booleans_in(nodes)
+    declared = {name for name, _ in declarations(nodes)}
     for node in nodes:
-        if isinstance(node, ast.Assign) and name_of(node.targets[0]) and is_condition(node.value, own, imported):
-            own.add(name_of(node.targets[0]))
+        if isinstance(node, ast.Assign) and is_condition(node.value, own, imported):
+            own |= {name_of(node.targets[0])} - declared - {None}
     return [node.lineno for node in nodes if any(is_condition(each, own, imported) for each in factors(node))]
 
 
-def test_no_expression_multiplies_by_a_condition(modules):
+def test_no_expression_multiplies_by_a_condition():
+    modules = modules_in(*SOURCE)
     imported = PREDICATES | booleans_in(node for nodes in modules.values() for node in nodes)
     found = [f"{name}:{line}" for name, nodes in modules.items() for line in products_with_conditions(nodes, imported)]
     assert not found, "Write `if` instead:\n" + "\n".join(found)
@@ -104,6 +120,8 @@ def test_no_expression_multiplies_by_a_condition(modules):
         ("weight *= a < b", True),
         ("def f(is_reply: bool): return 'the reply to ' * is_reply", True),
         ("late = days > 0\nnotes = ['late'] * late", True),
+        ("async def ready() -> bool: ...\nasync def f(): return 'x' * await ready()", True),
+        ("n = a < b\ndef zeros(n: int): return [0] * n", False),
         ("[0] * count", False),
         ("2 * (limit or 1)", False),
         ("sum(each.failed for each in runs) * 2", False),
@@ -113,11 +131,10 @@ def test_a_product_with_a_condition_is_recognized(code, is_refused):
     assert bool(products_with_conditions(list(ast.walk(ast.parse(code))))) == is_refused
 
 
-def test_classes_of_the_harness_have_names_of_their_own(modules):
+def test_classes_of_the_harness_have_names_of_their_own():
     places = defaultdict(list)
-    for name, nodes in modules.items():
-        if name.startswith(("labs/", "common/")):
-            for node in nodes:
-                if isinstance(node, ast.ClassDef):
-                    places[node.name.lstrip("_")].append(name)
+    for name, nodes in modules_in("labs", "common").items():
+        for node in nodes:
+            if isinstance(node, ast.ClassDef):
+                places[node.name.lstrip("_")].append(name)
     assert {name for name, files in places.items() if len(files) > 1} == SAME_IDEA

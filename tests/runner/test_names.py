@@ -49,6 +49,7 @@ def test_a_part_of_a_checkpoint_has_no_tests_outside_of_it(tmp_path):
     assert keys(select(read_course(str(tmp_path)), ["week::B+"])) == keys(rule)
 
 
+@pytest.mark.slow
 def test_tests_select_the_mistakes_that_they_must_notice():
     (chosen,) = choose(COURSE, load_all(COURSE), ("viewservice::test_death_after_five_intervals",)).values()
     assert all("test_death_after_five_intervals" in mistake.caught_by for mistake in chosen)

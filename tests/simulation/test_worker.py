@@ -86,6 +86,7 @@ def test_a_worker_that_always_ends_is_not_restarted_forever(worker: SimWorker) -
     assert outcomes[-1].message == "not tried: 3 seeds in a row ended the simulation's process"
 
 
+@pytest.mark.slow
 def test_a_seed_that_takes_too_long_is_stopped() -> None:
     with SimWorker(real_limit=10.0) as worker:  # this includes the time to start its process
         outcomes = run(worker, "test_hangs", [1, 2])

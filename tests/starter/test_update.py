@@ -108,6 +108,7 @@ def test_new_code_is_never_mixed_with_the_students_code(repository: Path, correc
 
 @pytest.mark.parametrize("begun", [False, True])
 @pytest.mark.sampled
+@pytest.mark.slow
 def test_an_official_lab_2_does_not_replace_the_students_lab_2(repository: Path, tmp_path: Path, begun: bool) -> None:
     own = repository / "mine/lab2_kvpaxos"
     if begun:
