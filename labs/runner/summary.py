@@ -58,7 +58,7 @@ def points_of_parts(lab: str, parts: dict[str, str], selected: list[TestResult],
 
 def out_of_100(lab: str, selected: list[TestResult]) -> Text:
     """Return a line with the points of a lab, scaled so that the selected tests give 100."""
-    return Text(f"{lab} as in 2015: {percent(total(selected), max_points(selected)):g} out of 100", "bold")
+    return Text(f"{lab}, original tests: {percent(total(selected), max_points(selected)):g} out of 100", "bold")
 
 
 def seeds(attempts: list[Attempt]) -> str:

@@ -365,7 +365,7 @@ def test_help_is_printed(lab: Lab, words: list[str]) -> None:
 
 
 def test_help_lists_each_command_once_with_its_full_summary(lab: Lab) -> None:
-    listed = re.findall(r"^  ([a-z-]+) +([A-Z].+)$", lab("--help").stdout.partition("Every day:")[2], re.MULTILINE)
+    listed = re.findall(r"^  ([a-z][a-z-]+) +([A-Z].+)$", lab("--help").stdout, re.MULTILINE)
     assert sorted(name for name, _ in listed) == sorted(
         name for name, each in cli.lab.commands.items() if not each.hidden
     )

@@ -114,7 +114,7 @@ def test_only_the_original_tests_are_graded(staff):
 
 def test_the_original_tests_are_also_shown_out_of_100(staff):
     words = "test", "--course", "own", "--world", "sim", "--submission", "wrong", "--out", "run", "--original"
-    assert "tickets as in 2015: 100 out of 100" in lab(*words, folder=staff, status=0).stdout
+    assert "tickets, original tests: 100 out of 100" in lab(*words, folder=staff, status=0).stdout
 
 
 def test_the_printed_replay_command_finds_the_course(staff):
