@@ -421,7 +421,7 @@ def regrade(**options: Any) -> int:
 @with_options("out")
 @hidden_patience
 def up(**options: Any) -> int:
-    """Start a live cluster that you can use, break and repair by hand.
+    """Start a live cluster to use, break and repair by hand.
 
     \b
     lab up lab1                           the primary/backup service, three servers and a view service
@@ -741,7 +741,7 @@ def trace(
     perfetto: Path | None,
     **filters: Any,
 ) -> int:
-    """Print what happened in a run: messages, operations, faults, logs.
+    """Print the messages, operations, faults and logs of a run.
 
     FILE is a trace.jsonl. FOLDER is the folder of a test or a run, or the name of a run in `runs`.
     docs/students/traces.md describes the traces. --key, --seq, --view and --config look at the fields key, seq, viewnum
