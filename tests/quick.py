@@ -18,6 +18,7 @@ STARTERS = {
 }
 """The names with which tests start commands, real servers and the browser."""
 REAL_WORLDS = ("process", "sandbox")
+LOAD_GLOBAL = dis.opmap["LOAD_GLOBAL"]
 
 
 def quick_tests(items):
@@ -69,7 +70,7 @@ def _is_ours(thing):
 @cache
 def _names_in(code):
     """Return the global variables and the other names in some code, including the functions that it defines."""
-    variables = {each.argval for each in dis.get_instructions(code) if each.opname == "LOAD_GLOBAL"}
+    variables = set(_loaded_globals(code))
     attributes = set(code.co_names) - variables
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
@@ -77,3 +78,13 @@ def _names_in(code):
             variables |= inner_variables
             attributes |= inner_attributes
     return variables, attributes
+
+
+def _loaded_globals(code):
+    """Read the bytecode directly. With `dis.get_instructions`, each worker would need five seconds more."""
+    high_bytes = 0
+    for operation, low_byte in zip(code.co_code[::2], code.co_code[1::2], strict=True):
+        argument = high_bytes + low_byte
+        if operation == LOAD_GLOBAL:
+            yield code.co_names[argument >> 1]  # the lowest bit is a flag
+        high_bytes = argument << 8 if operation == dis.EXTENDED_ARG else 0
