@@ -378,6 +378,7 @@ class TiredTerm(Office, RuleBasedStateMachine):
 
 
 @pytest.mark.long
+@pytest.mark.sampled
 @pytest.mark.parametrize("term", [Term, TiredTerm])
 def test_whole_terms(term, effort):
     """A term has ten steps, so a failure is short enough without shrinking, which would take minutes."""

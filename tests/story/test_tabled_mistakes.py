@@ -84,7 +84,7 @@ def check_subject(subject, story, trace):
 
 @pytest.mark.parametrize(
     ("lab", "mistake"),
-    [pytest.param(*each, marks=pytest.mark.slow if number % 60 else ()) for number, each in enumerate(TABLED)],
+    [pytest.param(*each, marks=pytest.mark.slow if number % 120 else ()) for number, each in enumerate(TABLED)],
     ids=[f"{lab}-{mistake.name}" for lab, mistake in TABLED],
 )
 def test_the_story_of_a_mistake_rests_on_its_trace(lab, mistake, tmp_path):
