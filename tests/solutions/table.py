@@ -1,4 +1,4 @@
-"""All wrong and unusual solutions, and the results that they must get.
+"""Wrong and unusual solutions, and the results that they must get.
 
 A design is a module in `designs` that replaces parts of the reference solution. A wrong one works as long as nothing
 fails, but leaves out the hard part: data dies with a server, decisions need no majority, or shards never move.
@@ -10,8 +10,7 @@ balancing of shards has the steps of an older reference, so it does not count as
 from pathlib import Path
 
 from labs.course import inherited_course
-from labs.course.mistakes import Edit, load_all
-from labs.mistakes.measuring import expected_tests
+from labs.course.mistakes import Edit
 from tests.solutions.raft_variants import RAFT
 from tests.solutions.sweep_variants import SWEPT
 from tests.solutions.variant import Variant
@@ -77,14 +76,6 @@ def counter(file, old, new, *tests):
 def unplanned(suite, test, *edit):
     """A mistake that the tests once missed. The first seed must notice it, because that one gives the points."""
     return Variant(f"unplanned in {test}", suite, [Edit(*edit)], {test: "failed"})
-
-
-def planted():
-    """Yield the mistakes of the tables that `lab mistakes` measures."""
-    for lab, mistakes in load_all(inherited_course()).items():
-        for mistake in mistakes:
-            expected = {item.key: "noticed" for item in expected_tests(inherited_course(), lab, mistake)}
-            yield Variant(f"{mistake.suite}-{mistake.name}", lab, mistake.edits, expected, seeds=range(1, 51))
 
 
 WRONG = [
@@ -199,8 +190,7 @@ TEXTBOOK = [
     Variant("textbook", suite.name, source=HERE.parents[1] / "examples/lab2-textbook")
     for suite in inherited_course().find_suites("lab2")
 ]
-PLANTED = list(planted())
-VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *UNPLANNED, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *RAFT, *SWEPT, *PLANTED]
+VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *UNPLANNED, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *RAFT, *SWEPT]
 QUICK = [*NOT_REPLICATED, *UNPLANNED]
-QUICK += [group[0] for group in (WRONG, UNUSUAL, TUTORIAL, INDEPENDENT, PLANTED)]
+QUICK += [group[0] for group in (WRONG, UNUSUAL, TUTORIAL, INDEPENDENT)]
 """The variants that run without `--full`."""

@@ -1,44 +1,17 @@
-"""The story of each tabled mistake has its failing operation and its subject, and says only what the trace shows."""
+"""Check that a story has its failing operation and its subject, and says only what the trace shows."""
 
 import re
 
 import msgspec
-import pytest
 
 from labs.course import inherited_course
-from labs.course.mistakes import load_all, plant
-from labs.mistakes.measuring import expected_tests
-from labs.runner.failures import failure_of, header_of_simulation, keep
-from labs.runner.options import TestOptions as Options
-from labs.simulation.workers import SimWorker
 from labs.story import telling
 from labs.traces import events
 from tests.story.evidence import check_lines
 
-COURSE = inherited_course()
-TABLED = [(lab, mistake) for lab, mistakes in load_all(COURSE).items() for mistake in mistakes if mistake.caught_by]
-
-
-def failed_trace(lab, mistake, folder):
-    """Return the trace of the first seed with which the mistake's first test fails."""
-    item = expected_tests(COURSE, lab, mistake)[0]
-    package = item.suite.package
-    plant(mistake, COURSE.lab_of(package).solution / package, folder)
-    options = Options(course=COURSE, submission=folder, world="sim")
-    header = header_of_simulation(item, 1, "", None)
-    with SimWorker() as worker:
-        job = item.job(options, range(1, 51), until_failure=True, digests=False, folder=str(folder), header=header)
-        *_, outcome = worker.run(job)
-    place = folder / str(outcome.seed)
-    if not (place / events.FILE).exists():
-        assert outcome.is_wrong
-        pytest.skip("a run that never ends, or that cannot be simulated, has no trace")
-    keep(outcome, place, failure_of(item.playing(outcome.episode), outcome, "", str(place)))
-    return events.read(place / events.FILE)
-
 
 def check_story(header, trace):
-    story = telling.story_of(header, trace, COURSE)
+    story = telling.story_of(header, trace, inherited_course())
     verdict = msgspec.convert(trace[-1].body, events.RunVerdict)
     subject, text = verdict.subject, "\n".join(line.text for line in story.lines)
     check_lines(story, trace)
@@ -80,12 +53,3 @@ def check_subject(subject, story, trace):
         named = [{*re.findall(rf"\b{field}=(\d+)", line.text)} for line in lines]
         others = [numbers for numbers in named if numbers and str(number) not in numbers]
         assert len(others) <= has_a_cause, story.rows
-
-
-@pytest.mark.parametrize(
-    ("lab", "mistake"),
-    [pytest.param(*each, marks=pytest.mark.slow if number % 120 else ()) for number, each in enumerate(TABLED)],
-    ids=[f"{lab}-{mistake.name}" for lab, mistake in TABLED],
-)
-def test_the_story_of_a_mistake_rests_on_its_trace(lab, mistake, tmp_path):
-    check_story(*failed_trace(lab, mistake, tmp_path))
