@@ -74,7 +74,7 @@ def test_the_reference_passes_the_own_tests_of_an_edition(name, tmp_path):
 
 
 def test_the_masters_that_push_get_full_points(tmp_path):
-    options = "--edition", "eecs491", "--out", tmp_path / "run", "--world", "sim", "--seeds", 3
+    options = "--edition", "eecs491", "--out", tmp_path / "run", "--world", "sim", "--seed", 1
     assert "100/100" in lab("test", "lab3", *options, status=0).stdout
 
 

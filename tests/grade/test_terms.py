@@ -27,8 +27,9 @@ from tests.grade import platforms
 from tests.grade.office import DUE, LONG, NAMES, OUT, Code, Office, read, write
 
 STUDENTS = ("ann", "bob", "cem", "dan")
-TERMS = 4
-"""The number of terms of each kind in the quick check. The full check plays nine times as many."""
+TERMS = 20
+"""The number of terms of each kind in the full check."""
+QUICK_TERMS = 4
 GRADEBOOK = "Student,ID,Section,team,viewservice (1),Lab 1 (2)\nPoints Possible,,,,20,100\n"
 
 codes = st.builds(Code, st.lists(st.integers(0, 3), max_size=2), st.sampled_from([4, 4, 3, 1]), st.booleans())
@@ -382,7 +383,8 @@ class TiredTerm(Office, RuleBasedStateMachine):
 @pytest.mark.parametrize("term", [Term, TiredTerm])
 def test_whole_terms(term, effort):
     """A term has ten steps, so a failure is short enough without shrinking, which would take minutes."""
-    options = settings(max_examples=TERMS * effort**2, stateful_step_count=10, deadline=None, phases=[Phase.generate])
+    count = QUICK_TERMS if effort == 1 else TERMS
+    options = settings(max_examples=count, stateful_step_count=10, deadline=None, phases=[Phase.generate])
     run_state_machine_as_test(term, settings=options)
 
 

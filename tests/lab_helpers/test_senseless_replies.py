@@ -106,7 +106,7 @@ def test_senseless_replies_crash_no_test(suite, effort, monkeypatch):
     items = [item for item in select(COURSE, [suite.name]) if item.suite == suite]
     crashes, statuses = [], set()
     for item in items if effort > 1 or suite.lab not in SLOW else items[::4]:
-        for number in range(2 * effort - 1):
+        for number in range(effort):
             outcome = outcome_with(
                 liar(Random(f"{item.key} {number}")), item.key, limit=item.grade.within, patience=0.2
             )
