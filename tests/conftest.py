@@ -17,6 +17,8 @@ from tests.editing import edit as edit
 from tests.quick import quick_tests
 from tests.simulating import run
 
+pytest.register_assert_rewrite("tests.story.subjects")  # so that its failures show values, as those of a test do
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the option that `lab check` uses."""

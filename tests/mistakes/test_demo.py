@@ -49,4 +49,4 @@ def test_the_demo_claims_nothing_if_the_tests_do_not_show_it(checkout):
     done = lab_of(checkout, "demo", "--no-open")
     assert done.returncode == 2
     assert "these tests should have passed" in done.stderr
-    assert "full points" not in done.stdout
+    assert "Ours has found" not in done.stdout
