@@ -15,7 +15,7 @@ _OF_TOOLS = re.compile(
 """Matches the names of the variables that Python, pytest and compilers read."""
 _KEPT = re.compile(
     r"PYTHON(PATH|HOME|EXECUTABLE|PLATLIBDIR|USERBASE|NOUSERSITE|SAFEPATH|PYCACHEPREFIX|DONTWRITEBYTECODE)"
-    r"|GO(ROOT|PATH|CACHE|MODCACHE|TMPDIR|PROXY|NOPROXY|PRIVATE|SUMDB|NOSUMDB)"
+    r"|GO(ROOT|TOOLCHAIN|ENV|PATH|CACHE|MODCACHE|TMPDIR|PROXY|NOPROXY|PRIVATE|SUMDB|NOSUMDB)"
     r"|PYTHON(UNBUFFERED|IOENCODING|UTF8)"  # these are for the user's terminal
 )
 """Matches the names of those variables that are kept nevertheless."""

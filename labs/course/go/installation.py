@@ -1,0 +1,115 @@
+"""Find the Go that builds a submission.
+
+The `go` in PATH may only choose another one: a version manager looks at files such as `.tool-versions`, and Go itself
+at `go.mod`. So we ask it in the student's folder, and then build our copy with the Go that has answered.
+
+These files can also start a download, or name any program. So in grading and for the sandbox, we never ask in the
+submission's folder. We take the *default* Go, which answers in the folder of the harness.
+"""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from labs.support.environment import for_servers
+from labs.support.text import printable, shortened
+
+_ONLY_DEFAULT: Final = "LAB_DEFAULT_GO"
+IN_GRADING: Final = {_ONLY_DEFAULT: "1", "GOTOOLCHAIN": "local"}
+"""With these variables, a command takes the default Go even without the sandbox."""
+ANSWER_WITHIN: Final = 300.0
+"""The time limit in seconds for `go env`, which may have to download a toolchain."""
+
+_NO_SWITCH: Final = {"GOTOOLCHAIN": "local", "GO111MODULE": "off"}
+_ASKED: Final = ("GOVERSION", "GOHOSTOS", "GOHOSTARCH", "GOROOT", "GOCACHE", "GOTMPDIR")
+
+
+class NoGo(Exception):
+    """There is no Go that works. The message says why."""
+
+
+class GoInstallation(NamedTuple):
+    """One Go, and the folders that the user has chosen for it."""
+
+    name: str
+    """Such as "go1.22.9"."""
+    minor: int
+    """The N of Go 1.N."""
+    platform: str
+    root: Path
+    cache: str
+    temporary_folder: str
+
+    def environment(self) -> dict[str, str]:
+        """Return the variables with which `go` means this Go in every folder."""
+        return {
+            "PATH": os.pathsep.join([str(self.root / "bin"), *os.get_exec_path()]),
+            "GOROOT": str(self.root),
+            "GOTOOLCHAIN": "local",
+            "GOCACHE": self.cache,
+            "GOTMPDIR": self.temporary_folder,
+        }
+
+
+def find(folder: Path | None = None) -> GoInstallation:
+    """Return the Go of a folder that the user trusts. With None, or if it has none, the default Go. Raises `NoGo`."""
+    program = shutil.which("go")
+    if program is None:
+        raise NoGo("there is no `go` in PATH")
+    if folder is not None and _ONLY_DEFAULT not in os.environ:
+        if (folder / "src/go.mod").is_file():
+            folder /= "src"
+        for settings in ({}, _NO_SWITCH):  # a switch fails without a network, but the installed Go may be new enough
+            with suppress(NoGo):
+                return _ask(program, folder.absolute(), settings)
+    return _ask(program, Path(__file__).parent.parent, _NO_SWITCH)
+
+
+def version_text(folder: Path | None = None) -> str:
+    """Return the version of `find(folder)`, such as "go1.22.9", or "" without Go. In grading, name no folder."""
+    try:
+        return find(folder).name
+    except NoGo:
+        return ""
+
+
+def _ask(program: str, folder: Path, settings: dict[str, str]) -> GoInstallation:
+    environment = {"HOME": os.path.expanduser("~"), **for_servers(), **settings, "PWD": str(folder)}
+    times = tuple(os.stat(file).st_mtime_ns for file in (program, folder / "go.mod") if os.path.exists(file))
+    answer = _answer(os.path.abspath(program), folder, frozenset(environment.items()), times)
+    if isinstance(answer, str):
+        raise NoGo(answer)
+    return answer
+
+
+@cache
+def _answer(
+    program: str, folder: Path, environment: frozenset[tuple[str, str]], _times: tuple[int, ...]
+) -> GoInstallation | str:
+    """Run `go env`, and return its answer or an error message. It runs again if the `_times` of its files change."""
+    try:
+        output = subprocess.check_output(
+            [program, "env", "-json", *_ASKED],
+            cwd=folder,
+            env=dict(environment),
+            stdin=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+            timeout=ANSWER_WITHIN,
+        )
+        values = json.loads(output)
+        version, system, processor, root, build_cache, temporary_folder = (values[name] for name in _ASKED)
+    except subprocess.CalledProcessError as error:
+        return f"`go env` fails: {printable(shortened(error.stderr.decode(errors='replace').strip()))}"
+    except (OSError, subprocess.TimeoutExpired, ValueError, KeyError) as error:
+        return f"`go env` fails: {error}"
+    release = re.search(r"go1\.(\d+)[\w.]*", version)  # some distributions add their name or their experiments
+    if release is None:
+        return "`go env` names no version"
+    platform = f"{system}/{processor}"
+    return GoInstallation(release[0], int(release[1]), platform, Path(root), build_cache, temporary_folder)
