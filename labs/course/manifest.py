@@ -15,6 +15,7 @@ import msgspec
 
 from labs.course.helpers import suite_files
 from labs.course.loading import load_module
+from labs.support import size_limit
 from labs.support.paths import LABS, lab_folders, packages_folder
 from labs.support.usage import BadUsage
 
@@ -207,7 +208,7 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
 
     content: dict[str, Any] = {}
     try:
-        content = tomllib.loads(file.read_text(encoding="utf-8-sig"))
+        content = tomllib.loads(size_limit.read(file).decode("utf-8-sig"))
         not_in_file = ("folder", "edition") if kind is Lab else ()
         keys = [key for key in kind.__struct_encode_fields__ if key not in not_in_file]
         if unknown := content.keys() - keys:

@@ -13,6 +13,7 @@ import msgspec
 
 from labs.course import Course
 from labs.runner.graded_item import GradedItem
+from labs.support import size_limit
 
 T = TypeVar("T")
 
@@ -43,7 +44,7 @@ def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
 
 def _listed(file: Path) -> list[str]:
     try:
-        return msgspec.toml.decode(file.read_bytes(), type=_Order).tests
+        return msgspec.toml.decode(size_limit.read(file), type=_Order).tests
     except (OSError, ValueError, msgspec.DecodeError):  # the tests can run in any order
         return []
 

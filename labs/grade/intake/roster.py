@@ -12,6 +12,7 @@ from typing import Final
 from labs.grade.intake import headings, spreadsheet
 from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, NAMES, SUBMITTED, TEAMS, key
 from labs.grade.intake.spreadsheet import Row, Sheet
+from labs.support import size_limit
 from labs.support.usage import BadUsage
 
 __all__ = ["IDS", "Index", "Roster", "Row", "canonical", "loose", "plain", "read"]
@@ -322,7 +323,7 @@ def loose(name: str) -> str:
 def read(file: Path) -> Roster:
     """Read a class list. Its format and the line with the columns are detected. Raises `BadUsage`."""
     try:
-        sheet = spreadsheet.read(file.read_bytes(), headings.from_headings)
+        sheet = spreadsheet.read(size_limit.read(file), headings.from_headings)
     except (OSError, ValueError, csv.Error) as error:
         raise BadUsage(f"cannot read the roster {file}: {error}") from None
     if not sheet.rows:

@@ -6,9 +6,13 @@ import io
 import math
 import re
 import warnings
+import zipfile
 from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
 from datetime import datetime, time
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from labs.support import size_limit
 
 if TYPE_CHECKING:
     from openpyxl import Workbook
@@ -102,15 +106,12 @@ def _workbook(raw: bytes, values: bool) -> "Workbook":
 
 def _sheet(raw: bytes, trim: Trim) -> Sheet:
     """Return the sheet that was open when the workbook was saved, or else the first one with column names."""
-    book = _workbook(raw, values=True)
+    with suppress(zipfile.BadZipFile, NotImplementedError), zipfile.ZipFile(io.BytesIO(raw)) as archive:
+        size_limit.check(sum(each.file_size for each in archive.infolist()), "the unpacked workbook")
+    book = _workbook(raw, values=True)  # this reports a damaged archive
     tables = {}
     for sheet in sorted(book.worksheets, key=lambda each: each is not book.active):
-        rows = []
-        for line, cells in enumerate(sheet.iter_rows(), 1):
-            texts = [_shown(cell.value, cell.number_format) for cell in cells]
-            if any(text.strip() for text in texts):
-                rows.append(Row(line, texts))
-        if table := trim(rows):
+        if table := trim(_filled_rows(sheet)):
             tables[sheet.title] = table
     if not tables:
         return Sheet([])
@@ -125,12 +126,26 @@ def _sheet(raw: bytes, trim: Trim) -> Sheet:
     )
 
 
+def _cells(sheet: Any) -> dict[tuple[int, int], Any]:
+    """Return the cells that a sheet stores, by line and column.
+
+    openpyxl's `iter_rows` would create all cells between them. One coloured cell in the last row makes these millions.
+    """
+    return {(line, column - 1): cell for (line, column), cell in sheet._cells.items()}
+
+
+def _filled_rows(sheet: Any) -> list[Row]:
+    """Return the rows of a sheet that are not empty. Raises `ValueError` if they have too many cells."""
+    texts = {place: _shown(cell.value, cell.number_format) for place, cell in _cells(sheet).items()}
+    lines = sorted({line for (line, _), text in texts.items() if text.strip()})
+    width = sheet.max_column
+    size_limit.check(len(lines) * width, f"with its {width} columns, the sheet {sheet.title!r}")
+    return [Row(line, [texts.get((line, column), "") for column in range(width)]) for line in lines]
+
+
 def _places(book: "Workbook", title: str, fits: Callable[[Any], bool]) -> frozenset[tuple[int, int]]:
     """Return the line and column of each cell that fits."""
-    places: set[tuple[int, int]] = set()
-    for line, cells in enumerate(book[title].iter_rows(), 1):
-        places.update((line, column) for column, cell in enumerate(cells) if fits(cell))
-    return frozenset(places)
+    return frozenset(place for place, cell in _cells(book[title]).items() if fits(cell))
 
 
 def _codes(number_format: str) -> str:

@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 from labs.grade.intake import roster, spreadsheet
 from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, MOST_TITLE_ROWS, NAMES, TEAMS, key
 from labs.grade.intake.spreadsheet import Row, Sheet
+from labs.support import size_limit
 from labs.support.usage import BadUsage
 
 HEADINGS: Final = {
@@ -117,7 +118,7 @@ def _sheet(file: Path, kinds: list[Sequence[str]]) -> Sheet:
         return []
 
     try:
-        return spreadsheet.read(file.read_bytes(), from_headings)
+        return spreadsheet.read(size_limit.read(file), from_headings)
     except (OSError, ValueError, csv.Error) as error:
         raise BadUsage(f"{file} cannot be read: {error}") from None
 

@@ -1,0 +1,24 @@
+"""The size limit for tables and settings files. Without it, a wrong file could keep a command busy for minutes."""
+
+from pathlib import Path
+from typing import Final
+
+MAX_MIB: Final = 10
+MAX_BYTES: Final = MAX_MIB << 20
+
+
+def read(file: Path) -> bytes:
+    """Return the content of a table or settings file. Raises `OSError`, or `ValueError` if it is too large."""
+    with file.open("rb") as stream:
+        content = stream.read(MAX_BYTES + 1)  # a pipe has no size that we could check first
+    check(len(content), "it")
+    return content
+
+
+def check(size: int, subject: str) -> None:
+    """Raise `ValueError` if `size` bytes are too many. The message begins with `subject`."""
+    if size > MAX_BYTES:
+        raise ValueError(
+            f"{subject} is larger than {MAX_MIB} MiB, the limit for tables and settings. "
+            "Check that it is the right file, and remove what is not needed"
+        )
