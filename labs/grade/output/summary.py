@@ -211,4 +211,5 @@ def _not_built(result: ClassResult) -> Iterator[str]:
     if students:
         yield "Install what is missing, or correct the submission. Then run the same lab grade again."
     if failed := [grade.id for grade in result.submissions if grade.not_loaded]:
-        yield f"Did not build or import: {shortened(', '.join(failed))}. If it works at home, compare the versions."
+        advice = "If it works at home, see docs/staff/complaints.md"
+        yield f"Did not build or import: {shortened(', '.join(failed))}. {advice}"
