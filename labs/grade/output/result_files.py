@@ -3,6 +3,7 @@
 import csv
 import io
 import re
+from collections import Counter
 from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
@@ -16,6 +17,7 @@ from labs.scoring.points import percent
 
 RESULTS: Final = "results.json"
 GRADES: Final = "grades.csv"
+TESTS: Final = "tests.csv"
 ROSTER: Final = "roster.csv"
 """A copy of the class list, as it was given to `lab grade`. A workbook gets this name, too."""
 IMPORT: Final = "import.csv"
@@ -42,6 +44,7 @@ def write_class(out: Path, result: ClassResult, column: str | None = None) -> ex
     """Write the files about the whole class. Return the export into `column`, or None if there is no class list."""
     _write(out / RESULTS, _json(result))
     _write(out / GRADES, grade_book(result).encode())
+    _write(out / TESTS, points_by_test(result).encode())
     _write(out / JUNIT, junit(result))
     _write(out / CLASS_PAGE, classpage.page(result, STUDENTS).encode())
     if not (out / ROSTER).is_file():
@@ -112,6 +115,31 @@ def grade_book(result: ClassResult) -> str:
             row.append("" if grade.days_late is None else str(grade.days_late))
         table.writerow([spreadsheet.as_text(value) for value in row])
     return text.getvalue()
+
+
+# --- tests.csv --------------------------------------------------------------------------------------------------------
+
+
+def points_by_test(result: ClassResult) -> str:
+    """Return a CSV table with a row for each student and a column for each test."""
+    text = io.StringIO()
+    table = csv.writer(text, lineterminator="\n")
+    tests = result.submissions[0].tests if result.submissions else []  # all grades have the same tests
+    table.writerow(map(spreadsheet.as_text, ["id", "name", *_test_headings(tests)]))
+    for grade in result.submissions:
+        points = ["" if grade.is_pending else f"{test.points:g}" for test in grade.tests]
+        table.writerow(map(spreadsheet.as_text, [grade.id, grade.name, *points]))
+    return text.getvalue()
+
+
+def _test_headings(tests: list[TestGrade]) -> list[str]:
+    """Return a heading such as "paxos::test_deaf (2)" for each test. Tests with the same name get their whole ids."""
+    names = [f"{test.suite}::{test.id.rpartition('::')[2]}" for test in tests]
+    counts = Counter(names)
+    return [
+        f"{name if counts[name] == 1 else test.id} ({test.max_points:g})"
+        for name, test in zip(names, tests, strict=True)
+    ]
 
 
 # --- junit.xml -------------------------------------------------------------------------------------------------------
