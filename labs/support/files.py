@@ -4,8 +4,9 @@ import contextlib
 import re
 import shutil
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from labs.support.usage import BadUsage
@@ -14,9 +15,43 @@ LEFT_OUT: Final = re.compile(
     r"(^|/)(\.git|\.hg|\.venv|venv|__pycache__|\.mypy_cache|\.idea|__MACOSX|\.DS_Store|\._[^/]*"
     r"|\.builds|runs/(latest|\d{8}-\d{6}-\w{4}))(/|$)"
 )
-"""Paths that are not part of a student's work."""
+"""Paths that are not part of a student's work. A new name here would make old hand-ins look changed."""
+SYSTEM_FILE: Final = re.compile(
+    r"\.DS_Store|\._.*|__MACOSX|\.AppleDouble|\.localized|Icon\r"  # macOS, in any folder
+    r"|\.Spotlight-V100|\.Trashes|\.fseventsd|\.TemporaryItems"  # macOS, at the top of a drive
+    r"|Thumbs\.db|[Dd]esktop\.ini|.*:Zone\.Identifier"  # Windows, also in the folders of WSL
+    r"|\.directory"  # KDE
+)
+"""The names of the files and folders that file managers add without being asked."""
 LEFTOVERS: Final = ("~", "#", ".bak", ".orig", ".pyc")
 """The endings of backups and compiled files. They may still contain a solution that was deleted from the source."""
+
+
+def is_system_file(name: str | Path) -> bool:
+    """Whether this name or relative path is a `SYSTEM_FILE`, or lies inside one."""
+    return any(SYSTEM_FILE.fullmatch(part) for part in Path(name).parts)
+
+
+def is_empty(folder: Path, ignored: Container[str] = ()) -> bool:
+    """Whether a folder has nothing but system files and the `ignored` names."""
+    return all(entry.name in ignored or is_system_file(entry.name) for entry in folder.iterdir())
+
+
+def remove_if_empty(folder: Path) -> None:
+    """Delete a folder if it exists, and has nothing but system files."""
+    with contextlib.suppress(OSError):
+        if is_empty(folder):
+            shutil.rmtree(folder)
+
+
+def allows_symlinks(folder: Path) -> bool:
+    """Whether symbolic links can be made in a folder. Raises `OSError` if nothing can be written there."""
+    with TemporaryDirectory(prefix=".lab-", dir=folder) as scratch:
+        try:
+            Path(scratch, "link").symlink_to("target")
+        except OSError:
+            return False
+    return True
 
 
 def matching(folder: Path, patterns: Iterable[str] = ("**/*",)) -> dict[Path, Path]:
@@ -41,7 +76,7 @@ def _is_valid(pattern: str) -> bool:
 
 
 def _is_hidden(path: Path) -> bool:
-    return any(part.startswith(".") for part in path.parts)
+    return is_system_file(path) or any(part.startswith(".") for part in path.parts)
 
 
 def copy_all(files: dict[Path, Path], folder: Path) -> None:
@@ -62,9 +97,9 @@ def remove_tree(folder: Path) -> None:
 
 
 def all_files(folder: Path) -> list[Path]:
-    """Return all files in a folder, except those that Python creates when it runs."""
+    """Return all files in a folder, except system files and those that Python creates when it runs."""
     files = (file for file in folder.rglob("*") if file.is_file() and "__pycache__" not in file.parts)
-    return sorted(files)
+    return sorted(file for file in files if not is_system_file(file.relative_to(folder)))
 
 
 def copy(source: Path, target: Path) -> None:

@@ -69,6 +69,11 @@ def runs_folder() -> Path:
     return root() / "runs" if is_checkout() else Path("runs").absolute()
 
 
+def how_to_install(extra: str) -> str:
+    """Return a sentence that says how to get the libraries of one of the extras in setup.cfg."""
+    return f"Use ./lab in a clone of the project, or install that clone again as '.[{extra}]' (see its README)"
+
+
 def command() -> str:
     """Return the `lab` command as the user has to type it in the current folder, with the chosen course."""
     script = os.path.relpath(root() / "lab")
