@@ -103,6 +103,7 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
     \b
     lab test viewservice --submission mine --world sim --watch   simulate the tests again after each save
     lab test lab1 --submission mine                              real processes: this gives the points
+    lab test lab1 --submission lab1.zip --sandbox                the archive that was handed in, as in grading
     lab test lab1 --list                                         which tests are there?
     lab test viewservice -k "First backup"                       one test, by its title or a part of it
     lab test viewservice --world sim --seeds 1000                a thousand schedules

@@ -87,8 +87,23 @@ class Subcommand(click.Command):
             course = ctx.params["course"] = chosen_course()
             for warning in parameters.warnings(course):
                 click.echo(f"Warning: {course.file}: {warning}", err=True)
+            _accept_archive_as_submission(course, ctx)
             _accept_package_as_submission(course, ctx.params)
         return super().invoke(ctx)
+
+
+def _accept_archive_as_submission(course: Course, context: click.Context) -> None:
+    """If `--submission` names a file, unpack it, and give the command the folder instead."""
+    given = context.params.get("submission")
+    if not given or not os.path.isfile(given):
+        return
+    from labs.archives import as_submission, unpacking
+
+    if context.command.name == "pack" or context.params.get("watch"):
+        raise BadUsage(f"{given} is a file. For lab pack and --watch, name the folder in which you edit your code")
+    if not unpacking.is_archive(given):
+        raise BadUsage(f"{given} is neither a folder nor an archive. Name the folder of a submission, or its .zip")
+    context.params["submission"] = as_submission.unpack(course, given)
 
 
 def _accept_package_as_submission(course: Course, params: dict[str, Any]) -> None:

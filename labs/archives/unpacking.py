@@ -136,12 +136,26 @@ def extract(archive: Path, target: Path) -> None:
 
 
 def digest(folder: Path) -> str:
-    """Return the SHA-256 of the names, contents and executable bits of all files."""
+    """Return the SHA-256 of the names, contents and executable bits of all files, except those in `LEFT_OUT`."""
+    return _checksum(folder, with_modes=True)
+
+
+def fingerprint(folder: Path) -> str:
+    """Return the short digest that students see. If no file is executable, it is the beginning of `digest`.
+
+    It ignores the executable bits, because a platform may change them when it unpacks an archive.
+    """
+    return _checksum(folder, with_modes=False)[:12]
+
+
+def _checksum(folder: Path, with_modes: bool) -> str:
     checksum = hashlib.sha256()
     for file in sorted(path for path in folder.rglob("*") if path.is_file()):
+        if LEFT_OUT.search(str(file.relative_to(folder))):  # a file manager or Python may have added it since
+            continue
         name = os.fsencode(file.relative_to(folder))
         status = file.stat()
-        is_executable = bool(status.st_mode & stat.S_IXUSR)
+        is_executable = with_modes and bool(status.st_mode & stat.S_IXUSR)
         checksum.update(b"%d %d %d " % (len(name), status.st_size, is_executable) + name)
         with file.open("rb") as content:  # in pieces, so that large files do not make the grader grow
             hashlib.file_digest(content, lambda: checksum)
