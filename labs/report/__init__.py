@@ -3,6 +3,7 @@
 * `gathering`: Collects the results, failures and traces of a run.
 * `columns`: Packs a trace, so that the page stays small and opens fast.
 * `sequence`: Lays out the story of a failure as a sequence diagram, which `sequence.html` draws.
+* `saved_diagrams`: Keeps these diagrams for the students' pages of `lab grade`.
 * `page`: Writes the page.
 * `showing`: `lab show` makes the report and opens it in a browser.
 * `browser`: Controls a browser, for tests and measurements.

@@ -76,8 +76,12 @@ class Section:
 
 def page(run: ReportedRun, course: Course | None = None) -> str:
     """Return the report as HTML. Traces of earlier releases lack the names of messages, so `course` supplies them."""
+    return page_with(run, list(sections_of(run.scenes, course)))
+
+
+def page_with(run: ReportedRun, sections: list[Section]) -> str:
+    """Return the report, given the sections of its scenes."""
     name = f"{run.result.lab}: {run.name}" if run.result else run.name
-    sections = list(_sections(run.scenes, course))
     counts = Counter[str](test.status for test in run.tests)
     first_sections: dict[tuple[str, str], int] = {}
     for section in sections:
@@ -97,7 +101,7 @@ def page(run: ReportedRun, course: Course | None = None) -> str:
     )
 
 
-def _sections(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[Section]:
+def sections_of(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[Section]:
     """Make the sections of the page, with as many traces as fit."""
     used_bytes = 0
     for number, scene in enumerate(scenes):

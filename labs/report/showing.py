@@ -8,8 +8,9 @@ from typing import Final
 
 from common import platforms
 from labs.course import Course
+from labs.report import saved_diagrams
 from labs.report.gathering import ReportedRun, gather
-from labs.report.page import page
+from labs.report.page import page_with, sections_of
 from labs.scoring.results import ATTEMPTS, RESULT
 from labs.support.paths import short
 from labs.support.runfolders import find_run
@@ -38,7 +39,15 @@ def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
     if not os.access(file.parent, os.W_OK):
         file = Path(mkdtemp(prefix="lab-report-")) / file.name
     try:
-        file.write_text(page(run, course))
+        sections = list(sections_of(run.scenes, course))
+        file.write_text(page_with(run, sections))
+        if run.result:
+            diagrams = {
+                each.scene.failure.folder: saved_diagrams.SavedDiagram(each.heading, each.diagram)
+                for each in sections
+                if each.scene.failure and each.diagram
+            }
+            saved_diagrams.write(file.parent, diagrams)
     except OSError as error:
         raise BadUsage(f"cannot write the report: {error}") from None
     return file

@@ -32,6 +32,18 @@ BROKEN: Final = "the harness failed, so the submission must be graded again"
 """If the outcome is "broken", students see this text instead of the note."""
 
 
+class RunSetup(msgspec.Struct, frozen=True):
+    """What a test ran on. After a regrade, or on a cluster, it may differ between the tests of one grade."""
+
+    digest: str
+    """The beginning of the files' digest. It differs from that of the grade if the files were edited."""
+    fingerprint: str
+    """The digest of these files that students see."""
+    versions: str
+    """The versions of Python and, if it was used, Go, and the system of the machine that ran the test."""
+    sandbox: bool
+
+
 class TestGrade(TestResult, kw_only=True):
     """The result of a test of one submission, as in `lab test --json`, with details that help to understand it."""
 
@@ -46,6 +58,14 @@ class TestGrade(TestResult, kw_only=True):
     ran: bool = True
     before: Points | None = None
     """The points before the latest `lab regrade`, if it ran this test. Otherwise None."""
+    setup: RunSetup | None = None
+    """None if no job was started for the test, and in results of earlier releases."""
+    search: str = ""
+    """The command that looks for a failing seed, or "" if the simulation cannot help."""
+    report: str = ""
+    """If the test failed on this machine: the path of its run's report in the output folder."""
+    diagram: bytes = b""
+    """The diagram of the failure, in the private format of `labs.report.saved_diagrams`."""
 
     @property
     def hidden(self) -> bool:
@@ -68,7 +88,8 @@ class TestGrade(TestResult, kw_only=True):
     def without_details(self, message: str = "") -> "TestGrade":
         """Return only the title and the result, with this message."""
         # The time is left out, too. A server could leak a secret number by waiting for that many seconds.
-        return msgspec.structs.replace(self, message=message, where="", catches="", logs={}, replay="", seconds=0.0)
+        texts = dict.fromkeys(("where", "catches", "replay", "search", "report"), "")
+        return msgspec.structs.replace(self, message=message, logs={}, diagram=b"", seconds=0.0, **texts)
 
 
 class Correction(msgspec.Struct):
@@ -163,6 +184,10 @@ class Grade(msgspec.Struct, kw_only=True):
     """The folder or archive that was handed in."""
     digest: str = ""
     """SHA-256 of all files that were handed in. If it changes, the submission is graded again."""
+    fingerprint: str = ""
+    """The digest that `lab pack` printed for these files, or "" if that is the beginning of `digest`."""
+    tested_digest: str = ""
+    """The `digest` of the files after the latest run, with any edits by staff."""
     outcome: Outcome
     note: str = ""
     """An explanation, if the outcome alone does not say everything."""
@@ -271,6 +296,11 @@ class Grade(msgspec.Struct, kw_only=True):
     def not_loaded(self) -> list[TestGrade]:
         """The tests that have failed because the work did not build or import."""
         return [test for test in self.tests if test.cause == "not loaded"]
+
+    @property
+    def reports(self) -> list[str]:
+        """The paths of the reports that show its failures."""
+        return list(dict.fromkeys(test.report for test in self.tests if test.report))
 
     @property
     def unclear(self) -> list[TestGrade]:

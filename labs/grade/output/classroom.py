@@ -10,9 +10,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from labs.grade.ledger.grades import UNJUDGED, Grade
-from labs.grade.output import look
+from labs.grade.output import look, provenance
 from labs.scoring.points import SuiteScore, by_suite
 from labs.scoring.results import Status
+from labs.support.text import visible
 from labs.support.usage import BadUsage
 
 STATUSES: Final[dict[Status, str]] = {"passed": "pass", "inconclusive": "error", "error": "error"}
@@ -34,14 +35,14 @@ def check(environment: Mapping[str, str] = os.environ) -> None:
         raise BadUsage("--github is for a step of a GitHub workflow, which has GITHUB_OUTPUT in its environment")
 
 
-def write(grade: Grade, environment: Mapping[str, str] = os.environ) -> None:
+def write(grade: Grade, environment: Mapping[str, str] = os.environ, lab: str = "") -> None:
     """Write the outputs and the summary of this step. Under Classroom 50, also write `./result.json`."""
     encoded = base64.b64encode(json.dumps(results(grade)).encode()).decode()
     with Path(environment["GITHUB_OUTPUT"]).open("a") as output:
         output.write(f"result={encoded}\npoints={grade.points:g}\nmax_points={grade.max_points}\n")
     if "GITHUB_STEP_SUMMARY" in environment:
         with Path(environment["GITHUB_STEP_SUMMARY"]).open("a") as output:
-            output.write(summary(grade))
+            output.write(summary(grade, lab))
     if grade.outcome not in UNJUDGED and all(name in environment for name in IDENTITY.values()):
         Path("result.json").write_text(json.dumps(classroom50(grade, environment), indent=2))
 
@@ -101,18 +102,29 @@ def results(grade: Grade) -> dict[str, Any]:
     }
 
 
-def summary(grade: Grade) -> str:
-    """Return the grade as Markdown, with a table of the tests."""
+def summary(grade: Grade, lab: str = "") -> str:
+    """Return the grade as Markdown, with a table of the tests. `lab` names the graded lab."""
     lines = [f"## {grade.points:g} of {grade.max_points} points", ""]
     if grade.remarks:
         lines += [_plain(grade.remarks), ""]
+    for label, text in provenance.facts(grade, lab):
+        lines += [f"**{label}:** {text}", ""]
     lines += ["| | Test | Points | |", "|---|---|---|---|"]
     for test in grade.tests:
         sign, _ = look.MARKS[test.status]
         lines.append(
             f"| {sign} | {test.suite}: {test.title} | {test.points:g}/{test.max_points} | {_plain(test.message)} |"
         )
+    lines += _commands("To repeat the failed runs", [test.replay for test in grade.tests if test.replay])
+    if any(test.replay and test.setup and test.setup.sandbox for test in grade.tests):
+        lines += ["", provenance.NO_SANDBOX_ON_A_MAC]
+    lines += _commands(provenance.SEARCH, [test.search for test in grade.tests if test.search])
     return "\n".join(lines) + "\n"
+
+
+def _commands(purpose: str, commands: list[str]) -> list[str]:
+    """Return the lines of a code block with its introduction, or [] if there are no commands."""
+    return ["", f"{purpose}:", "", *(f"    {visible(command)}" for command in commands)] if commands else []
 
 
 def _plain(text: str) -> str:

@@ -4,19 +4,20 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from labs.grade.ledger.grades import Grade, TestGrade
-from labs.grade.output import look
+from labs.grade.output import look, provenance
 from labs.scoring.results import Status
 
 STATUSES: Final[dict[Status, str]] = {"passed": "passed", "failed": "failed", "error": "failed"}
 """The only two statuses in Gradescope. A test that did not run or gave no verdict has no status there."""
 
 
-def results(grade: Grade) -> dict[str, Any]:
-    """Return the content of the file."""
+def results(grade: Grade, lab: str = "") -> dict[str, Any]:
+    """Return the content of the file. `lab` names the graded lab."""
+    facts = [f"{label}: {text}" for label, text in provenance.facts(grade, lab)]
     return {
         "score": grade.points,
         "execution_time": round(grade.seconds),
-        "output": _headline(grade),
+        "output": "\n".join([_headline(grade), *facts]),
         "output_format": "text",
         "visibility": "visible",
         "stdout_visibility": "hidden",
@@ -64,4 +65,6 @@ def _output(test: TestGrade) -> str:
     logs = [f"\n{name} wrote\n{log}" for name, log in test.logs.items()]
     verdict = "inconclusive, because the machine was too busy" if test.status == "inconclusive" else ""
     again = f"\nagain: {test.replay}" if test.replay else ""
-    return "\n".join(part for part in (verdict, test.message, test.where, *logs, again) if part)
+    on_a_mac = provenance.NO_SANDBOX_ON_A_MAC if test.replay and test.setup and test.setup.sandbox else ""
+    search = f"{provenance.SEARCH}: {test.search}" if test.search else ""
+    return "\n".join(part for part in (verdict, test.message, test.where, *logs, again, on_a_mac, search) if part)

@@ -3,7 +3,9 @@
 from typing import Final
 
 from labs.grade.ledger.grades import Grade, points
+from labs.grade.output import provenance
 from labs.grade.output.look import MARKS, clock
+from labs.report import saved_diagrams
 from labs.scoring.points import by_suite, percent
 from labs.support.html import render
 
@@ -11,16 +13,20 @@ FEW: Final = 4
 """If a page has more failures than this, each explanation opens with a click."""
 
 
-def page(grade: Grade, class_page: str) -> str:
-    """Return the page. `class_page` is the address of the class's page."""
+def page(grade: Grade, class_page: str, lab: str = "") -> str:
+    """Return the page. `class_page` is the address of the class's page, and `lab` names the graded lab."""
     name = grade.name if grade.name == grade.id else f"{grade.name} ({grade.id})"
+    score = "no grade yet" if grade.is_pending else f"{grade.points:g} of {grade.max_points} points"
     return render(
         "grade/output/studentpage.html",
-        title=f"{name}: no grade yet" if grade.is_pending else f"{name}: {grade.points:g} of {grade.max_points} points",
+        title=f"{name}: {score} in {lab}" if lab else f"{name}: {score}",
         name=name,
         class_page=class_page,
         grade=grade,
         sentence=_sentence(grade),
+        facts=provenance.facts(grade, lab),
+        provenance=provenance,
+        diagrams={test.id: saved_diagrams.unpacked(test.diagram) for test in grade.tests if test.diagram},
         scores=by_suite(grade.tests),
         has_few_failures=len(grade.tests) - grade.count("passed", "skipped") <= FEW,
         marks=MARKS,
