@@ -1,8 +1,8 @@
 """Socket files: the network is a folder that a person can read with `ls` and cut with `rm`.
 
 The file `net/<src>/<dst>` exists exactly when src can call dst, and contains `host port`. Each server x writes its
-own socket file, `net/<x>/<x>`, as soon as it listens. The harness makes the others as hard links. They lead to the
-server's own file, or to the file of a tap. A tap sits between two servers, and can lose or delay their messages. A
+own socket file, `net/<x>/<x>`, as soon as it listens. The harness makes the others as hard links to the server's
+own file or to the file of a tap, or as copies. A tap sits between two servers, and can lose or delay their messages. A
 server checks before each call whether the link has changed, so a cut affects every new call at once.
 """
 

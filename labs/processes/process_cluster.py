@@ -619,7 +619,13 @@ def _hard_link(source: Path, target: Path) -> None:
     target.parent.mkdir(exist_ok=True)
     draft = target.parent / f".{target.name}.link"
     draft.unlink(missing_ok=True)
-    draft.hardlink_to(source)
+    try:
+        draft.hardlink_to(source)
+    except OSError:  # exFAT and the shared folders of virtual machines have no hard links, but a copy works, too
+        address = source.read_bytes()
+        if target.exists() and target.read_bytes() == address:  # a new file would make the caller reconnect
+            return
+        draft.write_bytes(address)
     draft.rename(target)
 
 

@@ -5,7 +5,7 @@ import os
 import secrets
 import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
 from typing import IO, Final, NamedTuple
@@ -19,6 +19,7 @@ MOST_BYTES: Final = 200 * 10**6
 """Older folders are also deleted if all folders together have more bytes than this."""
 ALWAYS_KEPT: Final = 2
 """This many of the newest runs keep their folders, however large they are."""
+LATEST: Final = "latest"
 MARKER: Final = ".made-by-lab"
 """A file with this name marks a run folder that the user did not choose. Only such folders may be deleted.
 
@@ -58,15 +59,32 @@ class Run(NamedTuple):
             marker = (self.folder / MARKER).open("wb")
             fcntl.flock(marker, fcntl.LOCK_SH)
             _locked.append(marker)
-            draft = self.folder.parent / f".latest-{os.getpid()}"
-            draft.symlink_to(self.folder.name)
-            draft.replace(self.folder.parent / "latest")
+            _link_latest(self.folder)
             prune(self.folder.parent)
+
+
+def _link_latest(run: Path) -> None:
+    latest, draft = run.with_name(LATEST), run.with_name(f".{LATEST}-{os.getpid()}")
+    try:
+        draft.symlink_to(run.name)
+        draft.replace(latest)
+    except OSError:  # this file system has no symbolic links, so `locate` will look for the newest run
+        for outdated in (draft, latest):
+            with suppress(OSError):
+                outdated.unlink()
+
+
+def locate(path: Path) -> Path:
+    """Return `path`, with the newest run in place of the link `latest` if that link is missing."""
+    for link in (path, *path.parents):
+        if link.name == LATEST and not link.exists() and (markers := list(link.parent.glob(f"*/{MARKER}"))):
+            return max(markers).parent / path.relative_to(link)
+    return path
 
 
 def find_run(name: str) -> Path:
     """Return the folder of a run, given its path or its name in `runs`. Raises `BadUsage`."""
-    for folder in (Path(name), runs_folder() / name):
+    for folder in (locate(Path(name)), locate(runs_folder() / name)):
         if folder.is_dir():
             return folder
     raise BadUsage(f"there is no run {name}. Name its folder, or a run in {short(runs_folder())}.")
