@@ -12,7 +12,7 @@ import psutil
 
 from labs.processes import system
 from labs.processes.files import find
-from labs.support.files import remove_tree
+from labs.support.files import is_system_file, remove_tree
 from labs.support.text import counted
 
 KEEPERS: Final = frozenset({"labs.processes.forkserver", "labs.sandbox.confined_forkserver"})
@@ -26,6 +26,11 @@ LOW_IDS: Final = 40_000
 """How many ids are used, from `FIRST_HIGH_ID` or from `FIRST_LOW_ID` on."""
 END_WITHIN: Final = 5
 """Seconds to wait for the end of killed processes."""
+_UNREADABLE: Final = (psutil.Error, OSError, SystemError)
+"""What psutil raises for a process that has ended, or that we may not inspect.
+
+On macOS, psutil 7.2 sometimes raises `SystemError` when it reads the arguments or the environment of such a process.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,9 +80,9 @@ def sweep(run: str, *folders: Path) -> Leftovers:
     nets += Path(tempfile.gettempdir()).glob(f"{_net_prefix(run)}*")
     sockets = []
     for net in nets:
-        sockets += [file for file in net.rglob("*") if not file.is_dir()]
+        sockets += [file for file in net.rglob("*") if not file.is_dir() and not is_system_file(file.name)]
     for process in processes:
-        with contextlib.suppress(psutil.NoSuchProcess):
+        with contextlib.suppress(*_UNREADABLE):
             process.kill()
     psutil.wait_procs(processes, timeout=END_WITHIN)
     for file in sockets:
@@ -90,7 +95,7 @@ def belonging(run: str) -> Iterator[psutil.Process]:
     """Yield every process that was started by a keeper of the run or by its servers, except zombies."""
     for pid in psutil.pids():  # `process_iter` caches processes, and may return an old one with the same pid
         if _belongs(pid, run):
-            with contextlib.suppress(psutil.NoSuchProcess):
+            with contextlib.suppress(*_UNREADABLE):
                 yield psutil.Process(pid)
 
 
@@ -111,7 +116,7 @@ def kill_orphans(run: str, servers: Collection[int], keepers: Collection[int]) -
 def kill_servers(harness: int) -> None:
     """Kill all servers below the harness process with this id. Their keepers stay, because they must delete files."""
     for child in system.children(harness):
-        with contextlib.suppress(psutil.Error):  # it has just ended
+        with contextlib.suppress(*_UNREADABLE):
             is_keeper = any(word in KEEPERS for word in psutil.Process(child).cmdline())
             if is_keeper:
                 for server in system.children(child):
@@ -127,7 +132,7 @@ def _belongs(pid: int, run: str) -> bool:
         if process.status() == psutil.STATUS_ZOMBIE:
             return False
         return process.gids().real == group_of(run) or process.environ().get("LAB_RUN") == run
-    except (psutil.Error, OSError):  # the process has ended, or belongs to another user: it is not ours
+    except _UNREADABLE:  # the process has ended, or belongs to another user: it is not ours
         return False
 
 
