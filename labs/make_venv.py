@@ -42,7 +42,7 @@ def main(root: Path, stamp: str) -> int:
 
 def _is_free_or_ours(root: Path, folder: Path) -> bool:
     """Whether the folder is empty, or a working .venv of this checkout. Then `_make` deletes nothing in it."""
-    is_empty = folder.is_dir() and all(entry.name == "lock" for entry in folder.iterdir())
+    is_empty = folder.is_dir() and all(entry.name in ("lock", ".DS_Store") for entry in folder.iterdir())
     return is_empty or (_read(folder / "stamp").startswith(f"{root} ") and _works(folder))
 
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
-from labs.support.files import LEFT_OUT
+from labs.support.files import LEFT_OUT, is_empty, is_system_file
 from labs.support.paths import short
 from labs.support.text import shown_part, visible
 from labs.support.usage import BadUsage
@@ -53,7 +53,7 @@ class Given(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     @property
     def empty_folders(self) -> list[Path]:
         """The empty folders of the skeleton, which a build may need."""
-        return [each.relative_to(self.skeleton) for each in self.skeleton.glob("**/") if not any(each.iterdir())]
+        return [each.relative_to(self.skeleton) for each in self.skeleton.glob("**/") if is_empty(each)]
 
     def is_editable(self, name: Path) -> bool:
         """Whether students may change or add this file."""
@@ -232,7 +232,7 @@ def _files(top: Path, follow_links: bool = False) -> Files:
 
 
 def _ignored(parent: str, names: list[str]) -> set[str]:
-    return {name for name in names if LEFT_OUT.search(f"{os.path.basename(parent)}/{name}")}
+    return {name for name in names if is_system_file(name) or LEFT_OUT.search(f"{os.path.basename(parent)}/{name}")}
 
 
 @cache

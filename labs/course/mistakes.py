@@ -9,6 +9,7 @@ from textwrap import dedent, indent
 from typing import Any, Literal, NamedTuple
 
 from labs.course import Course
+from labs.support.files import matching
 from labs.support.usage import BadUsage
 
 Caught = Literal["always", "sometimes", "never", ""]
@@ -90,10 +91,10 @@ def tables(course: Course, folder: Path | None = None) -> dict[str, list[Path]]:
     In `folder`, the table of a lab is `LAB.py` or `LAB_PART.py`. If the course has only one lab, any name will do.
     """
     if folder is None:
-        own_tables = {lab.name: sorted(lab.mistakes.glob("*.py")) for lab in course.labs}
+        own_tables = {lab.name: list(matching(lab.mistakes, ["*.py"]).values()) for lab in course.labs}
         return {lab: files for lab, files in own_tables.items() if files}
     by_lab: dict[str, list[Path]] = {}
-    for file in sorted(folder.glob("*.py")):
+    for file in matching(folder, ["*.py"]).values():
         is_table = re.search(b"MISTAKES|FREEDOMS", file.read_bytes())
         names = [lab.name for lab in course.labs if f"{file.stem}_".startswith(f"{lab.name}_")]
         if names:

@@ -4,7 +4,7 @@ import hashlib
 from functools import cache
 
 from labs.course import Course, editions, helpers
-from labs.support.files import all_files
+from labs.support.files import all_files, matching
 from labs.support.paths import LABS, lab_folders, packages_folder
 
 
@@ -22,8 +22,9 @@ def version(course: Course) -> str:
         code = [file for suite in lab.suites for file in suite.files]
         code += [file for file in (lab.file(lab.messages), lab.file(lab.history)) if file]
         files |= {f"{lab.name}/{file.name}": file for file in helpers.needed_by(code, course.helper_folders)}
-        files |= {f"{lab.name}/{file.name}": file for file in lab.folder.glob("go/roles/*.go")}
-        files |= {f"{lab.name}/variants/{file.name}": file for file in lab.folder.glob("go/variants/*.go")}
+        files |= {f"{lab.name}/{file.name}": file for file in matching(lab.folder, ["go/roles/*.go"]).values()}
+        for name, file in matching(lab.folder / "go", ["variants/*.go"]).items():
+            files[f"{lab.name}/{name}"] = file
     if edition := course.settings.edition:
         files[edition] = editions.file_of(edition)
     for package, given in course.given.items():

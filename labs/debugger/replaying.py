@@ -9,6 +9,7 @@ from labs.course import Course
 from labs.debugger.schedules import Schedule, count, listing
 from labs.runner.failures import failure_of, keep
 from labs.runner.options import TestOptions
+from labs.support.files import is_empty
 from labs.support.paths import short
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
 
@@ -22,7 +23,7 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
     """
     schedule = Schedule.read(file)
     item = schedule.item(course)
-    if out is not None and out.exists() and (not out.is_dir() or any(out.iterdir())):
+    if out is not None and out.exists() and (not out.is_dir() or not is_empty(out)):
         raise BadUsage(f"--out {out} is not empty. Choose a new or empty folder")
     outcome = schedule.play(course, submission, out)
     console = Console(highlight=False, markup=False, soft_wrap=True)

@@ -39,6 +39,7 @@ from labs.grade.running.grader import Grader, GradingResources, terminal
 from labs.grade.running.submissions import Submission, take_in
 from labs.scoring.confidence import Policy
 from labs.scoring.results import Attempt
+from labs.support.files import is_empty
 from labs.support.text import visible
 from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
 
@@ -316,7 +317,7 @@ def _check_folder(out: Path, source_paths: list[Path]) -> None:
 def _is_empty_or_ours(out: Path) -> bool:
     if not out.is_dir():
         return False
-    return not any(out.iterdir()) or (out / FILE).is_file()
+    return is_empty(out) or (out / FILE).is_file()
 
 
 def _make_folder(out: Path, source_paths: list[Path]) -> None:

@@ -24,7 +24,7 @@ from labs.runner.discovery import check_tests
 from labs.starter import Language
 from labs.starter.update import LIST, Changes, apply, write_list
 from labs.support import paths
-from labs.support.files import all_files, copy, copy_all
+from labs.support.files import all_files, copy, copy_all, is_empty
 from labs.support.usage import BadUsage
 
 HERE: Final = Path(__file__).parent
@@ -58,7 +58,7 @@ def handout(
     source code. `workflow` is the text of a workflow for GitHub that grades each push. Raises `BadUsage` if the folder
     has files, but is no earlier handout.
     """
-    has_files = folder.is_dir() and any(file.name != ".git" for file in folder.iterdir())
+    has_files = folder.is_dir() and not is_empty(folder, ignored={".git"})
     if has_files and not (folder / LIST).is_file():
         raise BadUsage(f"{folder} contains other files. Choose an empty folder or an earlier handout")
     for lab in course.labs:

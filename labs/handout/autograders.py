@@ -75,7 +75,7 @@ def gradescope(
         }
         folder.mkdir(parents=True, exist_ok=True)
         with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
-            for script in sorted((HERE / "gradescope").iterdir()):
+            for script in all_files(HERE / "gradescope"):
                 _add(archive, script.name, filled(script, blanks).encode(), executable=True)
             if hidden:
                 for name, each in matching(hidden).items():

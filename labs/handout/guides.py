@@ -4,6 +4,8 @@ import re
 from pathlib import Path
 from typing import Final
 
+from labs.support.files import matching
+
 PAGES: Final = ("docs/students/*.md", "docs/anyone/histories.md", "docs/authors/reference.md")
 """The guides that students get.
 
@@ -24,11 +26,10 @@ In "lab test --submission mine lab1 # a remark", `before` is "test", `after` is 
 
 def add_guides(project: Path, folder: Path) -> None:
     """Write the guides from the folder `project` into a handout."""
-    for pattern in PAGES:
-        for page in project.glob(pattern):
-            target = folder / page.relative_to(project)
-            target.parent.mkdir(parents=True, exist_ok=True)
-            target.write_text(for_handout(page.read_text(encoding="utf-8")), encoding="utf-8")
+    for name, page in matching(project, PAGES).items():
+        target = folder / name
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.write_text(for_handout(page.read_text(encoding="utf-8")), encoding="utf-8")
 
 
 def for_handout(text: str) -> str:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from labs.course import built_in
 from labs.handout import HERE, filled
-from labs.support.files import matching
+from labs.support.files import is_empty, matching
 from labs.support.usage import BadUsage
 
 
@@ -17,7 +17,7 @@ def new_lab(folder: Path) -> str:
     if any(name in lab.names for lab in built_in() if not lab.extra):
         raise BadUsage(f"there is already a lab or suite named {name!r}. Choose another name")
     try:
-        if folder.exists() and any(file.name != ".git" for file in folder.iterdir()):
+        if folder.exists() and not is_empty(folder, ignored={".git"}):
             raise BadUsage(f"{folder} contains other files. Choose a new folder")
         for inside, template in matching(HERE / "first-lab").items():
             file = folder / str(inside.with_suffix("")).replace("NAME", name)

@@ -24,6 +24,7 @@ import msgspec
 from common import links, platforms
 from labs.live.layouts import Launch, Layout
 from labs.processes import leftovers
+from labs.support.files import is_empty
 from labs.support.paths import short
 from labs.support.usage import BadUsage
 
@@ -92,7 +93,7 @@ class DataFolder:
         """Return True if the folder has no data yet. Raises `BadUsage` if this cluster cannot start from its data."""
         stored = read_description(self.path)
         if stored is None:
-            if os.listdir(self.path) and not (self.path / UNFINISHED).exists():
+            if not is_empty(self.path) and not (self.path / UNFINISHED).exists():
                 raise BadUsage(f"{short(self.path)} is not empty, and has no data of `lab up`. Choose an empty folder")
             return True
         if (stored.package, stored.servers) != (self._description.package, self._description.servers):
@@ -101,7 +102,7 @@ class DataFolder:
                 " choose another folder"
             )
         for peers in self._peers:
-            empty = [name for name in peers if not any(self._disk(name).glob("*"))]
+            empty = [name for name in peers if not self._disk(name).is_dir() or is_empty(self._disk(name))]
             largest_minority = (len(peers) - 1) // 2
             if len(empty) > largest_minority:
                 raise BadUsage(

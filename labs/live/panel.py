@@ -21,6 +21,7 @@ from labs.live.command_table import SESSION, CommandSession, LiveCommand, choice
 from labs.live.live_session import GivenCommand, Trouble
 from labs.live.network_commands import NETWORK
 from labs.live.server_commands import SERVERS
+from labs.support.files import is_system_file
 from labs.support.paths import LABS
 from labs.traces.events import Event
 from labs.traces.recorder import Recorder
@@ -307,7 +308,7 @@ def _files() -> dict[str, str]:
     files = {"static/page.css": (LABS / "support" / "page.css").read_text()}
     for folder, package in (("static", "labs.live"), ("diagram", "labs.report")):
         for file in resources.files(package).joinpath("static").iterdir():
-            if _extension(file.name) in TYPES:
+            if _extension(file.name) in TYPES and not is_system_file(file.name):
                 files[f"{folder}/{file.name}"] = file.read_text(encoding="utf-8")
     return files
 

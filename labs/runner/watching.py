@@ -30,6 +30,7 @@ from labs.runner.course_tests import course_tests
 from labs.runner.options import TestOptions
 from labs.scoring import points
 from labs.scoring.results import RESULT, Attempt, RunResult, Status, assume
+from labs.support.files import is_system_file, matching
 from labs.support.paths import packages_folder, python_path, runs_folder, short
 from labs.support.usage import INTERRUPTED, BadUsage, handled
 
@@ -130,8 +131,8 @@ def watch(options: TestOptions) -> int:
                 rust_timeout=LOOK_EVERY,
                 yield_on_timeout=True,
             ):
-                if changes:
-                    watcher.changed(sorted({Path(file) for _, file in changes}))
+                if files := {Path(file) for _, file in changes if not is_system_file(Path(file).name)}:
+                    watcher.changed(sorted(files))
                 watcher.look()
         except KeyboardInterrupt:
             with handled(signal.SIGINT, signal.SIG_IGN):  # a second Ctrl-C must not stop the cleanup
@@ -192,7 +193,7 @@ def _passed(result: RunResult) -> dict[str, bool]:
 def syntax_errors(folders: Iterable[Path]) -> Iterator[str]:
     """Describe each syntax error in these folders. The code is not executed."""
     for folder in folders:
-        for file in sorted(folder.rglob(f"*{SUFFIX}")):
+        for file in matching(folder, [f"**/*{SUFFIX}"]).values():
             try:
                 ast.parse(file.read_bytes(), str(file))
             except SyntaxError as error:

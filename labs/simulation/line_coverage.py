@@ -9,6 +9,7 @@ from pathlib import Path
 from coverage import Coverage
 from coverage.exceptions import CoverageException
 
+from labs.support.files import matching
 from labs.support.paths import short
 
 
@@ -30,7 +31,7 @@ def measuring(run: str, *folders: str) -> Coverage:
 def report(run: Path, packages: Sequence[Path]) -> str:
     """Combine the data of all workers, and write a page. Return a table of the lines that were not reached."""
     coverage, table = _coverage(run), StringIO()
-    files = [str(file.resolve()) for package in packages for file in package.rglob("*.py")]
+    files = [str(file.resolve()) for package in packages for file in matching(package, ["**/*.py"]).values()]
     try:
         coverage.combine()
         coverage.save()

@@ -17,7 +17,7 @@ from labs.course.given import own_files
 from labs.course.manifest import MANIFEST, Lab
 from labs.course.submission import commands
 from labs.starter import pages
-from labs.support.files import matching
+from labs.support.files import matching, remove_if_empty
 from labs.support.paths import command
 from labs.support.usage import BadUsage
 
@@ -164,8 +164,7 @@ def _remove(names: Iterable[Path], folder: Path) -> None:
         (folder / name).unlink()
         for parent in name.parents[:-1]:
             shutil.rmtree(folder / parent / "__pycache__", ignore_errors=True)
-            with suppress(OSError):  # it contains other files
-                (folder / parent).rmdir()
+            remove_if_empty(folder / parent)
 
 
 def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:

@@ -5,17 +5,15 @@ A handout has a list of its files with their hashes (`labs/handout.sha256`), whi
 
 import configparser
 import hashlib
-import os
 import shutil
 import subprocess
 import sys
 from collections.abc import Iterable
-from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from labs.support.files import all_files, copy
+from labs.support.files import all_files, copy, remove_if_empty
 from labs.support.paths import HANDOUT_LIST, command, root, short
 from labs.support.usage import PASSED, BadUsage
 
@@ -95,8 +93,8 @@ def apply(handout: Path, repository: Path) -> Changes:
         file = repository / name
         if name not in new:
             file.unlink(missing_ok=True)
-            with suppress(OSError):  # the folder still contains other files
-                os.removedirs(file.parent)
+            for parent in Path(name).parents[:-1]:
+                remove_if_empty(repository / parent)
         elif not file.is_file():
             copy(handout / name, file)
         elif file.read_bytes() != (handout / name).read_bytes():

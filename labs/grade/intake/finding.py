@@ -24,7 +24,7 @@ from labs.grade.intake import matching
 from labs.grade.intake.downloads import Download
 from labs.grade.intake.entry import StudentEntry
 from labs.starter.update import HARNESS, LIST
-from labs.support.files import LEFT_OUT
+from labs.support.files import LEFT_OUT, is_system_file
 from labs.support.paths import root
 from labs.support.text import readable, visible
 from labs.support.usage import BadUsage
@@ -240,7 +240,7 @@ def _report(source: Path, kind: str, entries: list[StudentEntry]) -> None:
 
 
 def _is_ignored(name: str) -> bool:
-    return name.startswith(".") or LEFT_OUT.search(name) is not None
+    return name.startswith(".") or is_system_file(name) or LEFT_OUT.search(name) is not None
 
 
 def _files_in(source: Path) -> list[str]:

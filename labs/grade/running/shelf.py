@@ -8,12 +8,13 @@ files come into place afterwards. So `submissions` never has the wrong files, ev
 
 import shutil
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
 from labs.archives import unpacking
 from labs.grade.ledger.facts import Work
 from labs.grade.output import result_files
+from labs.support.files import remove_if_empty
 
 
 def files_of(work: Work, out: Path) -> Path:
@@ -55,9 +56,8 @@ def _restore(works: Iterable[Work], out: Path) -> None:
         if work.team and files.is_dir():
             files_of_team.setdefault((work.team, work.digest), files)
         unpacking.discard(on_shelf)
-        with suppress(OSError):  # the folders are not empty if there are other hand-ins
-            on_shelf.parent.rmdir()
-            on_shelf.parents[1].rmdir()
+        remove_if_empty(on_shelf.parent)
+        remove_if_empty(on_shelf.parents[1])
 
 
 def move(source: Path, target: Path) -> None:
