@@ -13,6 +13,7 @@ from datetime import datetime, time
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from labs.support import size_limit
+from labs.support.paths import how_to_install
 
 if TYPE_CHECKING:
     from openpyxl import Workbook
@@ -96,7 +97,7 @@ def _workbook(raw: bytes, values: bool) -> "Workbook":
     try:
         import openpyxl  # students do not have it
     except ImportError:
-        raise ValueError("a workbook needs openpyxl. Run `pip install openpyxl`, or save it as CSV") from None
+        raise ValueError(f"a workbook needs openpyxl, but a CSV file does not. {how_to_install('grading')}") from None
     try:
         with warnings.catch_warnings(action="ignore"):  # about styles and extensions
             return openpyxl.load_workbook(io.BytesIO(raw), data_only=values)

@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 from typing import Any, Final, NamedTuple
 
 from labs.grade.intake.downloads.part import Content, DownloadPart
+from labs.support.paths import how_to_install
 from labs.support.text import readable
 from labs.support.usage import BadUsage
 
@@ -74,7 +75,7 @@ def _submissions(metadata: bytes) -> dict[str, _FolderMetadata]:
     try:
         import yaml
     except ImportError:
-        raise BadUsage("A download from Gradescope needs PyYAML: pip install PyYAML") from None
+        raise BadUsage(f"A download from Gradescope needs PyYAML. {how_to_install('grading')}") from None
     # Gradescope sometimes ends the document after a submission, and goes on without beginning a new one.
     text = re.sub(rb"(?m)^(\.\.\.|---)[ \t\r]*$", b"", metadata)
     try:
