@@ -226,6 +226,7 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
     _check_removed(journal.ledger, journal, request.commands)
     console = terminal()
     earlier_calls = len(journal.efforts)
+    earlier_runs = dict(journal.runs)
     grader = Grader(request.out, journal, request.plan.or_as_before(journal), _ResultSaver(journal, request))
     interrupted = False
     with interruptible():
@@ -233,6 +234,10 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
             grader.run(console, _grades_of(without_files, journal.ledger))
         except KeyboardInterrupt:
             interrupted = True
+        except BadUsage:
+            if journal.runs != earlier_runs:  # a cluster has failed midway, and the grades so far stay
+                publish(console, request.commands, journal, journal.efforts[earlier_calls:], request.gradescope)
+            raise
         status = publish(console, request.commands, journal, journal.efforts[earlier_calls:], request.gradescope)
     if interrupted:
         console.print(Text("interrupted: the same command goes on from here", "red"))
