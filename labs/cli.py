@@ -693,9 +693,11 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
     Exit status: 0 all are linearizable, 1 one is not, 2 one could not be checked, 3 stopped by --steps.
     """
     from labs.linearizability.files import judging
+    from labs.support.runfolders import locate
 
+    files = tuple(map(locate, files))
     first = files[0]
-    is_run = not first.is_file() and (first.is_dir() or (paths.runs_folder() / first).is_dir())
+    is_run = not first.is_file() and (first.is_dir() or locate(paths.runs_folder() / first).is_dir())
     if is_run and len(files) == 1:
         if options["html"] or options["initial"] is not None or options["verdict_only"]:
             raise BadUsage("--html, --initial and --verdict-only are for files. Name a history.jsonl of this run")

@@ -7,6 +7,7 @@ created again from the beginning.
 A lock makes sure that two commands that start together do not install everything twice.
 """
 
+import errno
 import fcntl
 import shutil
 import subprocess
@@ -32,6 +33,8 @@ def main(root: Path, stamp: str) -> int:
                 _make(root, folder)
                 (folder / "stamp").write_text(stamp + "\n")
     except OSError as error:
+        if error.filename2 and error.errno in (errno.EPERM, errno.EROFS, errno.ENOTSUP, errno.ENOSYS, errno.EPROTO):
+            return _fail(f"cannot make a symbolic link in {folder}. Move {root} to your home folder, and try again")
         return _fail(f"cannot make {folder}: {error}")
     except subprocess.CalledProcessError as error:
         return _fail(f"setting up {folder} failed (see above): {' '.join(error.cmd)}")

@@ -24,7 +24,7 @@ import msgspec
 from common import links, platforms
 from labs.live.layouts import Launch, Layout
 from labs.processes import leftovers
-from labs.support.files import is_empty
+from labs.support.files import allows_symlinks, is_empty
 from labs.support.paths import short
 from labs.support.usage import BadUsage
 
@@ -76,6 +76,7 @@ class DataFolder:
             try:
                 fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 self.is_new = self._check_data()
+                _check_symlinks(self.path, "--data")
                 self._prepare(run)
             except BaseException:
                 self.close()
@@ -155,6 +156,7 @@ class DataFolder:
 
     def attach(self, net: Path) -> None:
         """Give the servers their disks. Call this before they start. `net` is the cluster's folder of socket files."""
+        _check_symlinks(net.parent, "--out")
         for name in self._description.servers:
             (net / name).mkdir()
             (net / name / links.DISK).symlink_to(self._disk(name))
@@ -171,6 +173,14 @@ class DataFolder:
         draft.unlink(missing_ok=True)
         draft.symlink_to(net.absolute())
         draft.replace(self.path / NET)
+
+
+def _check_symlinks(folder: Path, option: str) -> None:
+    if not allows_symlinks(folder):
+        raise BadUsage(
+            f"--data needs symbolic links, and {short(folder)} cannot have any. Give {option} a folder on another "
+            "file system, such as one in your home folder"
+        )
 
 
 def _make(folder: Path) -> None:

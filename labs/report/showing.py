@@ -13,7 +13,7 @@ from labs.report.gathering import ReportedRun, gather
 from labs.report.page import page_with, sections_of
 from labs.scoring.results import ATTEMPTS, RESULT
 from labs.support.paths import short
-from labs.support.runfolders import find_run
+from labs.support.runfolders import find_run, locate
 from labs.support.usage import PASSED, BadUsage
 
 FILE: Final = "report.html"
@@ -22,7 +22,8 @@ FILE: Final = "report.html"
 
 def show(run: str, opens: bool, course: Course | None = None) -> int:
     """Make the report if needed, and open it if `opens` is true. Returns the exit status. Raises `BadUsage`."""
-    run_path = Path(run) if Path(run).is_file() else find_run(run)  # a file, such as a trace, or a run's folder
+    named = locate(Path(run))
+    run_path = named if named.is_file() else find_run(run)  # a file, such as a trace, or a run's folder
     report = run_path.with_suffix(".html") if run_path.is_file() else run_path.resolve() / FILE
     if report == run_path:
         raise BadUsage(f"{run_path} is already a report. Open it in a browser")

@@ -14,6 +14,7 @@ from rich.text import Text
 
 from labs.course import Course
 from labs.support.paths import runs_folder, short
+from labs.support.runfolders import locate
 from labs.support.text import visible
 from labs.support.usage import PASSED, BadUsage, discard
 from labs.traces import perfetto, shiviz
@@ -95,9 +96,9 @@ def _run(options: TraceOptions) -> int:
 
 def _files(place: str) -> list[Path]:
     """Return the traces in `place`: a file, a folder, or the name of a run."""
-    path = Path(place)
+    path = locate(Path(place))
     if not path.exists():
-        path = runs_folder() / place
+        path = locate(runs_folder() / place)
     if not path.exists():
         raise BadUsage(f"there is no {place}. Name a trace, a folder, or a run in {short(runs_folder())}.")
     files = sorted(path.resolve().rglob(FILE)) if path.is_dir() else [path]
