@@ -18,7 +18,7 @@ import sys
 import threading
 import time
 from collections.abc import Generator
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -387,7 +387,8 @@ def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
         hide_errors_of_abandoned_generators()
     if exitstatus == pytest.ExitCode.INTERRUPTED and session.config.pluginmanager.has_plugin("dsession"):
         for worker in psutil.Process().children():  # otherwise the workers would finish their tests first
-            worker.terminate()
+            with suppress(psutil.Error):  # it has just ended
+                worker.terminate()
     session.config.stash[RUNNER].close()
 
 
