@@ -21,6 +21,7 @@ from common import platforms
 from labs.building import Announce, NotBuilt, announce_nothing
 from labs.building.for_simulation import toolchain
 from labs.course import go
+from labs.course.go import installation
 from labs.course.submission import own_code
 from labs.processes import busyness, quota
 from labs.sandbox import layers
@@ -139,19 +140,19 @@ def _go() -> list[MachineFact]:
     mine = own_code()
     if mine is None or not go.is_root(mine):
         return []
-    missing = go.missing_compiler(mine)
-    version = _version("go", "version") or "not installed"
+    missing = go.missing_compiler(mine, chosen_in=mine)
+    version = installation.version_text(mine).replace("go", "go ") or "not installed"
     return [_fact("Go", version, not missing, f"install {missing}")]
 
 
 def _go_simulation(announce: Announce) -> list[MachineFact]:
     """Build and run a small program for the simulation, if Go is installed and the student's code is not in Python."""
     mine = own_code()
-    if go.installed_version() < go.OLDEST or (mine is not None and not go.is_root(mine)):
+    if (mine is not None and not go.is_root(mine)) or go.missing_compiler(mine or Path(), chosen_in=mine):
         return []
     try:
         with TemporaryDirectory() as builds:
-            version = toolchain(Path(builds), announce).version
+            version = toolchain(Path(builds), announce, mine).version
             return [MachineFact("Go in the simulation", f"works with {version}", True)]
     except NotBuilt as error:
         return [MachineFact("Go in the simulation", "does not work", False, str(error))]

@@ -49,10 +49,12 @@ _LACK: Final = re.compile(
     r"|or higher is required|requires (rustc|[Gg]o) |is not supported by the following package|lock file version"
     r"|feature `edition\d+` is required|release version \d+ not supported|invalid (source|target) release"
     r"|invalid go version|unrecognized command.line option|preview feature|unstable library feature"
-    r"|is not in (GOROOT|std)"
+    r"|is not in (GOROOT|std)|for -lang: max known version"
     # a resource, or something that the sandbox refuses
     r"|Permission denied|Operation not permitted|Read-only file system|Network is unreachable|cannot find name for"
     r"|No space left on device|Function not implemented|Cannot allocate memory"
+    r"|: (permission denied|read-only file system|no space left on device|dis[ck] quota exceeded)$"
+    r"|failed to initialize build cache|build cache is (required|disabled)|go: creating work dir"
 )
 """Matches a line of a build's output that shows that the machine lacks something."""
 _BUILD_TOOLS: Final = ("cargo", "go", "make", "mvn", "gradle", "npm", "npx")
@@ -131,6 +133,14 @@ def lack_of_machine(status: int, output: str) -> str:
     if status == NOT_FOUND and lines:
         return lines[-1] or "a program was not found"
     return ""
+
+
+def outside_packages(output: str) -> str:
+    """Explain a build with the Go kit that has failed because it imports other modules. Otherwise return ""."""
+    imports = re.findall(r"^(.*)no required module provides package ([^\s;:]+)", output, re.MULTILINE)
+    lines = [f"{place}{path} is not one of your packages." for place, path in imports]
+    advice = "Use only Go's standard library and your own packages. Other modules are not built, even from vendor/."
+    return shortened("\n".join([*lines, advice])) if lines else ""
 
 
 def misfit_of_roles(output: str) -> str:

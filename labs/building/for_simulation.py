@@ -9,24 +9,22 @@ import json
 import re
 import subprocess
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 from labs.building import LOCALE, Announce, Build, BuildFailed, NotBuilt, announce_nothing, made, sources
 from labs.course import go
-from labs.course.go import overlay
+from labs.course.go import installation, overlay
 from labs.course.go.simulated import GoProgram, environment
 from labs.course.submission import SubmissionCommand
-from labs.support.environment import for_servers
 
 CHECK_WITHIN: Final = 60.0
 """The time limit in seconds for one run of the helper. Its check usually needs a hundredth of a second."""
 
-_CHANGED: Final = Path("_changed")
-"""The folder with the files of the overlay. Go ignores a folder whose name begins with an underscore."""
 _HELPER: Final = "./prepare"
-_BUILD: Final = ("go", "build", f"{go.TAGS},faketime", f"-overlay={_CHANGED}/overlay.json", "-ldflags=-s -w")
+_BUILD: Final = ("go", "build", f"{go.TAGS},faketime", f"-overlay={go.CHANGED}/overlay.json", "-ldflags=-s -w")
 """`-s -w` leaves out the symbols for a debugger, so the linker is quicker. Stacks still have their files and lines."""
 _ENVIRONMENT: Final = {"LC_ALL": LOCALE, **go.BUILD_ENVIRONMENT, "CGO_ENABLED": "0"}  # C would need a second thread
 _FIRST_TIME: Final = "Preparing {} for the simulation. The first time, this can take a minute."
@@ -41,47 +39,54 @@ class Toolchain(NamedTuple):
     helper: Path
 
 
-def toolchain(builds: Path | None = None, announce: Announce = announce_nothing) -> Toolchain:
-    """Prepare the installed Go, and check that a seed decides its runs. Raises `NotBuilt`."""
-    root, name, system, processor = _ask_go("GOROOT", "GOVERSION", "GOOS", "GOARCH")
-    name = re.sub(r" X:\S+", "", name)  # some distributions add the experiments that they have turned on
+def toolchain(
+    builds: Path | None = None, announce: Announce = announce_nothing, folder: Path | None = None
+) -> Toolchain:
+    """Prepare the Go of the student's `folder`, and check that a seed decides its runs. Raises `NotBuilt`."""
     try:
-        changed = overlay.changed_files(Path(root, "src"), go.installed_version())
-        library = {Path(root, "src", file): text for file, text in changed.items()}
+        installed = installation.find(folder)
+    except installation.NoGo as error:
+        raise NotBuilt(f"the simulation needs Go, but {error}") from None
+    name = installed.name
+    try:
+        changed = overlay.changed_files(installed.root / "src", installed.minor)
+        library = {installed.root / "src" / file: text for file, text in changed.items()}
         words = (*_BUILD, "-v", "-o", ".", "./kit/prepare", "./kit/lockstep", "./kit/standins/...", "encoding/json")
         copy = _copy(go.kit_for_simulation(), library)
-        build = Build(SubmissionCommand((_HELPER,), Path()), words, _ENVIRONMENT, copy, _FIRST_TIME.format(name))
+        command = SubmissionCommand((_HELPER,), Path())
+        build = Build(command, words, _ENVIRONMENT, copy, _FIRST_TIME.format(name), installed_go=installed)
         helper = made(build, builds, announce) / _HELPER
         _check(helper)
     except overlay.DoesNotFit as error:
         raise NotBuilt(_does_not_fit(name, str(error))) from None
     except BuildFailed as error:
-        errors = re.findall(r".*\.go:\d.*", str(error)) or str(error).splitlines()
+        errors = re.findall(r".*\.go:\d.*", str(error))
+        if not errors:
+            raise NotBuilt(f"cannot prepare {name} for the simulation, because {error}") from None
         raise NotBuilt(_does_not_fit(name, f"its library does not compile with our changes ({errors[-1]})")) from None
-    return Toolchain(f"{name} {system}/{processor}", library, helper)
+    return Toolchain(f"{name} {installed.platform}", library, helper)
 
 
 def built_for_simulation(
     command: SubmissionCommand, builds: Path | None = None, announce: Announce = announce_nothing
 ) -> GoProgram:
     """Build a submission for the Go kit, once for each version. Raises `BuildFailed` and `NotBuilt`."""
-    files = {name: file.content for name, file in Build.of(command).copy.files.items()}
-    tools = toolchain(builds, announce)
+    usual = Build.of(command, is_trusted=True)
+    files = {name: file.content for name, file in usual.copy.files.items()}
+    tools = toolchain(builds, announce, command.go_chosen_in(is_trusted=True))
     own = {name: text for name, text in files.items() if name.suffix == ".go" and name.parts[0] != "kit"}
     files = go.kit_for_simulation() | files
     replaced = tools.library | _with_hooks(tools.helper, own)
     copy = _copy(files, replaced)
     words = (*_BUILD, "-o", go.COMMAND[0], "./kit/main")
-    folder = made(Build(command, words, _ENVIRONMENT, copy, "Building for the simulation"), builds, announce)
-    return GoProgram(str(folder), tools.version, command.parameters())
-
-
-def _ask_go(*names: str) -> list[str]:
+    build = replace(usual, words=words, environment=_ENVIRONMENT, copy=copy, announcement="Building for the simulation")
     try:
-        output = subprocess.check_output(["go", "env", "-json", *names], cwd="/", env=for_servers() | _ENVIRONMENT)
-        return [json.loads(output)[name] for name in names]
-    except (OSError, subprocess.CalledProcessError, ValueError, KeyError) as error:
-        raise NotBuilt(f"`go env` does not work on this machine: {error}") from None
+        folder = made(build, builds, announce)
+    except (BuildFailed, NotBuilt):
+        # The hooks have moved the columns. A build without them raises the same errors at their true places.
+        made(replace(build, copy=_copy(files, tools.library)), builds, announce_nothing)
+        raise
+    return GoProgram(str(folder), tools.version, command.parameters())
 
 
 def _does_not_fit(name: str, why: str) -> str:
@@ -93,10 +98,10 @@ def _does_not_fit(name: str, why: str) -> str:
 
 def _copy(files: dict[Path, bytes], replaced: dict[Path, bytes]) -> sources.SourceFiles:
     """Return the files for a build: `files`, and an overlay that makes Go read new content for the `replaced` paths."""
-    places = {name: _CHANGED / name.relative_to(name.anchor) for name in replaced}
+    places = {name: go.CHANGED / name.relative_to(name.anchor) for name in replaced}
     listing = json.dumps({"Replace": {str(name): str(place) for name, place in places.items()}})
     files = files | {places[name]: text for name, text in replaced.items()}
-    files[_CHANGED / "overlay.json"] = listing.encode()
+    files[go.CHANGED / "overlay.json"] = listing.encode()
     return sources.SourceFiles({name: sources.SourceFile(text) for name, text in files.items()})
 
 

@@ -52,7 +52,7 @@ class Runner:
         package = item.suite.package
         if self.options.submission is not None:
             try:
-                check_offered(self.options.course, self.options.submission, package, world)
+                check_offered(self.options.course, self.options.submission, package, world, self.options.sandbox)
             except BadUsage as error:
                 return WorldReport("error", 0, [], Failure(str(error), seeds[0], "", str(folder), cause="not loaded"))
         program = self.programs.get(package, world)

@@ -116,7 +116,7 @@ def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
     if options.coverage and is_go:
         raise BadUsage("--coverage works only for Python: leave it out for a solution in Go")
     if "sim" in options.worlds and is_go:
-        toolchain(options.builds, remark)
+        toolchain(options.builds, remark, options.submission)
 
 
 def _whole_labs(course: Course, items: list[GradedItem]) -> set[str]:
@@ -233,7 +233,7 @@ def selected(options: TestOptions) -> list[GradedItem]:
                     f"there is no {suite.package} in the submission {submission}. "
                     f"To begin with it: {command()} new {suite.lab} {submission}"
                 )
-            check_offered(course, submission, suite.package, options.world)
+            check_offered(course, submission, suite.package, options.world, options.sandbox)
             if unused := unused_changes(course, submission, suite.package):
                 remark(unused)
     options.check()

@@ -23,6 +23,7 @@ import msgspec
 import psutil
 
 from labs.building import through_shell
+from labs.course import go
 from labs.processes import system
 from labs.processes.forkserver import execute
 from labs.sandbox import namespaces
@@ -63,6 +64,7 @@ class BuildOrder(msgspec.Struct):
     toolchains: Toolchains
     source: str
     words: tuple[str, ...]
+    uses_kit: bool = False
 
 
 class BuildResult(msgspec.Struct):
@@ -114,7 +116,8 @@ def _build(cell: SandboxCell, order: BuildOrder) -> BuildResult:
     for path in home.rglob("*"):
         os.chown(path, owner.st_uid, owner.st_gid)
     _try_compiler(cell, code, order)
-    status, output = _run(cell, code, through_shell(order.words))
+    words = go.with_relative_paths(order.words, code) if order.uses_kit else order.words
+    status, output = _run(cell, code, through_shell(words))
     _seal(home)
     # Make `home` readable, not `code`. The build could replace `code` by a link to any folder, but not `home`.
     readable = (*order.toolchains.readable, str(tools), str(home))

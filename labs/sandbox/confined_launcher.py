@@ -91,7 +91,8 @@ class ConfinedLauncher(Launcher):
         with TemporaryDirectory(prefix=cell_prefix(self.keepers.run, "source")) as scratch:
             source = Path(scratch, "code")
             build.copy.write(source)
-            order = BuildOrder(self.keepers.run, settings, tools, str(source), toolchains.real_command(build))
+            words = toolchains.real_command(build)
+            order = BuildOrder(self.keepers.run, settings, tools, str(source), words, build.uses_kit)
             process.stdin.write(msgspec.json.encode(order) + b"\n")
             process.stdin.flush()
             line = process.stdout.readline()

@@ -21,6 +21,7 @@ import msgspec
 
 from labs.building import Build, sources
 from labs.course import go
+from labs.course.go import installation
 from labs.sandbox.plan import LIBRARIES, SYSTEM, harmless, is_inside
 
 VARIABLE: Final = "LAB_TOOLCHAINS"
@@ -84,7 +85,7 @@ def real_command(build: Build) -> tuple[str, ...]:
     program, *arguments = build.words
     if program in ("cargo", "rustc") and "".join(arguments).startswith("+"):
         return (program, *arguments[1:])
-    return build.words
+    return build.all_words
 
 
 def is_of_system(path: Path) -> bool:
@@ -155,8 +156,11 @@ def _managed(name: str, build: Build) -> list[Path]:
 
 
 def _go_installation() -> list[Path]:
-    root = _ask("go", "env", "GOROOT")
-    return [Path(root, "bin").resolve(), Path(root).resolve()] if root else []
+    try:
+        root = installation.find().root
+    except installation.NoGo:
+        return []
+    return [(root / "bin").resolve(), root.resolve()]
 
 
 def _rust_installation(program: str, build: Build) -> list[Path]:
@@ -183,7 +187,7 @@ def _rust_channel(build: Build) -> str:
 
 def _ask(*words: str) -> str:
     """Return what a program prints, or "" if it fails."""
-    environment = {"HOME": str(Path.home()), **os.environ, "GOTOOLCHAIN": "local", "RUSTUP_AUTO_INSTALL": "0"}
+    environment = {"HOME": str(Path.home()), **os.environ, "RUSTUP_AUTO_INSTALL": "0"}
     try:
         return subprocess.check_output(words, cwd="/", env=environment, stderr=subprocess.DEVNULL, text=True).strip()
     except (OSError, subprocess.CalledProcessError):
@@ -196,17 +200,18 @@ def go_cache(words: Sequence[str], environment: Mapping[str, str]) -> str:
     Since version 1.20, Go's standard library does not come compiled. Compiling it takes ten times as long as compiling
     a submission.
     """
-    match _ask("go", "env", "GOROOT", "GOCACHE", "GOVERSION").splitlines():
-        case [root, cache, version] if os.path.isabs(cache):
-            tags = [word for word in words if word == go.TAGS]
-            release = version.split()[0]
-            # The kit's build tags change the compiled library, so they get a folder of their own.
-            folder = Path(f"{cache}-labs", release + "-kit" * len(tags))
-            ours = {**harmless(), **environment, "GOCACHE": str(folder / "go-build"), "GOTOOLCHAIN": "local"}
-            command = [f"{root}/bin/go", "build", *tags, *GO_LIBRARY]
-            subprocess.run(command, cwd="/", env=ours, capture_output=True, check=False)
-            return str(folder)
-    return ""
+    try:
+        installed = installation.find()
+    except installation.NoGo:
+        return ""
+    if not os.path.isabs(installed.cache):
+        return ""
+    tags = [word for word in words if word == go.TAGS]
+    # The kit's build tags change the compiled library, so they get a folder of their own.
+    folder = Path(f"{installed.cache}-labs", f"{installed.name}-kit" if tags else installed.name)
+    ours = {**harmless(), **environment, **installed.environment(), "GOCACHE": str(folder / "go-build")}
+    subprocess.run(["go", "build", *tags, *GO_LIBRARY], cwd="/", env=ours, capture_output=True, check=False)
+    return str(folder)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,10 @@
 
 A submission has its packages in `src/`, as in the original course, or beside a `go.mod`, as in our skeleton. It is
 never built in place. A copy gets the official `kit/`, and its imports of `net`, `net/rpc` and `encoding/gob` lead to
-the kit's stand-ins (`imports.py`).
+the kit's stand-ins (`imports.py`). `modules.py` writes its `go.mod`, and `installation.py` finds the Go that builds it.
+
+The copy must mean the same as the original does under `go test`. So never add a line directive to a file: after one,
+some compilers forget the file's version of the language, and give each turn of a loop its own variable.
 
 A lab can be written in Go if there is a folder `go/` beside its manifest, with:
 
@@ -21,8 +24,6 @@ import json
 import os
 import posixpath
 import re
-import shutil
-import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from fnmatch import fnmatchcase
@@ -30,7 +31,9 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Final
 
+from labs.course.go import installation
 from labs.course.go.imports import rewrite
+from labs.course.go.modules import MODULE, OLDEST, GoModule
 from labs.course.go.variants import GoVariant, without_comments
 from labs.course.manifest import Lab
 from labs.support.usage import BadUsage
@@ -49,17 +52,14 @@ BUILD_ENVIRONMENT: Final = {
     "CGO_ENABLED": "1",
     "CC": "cc",
 }
-OLDEST: Final = 19
-"""The kit needs Go 1.19."""
+CHANGED: Final = Path("_changed")
+"""The copy's folder for the files of an overlay. Go ignores a folder whose name begins with an underscore."""
 LARGEST: Final = 16 * 2**20
 """The most bytes of source that are read from a submission."""
 
-_DEFAULT_VERSION: Final = 21
-"""The N of the Go 1.N that we assume for a submission that names no version."""
 _LARGEST_GO_MOD: Final = 2**16
 _LONGEST_IMPORT: Final = 500
 _HERE: Final = Path(__file__).parent
-_MODULE: Final = "labs"
 _GO_MOD: Final = Path("go.mod")
 _KIT: Final = Path("kit")
 _STAND_INS: Final = {"net": "sockets", "net/rpc": "rpc", "encoding/gob": "gob"}
@@ -77,62 +77,57 @@ def build_words(race: bool) -> tuple[str, ...]:
     return ("go", "build", *options, "-o", COMMAND[0], "./kit/main")
 
 
-def missing_compiler(folder: Path, oldest: int = OLDEST) -> str:
-    """Name the version of Go that a submission needs, if this machine lacks it. Otherwise return ""."""
-    installed = installed_version()
-    wanted = _wanted_version(_go_mod(folder))
-    if wanted and int(wanted["minor"]) > max(installed, oldest):  # patch releases do not change the language
-        return f"Go {wanted['version']} or newer (see its go.mod)"
-    return "" if installed >= oldest else f"Go 1.{OLDEST} or newer"
+def language_flags(labs: Sequence[Lab], folder: Path, installed: int) -> tuple[str, ...]:
+    """Return the flags of `go build` that give each package the language that it has in the submission.
 
-
-def installed_version() -> int:
-    """Return the N of Go 1.N, or -1 if there is no Go that works."""
-    program = shutil.which("go")
-    return _version_of(program) if program else -1
-
-
-@cache
-def _version_of(program: str) -> int:
-    environment = os.environ | BUILD_ENVIRONMENT
-    output = subprocess.run([program, "version"], cwd="/", env=environment, capture_output=True, check=False).stdout
-    match = re.search(rb"go1\.(\d+)", output)
-    return int(match[1]) if match else -1
-
-
-def _go_mods(folder: Path) -> list[Path]:
-    places = (Path("src", _GO_MOD), _GO_MOD)
-    return [file for file in places if file in _entries(folder, file.parent) and _is_file(folder, file)]
-
-
-def _go_mod(folder: Path) -> str:
-    """Return the submission's `go.mod` without its comments, or "" if it has none."""
-    for file in _go_mods(folder):
-        with suppress(OSError), (folder / file).open(encoding="utf-8-sig", errors="replace") as stream:
-            return re.sub("//.*", "", stream.read(_LARGEST_GO_MOD))
-    return ""
-
-
-def _wanted_version(go_mod: str) -> re.Match[str] | None:
-    """Find the line "go 1.22.9". Its `version` is "1.22.9", and its `minor` is "22"."""
-    return re.search(r"^[ \t]*go[ \t]+(?P<version>1\.(?P<minor>\d{1,3})[\w.]{0,9})", go_mod, re.MULTILINE)
-
-
-def _go_mod_of_copy(own: str) -> bytes:
-    """Return a `go.mod` with the version and the `godebug` settings of the submission's own, but no other modules.
-
-    A version before 1.19 is raised to 1.19, which the kit needs. This does not change the meaning of any program. If
-    the submission names no version, we do as Go does without a `go.mod`: take 1.21, or the installed version if older.
+    The nearest `go.mod` decides. Without any, Go takes its own version, 1.`installed`. Raises `BadUsage`.
     """
-    if wanted := _wanted_version(own):
-        version = int(wanted["minor"])
-    elif shutil.which("go"):
-        version = min(_DEFAULT_VERSION, installed_version())
-    else:
-        version = _DEFAULT_VERSION
-    blocks = re.findall(r"^[ \t]*godebug\b[ \t]*(\([^()]*\)|.*)", own, re.MULTILINE)
-    settings = [f"godebug {each}\n" for each in " ".join(blocks).split() if re.fullmatch(r"\w+=[\w.]+", each)]
-    return f"module {_MODULE}\n\ngo 1.{max(version, OLDEST)}\n{''.join(settings)}".encode()
+    flags = []
+    for package in _GoSources(labs, folder).packages:
+        file = _nearest_go_mod(folder, package)
+        language = _module(folder, file).language if file else installed
+        flags.append(f"-gcflags={Path(MODULE, package)}=-lang=go1.{language}")
+    return tuple(flags)
+
+
+def with_relative_paths(words: Sequence[str], code: Path) -> tuple[str, ...]:
+    """Change a `go build` in the folder `code`, so that stacks show "paxos/paxos.go" instead of the copy's path.
+
+    `go build -trimpath` would also shorten the paths of Go's library, and so compile it again.
+    """
+    quote = "'" if '"' in str(code) else '"'
+    trim = f"-trimpath {quote}{code / CHANGED};{code}{quote}"
+    # A package gets only the last -gcflags that matches it, so each of them needs the option.
+    arguments = [f"{word} {trim}" if word.startswith("-gcflags=") else word for word in words[2:]]
+    return (*words[:2], f"-gcflags={MODULE}/...={trim}", *arguments)
+
+
+def missing_compiler(folder: Path, chosen_in: Path | None = None, oldest: int = OLDEST) -> str:
+    """Name the Go that a submission needs, if `installation.find(chosen_in)` is not good enough. Else return ""."""
+    module = _module(folder, _nearest_go_mod(folder, Path("src")))
+    needed = f"Go {module.version} or newer" if module.minor > oldest else f"Go 1.{OLDEST} or newer"
+    try:
+        found = installation.find(chosen_in)
+    except installation.NoGo as error:
+        return f"{needed} ({error})"
+    if found.minor >= max(module.minor, oldest):  # patch releases do not change the language
+        return ""
+    fact = f"`go` is {found.name}"
+    if chosen_in is None:
+        fact = f"the sandbox and the grader switch no toolchains, and use {found.name}"
+    return f"{needed} (see its go.mod; {fact})" if module.minor > oldest else f"{needed} ({fact})"
+
+
+def _nearest_go_mod(folder: Path, package: Path) -> Path | None:
+    files = (each / _GO_MOD for each in (package, *package.parents))
+    return next((file for file in files if file in _entries(folder, file.parent) and _is_file(folder, file)), None)
+
+
+def _module(folder: Path, go_mod: Path | None) -> GoModule:
+    if go_mod is not None:
+        with suppress(OSError), (folder / go_mod).open(encoding="utf-8-sig", errors="replace") as stream:
+            return GoModule.parse(stream.read(_LARGEST_GO_MOD))
+    return GoModule()
 
 
 def is_root(folder: Path) -> bool:
@@ -195,12 +190,7 @@ def kit_for_simulation() -> dict[Path, bytes]:
 
 
 def _kit(top: Path) -> dict[Path, bytes]:
-    """Return the files of `top/kit`. `rewrite` keeps their imports, and only makes panics show their relative paths."""
-    files = {}
-    for file in sorted((top / _KIT).rglob("*.go")):
-        name = file.relative_to(top)
-        files[name] = rewrite(name, file.read_bytes(), lambda path: path)
-    return files
+    return {file.relative_to(top): file.read_bytes() for file in sorted((top / _KIT).rglob("*.go"))}
 
 
 class _GoSources:
@@ -217,17 +207,21 @@ class _GoSources:
         self._labs = labs
         self._folder = folder
         self._base = base
+        go_mod = _nearest_go_mod(folder, base)
+        self._module = _module(folder, go_mod)
+        self._top_of_module = go_mod.parent if go_mod else base
         self._room = LARGEST
-        self._packages: list[Path] = []
+        self.packages: list[Path] = []
         self._variants = {each.name: each for each in variants_of(labs[0], folder)}
         self._add_roles()
-        for package in self._packages:  # `_add` appends the packages that a file imports
+        for package in self.packages:  # `_add` appends the packages that a file imports
             for file in _go_files(folder, package):
                 self._add(file, self._edited(file))
                 self._add_embedded(file)
-        for file in _go_mods(folder):
-            self._read(file)
-        self.files[_GO_MOD] = _go_mod_of_copy(_go_mod(folder))
+        for package in (Path(), base, *self.packages):
+            if nearest := _nearest_go_mod(folder, package):
+                self._read(nearest)
+        self.files[_GO_MOD] = self._module.for_copy()
 
     def _add_roles(self) -> None:
         lacking = []
@@ -256,23 +250,21 @@ class _GoSources:
         return source
 
     def _add(self, file: Path, source: bytes) -> None:
-        self.files[file] = rewrite(file, source, partial(self._import, file))
+        self.files[file] = rewrite(source, partial(self._import, file))
 
     def _import(self, file: Path, path: str) -> str:
         """Translate the import `path` in `file` for the copy. If it names a package of the submission, note that."""
         if path in _STAND_INS:
-            return f"{_MODULE}/kit/standins/{_STAND_INS[path]}"
-        if _STANDARD.fullmatch(path):
-            return path
+            return f"{MODULE}/kit/standins/{_STAND_INS[path]}"
         if path == "C":
             raise BadUsage(f"{file} imports C. Use only Go and its standard library.")
         for package in self._candidates(file, path):
             if package.is_relative_to(_KIT):
-                return f"{_MODULE}/{package.as_posix()}"
-            if package in self._packages or _go_files(self._folder, package):
-                if package not in self._packages:
-                    self._packages.append(package)
-                return f"{_MODULE}/{package.as_posix()}"
+                return Path(MODULE, package).as_posix()
+            if package in self.packages or _go_files(self._folder, package):
+                if package not in self.packages:
+                    self.packages.append(package)
+                return Path(MODULE, package).as_posix()
         name = posixpath.basename(path)
         for lab in self._labs[1:]:
             if any(role.stem == name for role in _roles(lab)):
@@ -285,23 +277,34 @@ class _GoSources:
     def _candidates(self, file: Path, path: str) -> list[Path]:
         """Return the folders that an import may mean.
 
-        Its path may begin with the name of any module or repository, so try each ending: `a/b/c`, `b/c` and `c`.
+        The folder that Go would take comes first. But the path may also begin with the name of another module or
+        repository, so then try each ending: `a/b/c`, `b/c` and `c`.
         """
         if path.startswith("."):
             path = posixpath.normpath(posixpath.join(file.parent.as_posix(), path))
         parts = path.split("/")
         if len(path) > _LONGEST_IMPORT or not all(re.fullmatch(r"\w[\w.~+-]*", part) for part in parts):
             return []
-        return [top.joinpath(*parts[skipped:]) for skipped in range(len(parts)) for top in (self._base, Path())]
+        folders = []
+        is_ours = file.is_relative_to(_KIT)  # the roles do not know the name of the student's module
+        if self._module.name and Path(path).is_relative_to(self._module.name) and not is_ours:
+            folders.append(self._top_of_module / Path(path).relative_to(self._module.name))
+        if _STANDARD.fullmatch(path) or _go_files(self._folder, self._top_of_module / "vendor" / path):
+            return folders
+        for skipped in range(len(parts)):
+            folders += [top.joinpath(*parts[skipped:]) for top in (self._base, Path())]
+        return folders
 
     def _add_embedded(self, file: Path) -> None:
         """Add the data files that are named in the `//go:embed` lines of `file`."""
-        lines = re.findall(r"^[ \t]*//go:embed (.*)", self.own[file].decode(errors="replace"), re.MULTILINE)
+        lines = re.findall(r"^[ \t]*//go:embed[ \t](.*)", self.own[file].decode(errors="replace"), re.MULTILINE)
         words = re.findall(r'"[^"]+"|`[^`]+`|\S+', " ".join(lines))
-        patterns = {word.strip('"`').removeprefix("all:") for word in words}
+        patterns = {word.strip('"`').removeprefix("all:").replace("[^", "[!") for word in words}
         if not patterns:
             return
         for data in _files_below(self._folder, file.parent):
+            if data.parts[0] in (_KIT.name, CHANGED.name, "vendor"):  # these folders would change the build
+                continue
             inner = data.relative_to(file.parent)
             paths = [path.as_posix() for path in (inner, *inner.parents)]  # a pattern may name a whole folder
             if any(fnmatchcase(path, pattern) for path in paths for pattern in patterns):

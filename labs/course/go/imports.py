@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Final
 
 _BOM: Final = b"\xef\xbb\xbf"
@@ -12,29 +11,19 @@ _TOKEN: Final = re.compile(
 )
 
 
-def rewrite(file: Path, source: bytes, replace: Callable[[str], str]) -> bytes:
-    """Return the source with `replace(path)` for each import. Every line keeps its number.
-
-    A line directive after the imports makes panics show `file`, and not the path of the copy that was built.
-    """
+def rewrite(source: bytes, replace: Callable[[str], str]) -> bytes:
+    """Return the source with `replace(path)` for each import. Every line keeps its number."""
     pieces = []
     copied = 0  # the source up to this position is in `pieces`
-    end = 0  # the position after the last token that was read
     for token in _header(source):
-        end = token.end()
         path = token[0][1:-1].decode(errors="replace")  # without the quotes
         if not token["path"] or not path.isprintable():
             continue
         new = replace(path)
         if new != path:
             pieces += [source[copied : token.start()], f'"{new}"'.encode()]
-            copied = end
-    pieces.append(source[copied:end])
-    if end and re.fullmatch(r"[\w./ -]+", file.as_posix()):
-        line = source.count(b"\n", 0, end) + 1
-        column = end - source.rfind(b"\n", 0, end)
-        pieces.append(f"/*line {file.as_posix()}:{line}:{column}*/".encode())
-    return b"".join([*pieces, source[end:]])
+            copied = token.end()
+    return b"".join([*pieces, source[copied:]])
 
 
 def _header(source: bytes) -> Iterator[re.Match[bytes]]:

@@ -15,8 +15,8 @@ type insertion struct {
 	text string
 }
 
-// withHooks returns a file with the calls of kit/lockstep. All its code keeps its line and its column. A file with a
-// syntax error stays as it is, for the compiler to report.
+// withHooks returns a file with the calls of kit/lockstep. All its code keeps its line, but not its column: a line
+// directive could change the meaning of its loops. A file with a syntax error stays as it is.
 func withHooks(source []byte) []byte {
 	files := token.NewFileSet()
 	file, err := parser.ParseFile(files, "", source, parser.SkipObjectResolution)
@@ -39,9 +39,6 @@ func withHooks(source []byte) []byte {
 	for _, each := range append([]insertion{imported}, insertions...) {
 		place := files.PositionFor(each.at, false)
 		result = append(append(result, source[copied:place.Offset]...), each.text...)
-		if shown := files.Position(each.at); shown.Column > 0 { // a line directive of the solution may have no column
-			result = fmt.Appendf(result, "/*line :%d:%d*/", shown.Line, shown.Column)
-		}
 		copied = place.Offset
 	}
 	return append(result, source[copied:]...)
