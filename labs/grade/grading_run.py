@@ -32,7 +32,7 @@ from labs.grade.ledger.facts import (
 from labs.grade.ledger.grades import Grade, test_grades
 from labs.grade.ledger.journal import FILE, ColumnChosen, Journal, locked, now, resume_course
 from labs.grade.ledger.questions import grades_with_questions
-from labs.grade.output import classroom, result_files, summary
+from labs.grade.output import classroom, provenance, result_files, summary
 from labs.grade.output.publishing import class_result, publish
 from labs.grade.running import shelf
 from labs.grade.running.grader import Grader, GradingResources, terminal
@@ -123,7 +123,7 @@ def grade(request: GradeOptions) -> int:
         print(doubt)
         status = INCONCLUSIVE
     if request.github and (only_grade := rules.grade(journal.ledger, entries[0].id)):
-        classroom.write(only_grade.for_student())
+        classroom.write(only_grade.for_student(), lab=provenance.lab_of(journal))
     return status
 
 
@@ -187,6 +187,7 @@ class _ResultSaver:
         self.ledger = journal.ledger
         self._journal = journal
         self._request = request
+        self._lab = provenance.lab_of(journal)
         self._reported_at = 0.0
 
     def progress(self, run: rules.PlannedRun, attempts: list[Attempt]) -> None:
@@ -199,13 +200,13 @@ class _ResultSaver:
         assert grade, "no test is lacking after a timeout"
         grade.outcome = "graded"
         grade.note = f"{sum(test.ran for test in grade.tests)} of {len(grade.tests)} tests have run until now"
-        result_files.write_gradescope(self._request.out, grade, self._request.gradescope)
+        result_files.write_gradescope(self._request.out, grade, self._request.gradescope, self._lab)
 
     def save(self, tested: Tested) -> list[Grade]:
         self._journal.add(tested)
         grades = _grades_of(tested.students, self.ledger)
         for grade in grades:
-            result_files.write_student(self._request.out, grade, self._request.gradescope)
+            result_files.write_student(self._request.out, grade, self._request.gradescope, self._lab)
         if grades and time.monotonic() - self._reported_at > REPORT_EVERY:
             self._reported_at = time.monotonic()
             result_files.write_class(self._request.out, class_result(self._journal), self._journal.column)

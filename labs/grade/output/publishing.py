@@ -11,7 +11,7 @@ from labs.grade.ledger.commands import Commands
 from labs.grade.ledger.grades import VERSION, ClassResult, Effort
 from labs.grade.ledger.journal import Journal, now
 from labs.grade.ledger.questions import grades_with_questions
-from labs.grade.output import result_files, summary
+from labs.grade.output import provenance, result_files, summary
 from labs.support.text import shortened, visible
 from labs.support.usage import INCONCLUSIVE, PASSED
 
@@ -44,7 +44,7 @@ def publish(
     """Write all files, and print a summary. Return the exit status. `efforts` has this command's timing."""
     out, result = commands.out, class_result(journal)
     for grade in result.submissions:
-        result_files.write_student(out, grade, gradescope)
+        result_files.write_student(out, grade, gradescope, provenance.lab_of(journal))
         old = journal.ledger.students[grade.id].released
         if old and (old.points, old.max_points) != (grade.points, grade.max_points):
             message = (

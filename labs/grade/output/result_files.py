@@ -58,10 +58,11 @@ def write_class(out: Path, result: ClassResult, column: str | None = None) -> ex
     return plan
 
 
-def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None) -> None:
-    """Write the files about one submission."""
-    _write(out / STUDENTS / f"{grade.folder}.html", studentpage.page(grade.for_student(), f"../{CLASS_PAGE}").encode())
-    write_gradescope(out, grade, gradescope_file)
+def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None, lab: str = "") -> None:
+    """Write the files about one submission. `lab` names the graded lab."""
+    page = studentpage.page(grade.for_student(), f"../{CLASS_PAGE}", lab)
+    _write(out / STUDENTS / f"{grade.folder}.html", page.encode())
+    write_gradescope(out, grade, gradescope_file, lab)
 
 
 def remove_student(out: Path, folder: str) -> None:
@@ -70,9 +71,9 @@ def remove_student(out: Path, folder: str) -> None:
     (out / GRADESCOPE / f"{folder}.json").unlink(missing_ok=True)
 
 
-def write_gradescope(out: Path, grade: Grade, also: Path | None = None) -> None:
+def write_gradescope(out: Path, grade: Grade, also: Path | None = None, lab: str = "") -> None:
     """Write a submission's results for Gradescope, with a copy in the file `also`. Some tests may not have run yet."""
-    content = _json(gradescope.results(grade.for_student()))
+    content = _json(gradescope.results(grade.for_student(), lab))
     _write(out / GRADESCOPE / f"{grade.folder}.json", content)
     if also is not None:
         # The results contain the seed. Servers cannot read the output folder, but this file lies outside of it.
