@@ -233,7 +233,7 @@ def _correct(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade]
             "a correction by hand needs all of --student ID (or --team NAME), --add POINTS and --reason TEXT"
         )
     _mention_partners("Not corrected", [each.student for each in adjustments], old)
-    fact = decisions.correction(journal.ledger, adjustments, now())
+    fact = decisions.correction(journal.ledger, adjustments, now(), confirms=table is None)
     return _with_table(table, _apply(journal, [fact], request))
 
 

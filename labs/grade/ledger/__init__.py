@@ -5,6 +5,7 @@
 * `hand_ins`: Which hand-in counts. `arrivals` says when it came, and `deadlines` how late that is.
 * `rules`: Computes the grades and the missing runs from the facts. `student` holds the facts about one student.
 * `questions`: What staff have to decide, for example whether a hand-in without a time was late.
+* `overlap`: Finds the corrections that may count twice, because the grade has changed since staff made them.
 * `decisions`: For each decision of staff, the fact that records it, and the options of `lab regrade` that make it.
 * `changes`, `undo`: The grades that a command has changed, and how to undo that. `commands` spells out what to type.
 * `slips`: Signs that staff have used the due date or the class list of another lab.

@@ -16,7 +16,7 @@ from labs.grade.ledger.rules import Ledger
 from labs.scoring.results import Points
 
 
-def correction(ledger: Ledger, new: list[Adjustment], time: float) -> Corrected:
+def correction(ledger: Ledger, new: list[Adjustment], time: float, confirms: bool = True) -> Corrected:
     """Return the fact that records the `new` corrections.
 
     The fact also sets an old correction to 0 points in two cases:
@@ -34,7 +34,7 @@ def correction(ledger: Ledger, new: list[Adjustment], time: float) -> Corrected:
             is_outdated = (name, key) in student_reasons or (old.team, key) in team_reasons
             if old.points and is_outdated and (name, reason) not in exact_reasons:
                 removed.append(replace(old, points=0))
-    return Corrected([*removed, *new], time)
+    return Corrected([*removed, *new], time, confirms)
 
 
 def choice(ledger: Ledger, chosen: Work, team: Iterable[str], time: float) -> HandedIn:

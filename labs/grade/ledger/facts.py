@@ -317,6 +317,11 @@ class Corrected(msgspec.Struct, tag="corrected", tag_field="event"):
 
     adjustments: list[Adjustment]
     time: float
+    confirms: bool = False
+    """Whether a correction that stays the same is meant for today's results, too.
+
+    This is true of `--add`. It is not true of a table, which staff pass again whenever it gets a new row.
+    """
 
 
 class Graded(msgspec.Struct, tag="graded", tag_field="event"):

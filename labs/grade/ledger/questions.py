@@ -14,9 +14,10 @@ from labs.grade.ledger import deadlines, decisions, hand_ins, rules
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.facts import Adjustment, Deadline, Extension, reason_key
 from labs.grade.ledger.grades import UNJUDGED, Answer, Grade, Question, points
+from labs.grade.ledger.overlap import overlap
 from labs.grade.ledger.rules import Ledger
 from labs.grade.ledger.student import Student
-from labs.scoring.results import Points
+from labs.scoring.results import Points, rounded
 
 
 def grades_with_questions(ledger: Ledger) -> dict[str, Grade]:
@@ -29,6 +30,7 @@ def grades_with_questions(ledger: Ledger) -> dict[str, Grade]:
     for name, grade in present.items():
         student = ledger.students[name]
         grade.questions = [*about_hand_ins(ledger, student), *_about_reasons(student, grade)]
+        grade.questions += _about_overlap(student, grade)
         grade.questions += _about_team(student, teams, grade.max_points)
     for name, question in _about_identical_work(ledger, present):
         grades[name].questions.append(question)
@@ -210,6 +212,26 @@ def _about_reasons(student: Student, grade: Grade) -> Iterator[Question]:
         if is_for_lateness and grade.penalty and reason not in student.deliberate:
             text = f"the correction {reason!r} adds to the penalty"
             yield _ask(text, answer("to keep it", adjustment), answer("to remove it", replace(adjustment, points=0)))
+
+
+def _about_overlap(student: Student, grade: Grade) -> Iterator[Question]:
+    """Ask about each correction whose points may since have come in another way, as from a mended test."""
+    for correction in grade.corrections:
+        then = student.corrected_grades.get(correction.reason)
+        change = overlap(correction.points, then, grade) if then else None
+        if change is None:
+            continue
+        adjustment = student.adjustments[correction.reason]
+        choices = {"to remove it": replace(adjustment, points=0), "if it is for something else": adjustment}
+        if abs(change.points) < abs(correction.points):
+            rest = replace(adjustment, points=rounded(correction.points - change.points), out_of=grade.max_points)
+            choices = {"to keep only the difference": rest, **choices}
+        answers = [
+            _answer(label, student, decisions.correction_options(choice, grade.max_points))
+            for label, choice in choices.items()
+        ]
+        text = f"the correction {correction.reason!r} ({correction.points:+g}) may count twice"
+        yield _ask(f"{text}. Since it was made, {change.cause}", *answers)
 
 
 def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: Points) -> Iterator[Question]:

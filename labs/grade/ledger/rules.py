@@ -140,7 +140,7 @@ class Ledger:
             case Regraded():
                 self._regrade(fact)
             case Corrected():
-                self._correct(fact.adjustments)
+                self._correct(fact.adjustments, fact.confirms)
             case Graded():
                 self._take_apart(fact.grade)
             case Rescaled():
@@ -281,7 +281,7 @@ class Ledger:
                 student.before = old_grade.points
                 student.released = None
 
-    def _correct(self, adjustments: Collection[Adjustment]) -> None:
+    def _correct(self, adjustments: Collection[Adjustment], confirms: bool) -> None:
         old_grades = {each.student: grade(self, each.student) for each in adjustments}
         for adjustment in adjustments:
             student, old_grade = self.students[adjustment.student], old_grades[adjustment.student]
@@ -291,6 +291,8 @@ class Ledger:
             earlier = student.adjustments.get(adjustment.reason, replace(adjustment, points=0))
             with_members = replace(adjustment, team=team, members=self.members(team))
             student.adjustments = {**student.adjustments, adjustment.reason: with_members}
+            if old_grade and (confirms or not _is_repeated(earlier, adjustment)):
+                student.corrected_grades = {**student.corrected_grades, adjustment.reason: old_grade}
             if adjustment.amount != earlier.amount:
                 student.released = None
                 student.before = old_grade.points if old_grade else None
@@ -325,10 +327,19 @@ class Ledger:
         adjustments = {each.reason: Adjustment(old.id, each.reason, each.points, maximum) for each in old.corrections}
         student = self._take(work, 0.0)
         student.results = replace(results, repeated=True)
+        for reason, adjustment in adjustments.items():
+            if not _is_repeated(student.adjustments.get(reason), adjustment):
+                corrected = replace(old, tests=tests, max_points=maximum, digest=digest)
+                student.corrected_grades = {**student.corrected_grades, reason: corrected}
         student.adjustments = adjustments
         student.before = old.before
         student.released = old
         student.check_old_choice()
+
+
+def _is_repeated(earlier: Adjustment | None, new: Adjustment) -> bool:
+    """Whether a correction has the same points as before, or the same share of the maximum."""
+    return earlier is not None and (earlier.points == new.points or earlier.amount == new.amount)
 
 
 def _share_results(team: list[Student]) -> None:

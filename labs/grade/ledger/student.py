@@ -17,6 +17,8 @@ class Student:
     results: Results | None = None
     adjustments: Mapping[str, Adjustment] = field(default_factory=dict)
     """The corrections by hand, by reason. One of 0 points records that staff want none."""
+    corrected_grades: Mapping[str, Grade] = field(default_factory=dict)
+    """The grade that staff saw when they made or confirmed each correction, by reason."""
     before: Points | None = None
     """The points before the last regrade or correction."""
     released: Grade | None = None
