@@ -28,6 +28,7 @@ from labs.runner.variants import blank_attempts
 from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, RunResult, TestResult, folder_name
 from labs.simulation.guard import in_editor
+from labs.support.files import is_empty
 from labs.support.paths import command, packages_folder, root, runs_folder
 from labs.support.text import printable
 from labs.support.usage import BAD_USAGE, FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
@@ -200,7 +201,7 @@ def _check_outputs(options: TestOptions) -> None:
         if file and not file.absolute().parent.is_dir():
             raise BadUsage(f"cannot write {file}: there is no folder {file.absolute().parent}")
     out = options.out
-    if out is not None and out.exists() and (not out.is_dir() or any(out.iterdir())):
+    if out is not None and out.exists() and (not out.is_dir() or not is_empty(out)):
         raise BadUsage(f"--out {out} is not empty. Choose a new or empty folder")
     try:
         (out or runs_folder()).mkdir(parents=True, exist_ok=True)

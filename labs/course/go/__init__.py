@@ -36,6 +36,7 @@ from labs.course.go.imports import rewrite
 from labs.course.go.modules import MODULE, OLDEST, GoModule
 from labs.course.go.variants import GoVariant, without_comments
 from labs.course.manifest import Lab
+from labs.support.files import matching
 from labs.support.usage import BadUsage
 
 COMMAND: Final[tuple[str, ...]] = ("./lab-server",)
@@ -157,7 +158,7 @@ def variants_of(lab: Lab, folder: Path) -> list[GoVariant]:
                 room -= len(pieces[-1])
         return b"\n".join(map(without_comments, pieces))
 
-    variants = (GoVariant(file) for file in sorted(lab.folder.glob("go/variants/*.go")))
+    variants = (GoVariant(file) for file in matching(lab.folder, ["go/variants/*.go"]).values())
     return [variant for variant in variants if variant.fits(code_of)]
 
 
@@ -177,10 +178,10 @@ def sources(labs: Sequence[Lab], folder: Path) -> dict[Path, bytes]:
 def skeleton(labs: Sequence[Lab]) -> dict[Path, Path]:
     """Return the source of each file of a new submission, by its path in the submission."""
     files = {file.relative_to(_HERE): file for file in (_HERE / _GO_MOD, _HERE / _KIT / "kit.go")}
-    files |= {file.relative_to(_HERE): file for file in (_HERE / _KIT / "internal").rglob("*.go")}
+    files |= matching(_HERE, [f"{_KIT}/internal/**/*.go"])
     for lab in labs:
         start = lab.folder / "go" / "start"
-        files |= {file.relative_to(start): file for file in start.rglob("*.go")}
+        files |= matching(start, ["**/*.go"])
     return dict(sorted(files.items()))
 
 
@@ -190,7 +191,7 @@ def kit_for_simulation() -> dict[Path, bytes]:
 
 
 def _kit(top: Path) -> dict[Path, bytes]:
-    return {file.relative_to(top): file.read_bytes() for file in sorted((top / _KIT).rglob("*.go"))}
+    return {file.relative_to(top): file.read_bytes() for file in matching(top / _KIT, ["**/*.go"]).values()}
 
 
 class _GoSources:
@@ -324,7 +325,7 @@ class _GoSources:
 
 
 def _roles(lab: Lab) -> list[Path]:
-    return sorted((lab.folder / "go" / "roles").glob("*.go"))
+    return list(matching(lab.folder, ["go/roles/*.go"]).values())
 
 
 def _base(lab: Lab, folder: Path) -> Path | None:
