@@ -15,7 +15,7 @@ from typing import Final, TypeVar
 from common import platforms
 from common.disk import Disk, DiskFailed
 from common.host import CallFailed, CallRefused, Host
-from common.links import DISK, check_name
+from common.links import DISK, NAME, check_name
 from common.protocol import Done
 from common.wire import Reply, Request
 
@@ -131,7 +131,7 @@ class FileDisk:
         self._failure = ""
 
     async def names(self) -> list[str]:
-        return sorted(os.listdir(self._folder))
+        return sorted(filter(NAME.fullmatch, os.listdir(self._folder)))  # Finder may have added its .DS_Store
 
     async def read(self, name: str) -> bytes:
         try:

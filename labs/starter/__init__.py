@@ -8,7 +8,6 @@ The lab's manifest names its parts: the skeleton, the assignment, and the given 
 import ast
 import shutil
 from collections.abc import Iterable
-from contextlib import suppress
 from pathlib import Path
 from typing import Final, Literal
 
