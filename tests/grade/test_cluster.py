@@ -32,7 +32,7 @@ class Cluster:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self.workers: list[subprocess.Popen[bytes]] = []
-        self._scheduler = self._start("scheduler", "--host", "127.0.0.1", "--port", "0")
+        self._scheduler = self._start("scheduler", "--port", "0")
         try:
             until(self._addresses, "the scheduler to start listening")
         except BaseException:
@@ -50,7 +50,8 @@ class Cluster:
         return (self._folder / "scheduler.txt").read_text()
 
     def _start(self, what: str, *words: str) -> "subprocess.Popen[bytes]":
-        command = [str(DASK), what.partition("-")[0], *words, "--no-dashboard"]
+        loopback = ("--host", "127.0.0.1", "--dashboard-address", "127.0.0.1:0")
+        command = [str(DASK), what.partition("-")[0], *words, *loopback, "--no-dashboard"]
         environment = {**os.environ, "TMPDIR": self.scratch}
         with (self._folder / f"{what}.txt").open("ab") as log:
             return subprocess.Popen(command, cwd=self._folder, stdout=log, stderr=log, env=environment)
@@ -176,7 +177,9 @@ def test_an_unsafe_worker_that_joins_later_grades_nothing(tmp_path: Path, monkey
     sent = shutil.make_archive(str(tmp_path / "sent"), "gztar", right(tmp_path / "lab"))
     monkeypatch.setattr(dask_cluster, "_sandbox", lambda: Sandbox([Layer("user", True, "")], Limits()))
     job = GradingJob("eve", [], 1, Limits(), 10.0, None, False, "all", 1.0)
-    assert b"a Dask worker cannot grade" in dask_cluster.work_on(msgspec.json.encode(job), Path(sent).read_bytes())
+    assert b"a Dask worker cannot grade" in dask_cluster.work_on(
+        dask_cluster.own_identity(), msgspec.json.encode(job), Path(sent).read_bytes()
+    )
 
 
 def test_a_worker_opens_no_archives_that_the_grader_left_closed(
@@ -187,7 +190,7 @@ def test_a_worker_opens_no_archives_that_the_grader_left_closed(
     sent = shutil.make_archive(str(tmp_path / "sent"), "gztar", Path(inner).parent)
     monkeypatch.setattr(dask_cluster, "_is_wanted", lambda: lambda: True)
     job = GradingJob("eve", [], 1, None, 10.0, None, False, "all", 1.0)
-    came = dask_cluster.work_on(msgspec.json.encode(job), Path(sent).read_bytes())
+    came = dask_cluster.work_on(dask_cluster.own_identity(), msgspec.json.encode(job), Path(sent).read_bytes())
     assert msgspec.json.decode(came, type=GradingResult).outcome == "refused"
 
 

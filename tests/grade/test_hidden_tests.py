@@ -122,7 +122,9 @@ def test_a_dask_worker_gets_the_hidden_tests_with_its_job(graded: Path, tmp_path
     shutil.rmtree(hidden)
     sent = Path(shutil.make_archive(tmp_path / "sent", "gztar", right(tmp_path / "ann"))).read_bytes()
     monkeypatch.setattr(dask_cluster, "_is_wanted", lambda: lambda: True)
-    (test,) = json.loads(dask_cluster.work_on(msgspec.json.encode(job), sent, files))["tests"]
+    (test,) = json.loads(dask_cluster.work_on(dask_cluster.own_identity(), msgspec.json.encode(job), sent, files))[
+        "tests"
+    ]
     assert (test["id"], test["runs"]) == (tests[0].test, 1)
 
 

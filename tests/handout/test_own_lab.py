@@ -103,7 +103,7 @@ def test_a_dask_worker_grades_with_its_own_copy_of_the_course(tmp_path, monkeypa
     monkeypatch.setenv(VARIABLE, "on-the-worker")
     monkeypatch.setattr(dask_cluster, "_is_wanted", lambda: lambda: True)
     assert dask_cluster.identity(inherited_course()) == identity
-    result = dask_cluster.work_on(msgspec.json.encode(job), archive)
+    result = dask_cluster.work_on(identity, msgspec.json.encode(job), archive)
     assert msgspec.json.decode(result, type=GradingResult).points == 40
 
 

@@ -3,22 +3,30 @@
 A submission is sent as an archive, and its results are sent back as JSON. So a worker only needs the same version of
 this project and of the course. It needs no shared disk and no access to the grader's machine. Twice a second, each task
 checks whether its result is still needed. So if the grader is interrupted, its tasks stop too.
+
+Workers can join and change at any time. So each task compares the worker's `identity` with that of the grader.
 """
 
+import hashlib
 import io
+import logging
+import os
 import tarfile
 import time
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import CancelledError
+from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory, gettempdir
 from typing import Final, Protocol
 
 import msgspec
-from distributed import Client, Future, as_completed, get_worker
+from distributed import Client, Future, get_worker
 
 from labs.archives import unpacking
-from labs.course import VARIABLE, Course, choose, inherited_course
+from labs.course import VARIABLE, Course, choose, helpers, inherited_course, read_course
+from labs.course.manifest import MANIFEST
 from labs.course.version import version
 from labs.grade.ledger.facts import Work
 from labs.grade.ledger.grades import is_hidden
@@ -27,12 +35,15 @@ from labs.grade.running.job import GradingJob, GradingResult, Running, broken
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
 from labs.support.files import matching
+from labs.support.paths import LABS
 from labs.support.usage import BadUsage
 
 CONNECT_SECONDS: Final = 30.0
-"""Seconds to wait for the scheduler, and for a first worker."""
+"""Seconds to wait for the scheduler."""
+WORKER_SECONDS: Final = 30.0
+"""Seconds to wait for a worker if there is none."""
 LOOK_EVERY: Final = 0.5
-"""Seconds between two checks whether a running task is still needed."""
+"""Seconds between two checks whether a running task is finished, or still needed."""
 
 
 class SubmissionSource(Protocol):
@@ -50,37 +61,127 @@ class SubmissionSource(Protocol):
 
 def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], source: SubmissionSource) -> Parallelism:
     """Run all jobs. Return how many jobs ran at the same time. Raises `BadUsage` if the cluster cannot run them."""
+    logging.getLogger("distributed").setLevel(logging.CRITICAL)  # it logs tracebacks of the errors that we report
     try:
         client = Client(address, timeout=CONNECT_SECONDS, set_as_default=False)
     except (OSError, ValueError) as error:
         raise BadUsage(f"no Dask scheduler answers at {address}: {error}") from None
-    with client:
-        slots = _check(course, client, address)
-        if any(job.limits for _, job in jobs):
-            _check_sandboxes(client)
+    with client:  # at the end, the scheduler cancels the remaining tasks
+        scheduler = _Scheduler(client, address, identity(course), any(job.limits for _, job in jobs))
+        slots = scheduler.wait_for_slots()
+        scheduler.check_workers()
         tasks = {}
-        try:
-            for work, job in jobs:
-                tasks[_submit(client, work, job, source)] = (work, job)
-                source.begun(work, "")
-            completed = as_completed(list(tasks), loop=client.loop)
-            for slot, future in enumerate(completed):
-                work, job = tasks[future]
-                if source.finish(work, _result_of(future, job), slot % slots):
-                    again = _submit(client, work, job, source)
-                    tasks[again] = (work, job)
-                    completed.add(again)
-        finally:
-            client.cancel(list(tasks))
+        for work, job in jobs:
+            tasks[scheduler.submit(work, job, source.folder(work))] = (work, job)
+            source.begun(work, "")
+        finished = 0
+        while tasks:
+            time.sleep(LOOK_EVERY)
+            scheduler.wait_for_slots()
+            for future, (work, job) in list(tasks.items()):
+                if (result := scheduler.take_result(future, job)) is not None:
+                    del tasks[future]
+                    if source.finish(work, result, finished % slots):
+                        tasks[scheduler.submit(work, job, source.folder(work))] = (work, job)
+                    finished += 1
     return Parallelism(min(slots, len(jobs)), max(job.workers for _, job in jobs))
 
 
-def _submit(client: Client, work: Work, job: GradingJob, source: SubmissionSource) -> "Future[bytes]":
-    archive = io.BytesIO()
-    with tarfile.open(fileobj=archive, mode="w:gz") as packed:
-        packed.add(source.folder(work), "")
-    key = f"lab-grade-{work.folder}-{uuid.uuid4().hex}"
-    return client.submit(work_on, msgspec.json.encode(job), archive.getvalue(), _hidden_files(job), key=key, pure=False)
+class _Scheduler:
+    """The calls to a Dask scheduler. Each of them raises `BadUsage` if the grading cannot continue."""
+
+    def __init__(self, client: Client, address: str, grader_identity: str, needs_sandbox: bool) -> None:
+        self._client = client
+        self._address = address
+        self._identity = grader_identity
+        self._needs_sandbox = needs_sandbox
+
+    @contextmanager
+    def _connected(self) -> Iterator[None]:
+        lost = BadUsage(
+            f"the connection to the Dask scheduler at {self._address} is lost. To continue, restart the scheduler and "
+            "its workers, and run the same command again"
+        )
+        if self._client.status != "running":
+            raise lost
+        try:
+            yield
+        except Exception as error:  # a client without a connection raises errors of many types
+            if isinstance(error, OSError | CancelledError) or self._client.status != "running":
+                raise lost from None
+            raise
+
+    def wait_for_slots(self) -> int:
+        """Wait until there is a worker. Return how many jobs the workers can run at once."""
+        deadline = time.monotonic() + WORKER_SECONDS
+        while time.monotonic() < deadline:
+            with self._connected():
+                threads: dict[str, int] = self._client.nthreads(callback_timeout=CONNECT_SECONDS)
+            if threads:
+                return sum(threads.values())
+            time.sleep(LOOK_EVERY)
+        raise BadUsage(
+            f"the Dask scheduler at {self._address} has no workers. To continue, start some with "
+            f"`dask worker {self._address}`, and run the same command again"
+        )
+
+    def check_workers(self) -> None:
+        """Raise `BadUsage` if a worker has other tests, or if submissions could cheat on it."""
+        for worker, worker_identity in self._ask_workers(own_identity).items():
+            if worker_identity != self._identity:
+                raise BadUsage(
+                    f"the Dask worker at {worker} has another version of the project, or another course. Stop it, or "
+                    f"restart it with the same as on this machine ({VARIABLE}=PATH names its copy of the course). "
+                    "Then run the same command again"
+                )
+        if self._needs_sandbox:
+            for worker, why in self._ask_workers(why_unsafe).items():
+                if why:
+                    raise BadUsage(f"the Dask worker at {worker} cannot grade. {why}")
+
+    def _ask_workers(self, question: Callable[[], str]) -> dict[str, str]:
+        """Call a function on each worker that can be reached. Return the answers, by the workers' addresses."""
+        with self._connected():
+            replies = self._client.run(question, on_error="return")
+        answers = {}
+        for worker, reply in replies.items():
+            if isinstance(reply, OSError):  # the worker has just died
+                continue
+            if isinstance(reply, Exception):
+                raise BadUsage(
+                    f"the Dask worker at {worker} cannot load this project or its course: {reply!r}. Stop or repair "
+                    "it, and run the same command again"
+                )
+            answers[worker] = reply
+        return answers
+
+    def submit(self, work: Work, job: GradingJob, folder: Path) -> "Future[bytes]":
+        """Send a job, with the submission in `folder`."""
+        archive = io.BytesIO()
+        with tarfile.open(fileobj=archive, mode="w:gz") as packed:
+            packed.add(folder, "")
+        arguments = (self._identity, msgspec.json.encode(job), archive.getvalue(), _hidden_files(job))
+        key = f"lab-grade-{work.folder}-{uuid.uuid4().hex}"
+        with self._connected():
+            return self._client.submit(work_on, *arguments, key=key, pure=False)
+
+    def take_result(self, future: "Future[bytes]", job: GradingJob) -> GradingResult | None:
+        """Return the result of a task, or None if it has none yet. A failed task has the outcome "broken"."""
+        if future.status in ("pending", "lost"):
+            return None
+        with self._connected():
+            if future.status == "error":
+                error = future.exception()
+                result = broken(job, f"the cluster failed: {type(error).__name__}: {error}")
+            else:
+                try:
+                    result = msgspec.json.decode(future.result(CONNECT_SECONDS), type=GradingResult)
+                except TimeoutError:  # the worker has died before we got the result, so the task runs again
+                    return None
+            future.release()  # otherwise Dask would compute the result again when its worker dies
+        if result.outcome == "broken":
+            self.check_workers()  # an unfit worker would take all remaining jobs, because it refuses them so quickly
+        return result
 
 
 def _hidden_files(job: GradingJob) -> dict[str, bytes]:
@@ -92,54 +193,29 @@ def _hidden_files(job: GradingJob) -> dict[str, bytes]:
     return files
 
 
-def _result_of(future: "Future[bytes]", job: GradingJob) -> GradingResult:
-    """Return the result of a task. If the cluster failed, the outcome is "broken", and the submission is not judged."""
-    error = future.exception()
-    if error is None:
-        return msgspec.json.decode(future.result(), type=GradingResult)
-    return broken(job, f"the cluster failed: {type(error).__name__}: {error}")
-
-
-def _check(course: Course, client: Client, address: str) -> int:
-    """Return how many jobs the workers can run at once. Raises `BadUsage` if a worker has another version."""
-    try:
-        client.wait_for_workers(1, timeout=CONNECT_SECONDS)
-    except TimeoutError:
-        raise BadUsage(
-            f"the Dask scheduler at {address} has no workers: start some with dask worker {address}"
-        ) from None
-    try:
-        identities = client.run(own_identity)
-    except Exception as error:  # for example, the worker does not have this module
-        raise BadUsage(f"a Dask worker cannot grade, since it lacks this project or a part of it: {error!r}") from None
-    others = [worker for worker, worker_identity in identities.items() if worker_identity != identity(course)]
-    if others:
-        raise BadUsage(
-            f"the Dask worker at {others[0]} has another version of the project, or another course. Install the same "
-            f"as on this machine. If you use --course, copy the course there, and start the worker with {VARIABLE}=PATH"
-        )
-    return sum(client.nthreads().values())
-
-
-def _check_sandboxes(client: Client) -> None:
-    """Raise `BadUsage` if there is a worker on which submissions could cheat."""
-    for worker, why in client.run(why_unsafe).items():
-        if why:
-            raise BadUsage(f"the Dask worker at {worker} cannot grade. {why}")
-
-
 # --- on the worker ---------------------------------------------------------------------------------------------------
 
 
-def own_identity() -> tuple[str, bytes]:
-    """Return the identity of this worker."""
-    return identity(inherited_course())
+def own_identity() -> str:
+    """Return the identity of this worker. It uses no cache, because each job reads the files anew, too."""
+    return identity(read_course.__wrapped__(os.environ.get(VARIABLE, "")))
 
 
-def identity(course: Course) -> tuple[str, bytes]:
-    """Return what must be the same on all machines: the version of the tests, and the course's settings."""
+def identity(course: Course) -> str:
+    """Return a hash of what must be the same on all machines: harness, tests, manifests and the course's settings."""
+    files = list(matching(LABS / "grade", ["**/*.py"]).values())
+    for lab in course.labs:
+        files.append(lab.folder / MANIFEST)
+        if lab.extra:  # `version` covers only what students get
+            files += helpers.needed_by(matching(lab.tests, ["*.py"]).values(), course.helper_folders)
     settings = msgspec.structs.replace(course.settings, labs=())
-    return version(course), msgspec.json.encode(settings, order="sorted", enc_hook=lambda _path: None)
+    parts = [version.__wrapped__(course), settings, sorted(file.read_bytes() for file in files)]
+    return hashlib.sha256(msgspec.json.encode(parts, order="sorted", enc_hook=lambda _path: None)).hexdigest()
+
+
+def _check_identity(grader_identity: str) -> None:
+    if own_identity() != grader_identity:
+        raise BadUsage("a Dask worker has another version of the project, or another course")
 
 
 def why_unsafe() -> str:
@@ -166,8 +242,9 @@ def _sandbox() -> Sandbox:
     return Sandbox.prepare(inherited_course(), Limits(), Path(gettempdir()))
 
 
-def work_on(job: bytes, archive: bytes, hidden: dict[str, bytes] | None = None) -> bytes:
-    """Grade one submission. This is the Dask task. Return a `GradingResult` as JSON."""
+def work_on(grader_identity: str, job: bytes, archive: bytes, hidden: dict[str, bytes] | None = None) -> bytes:
+    """Grade one submission. This is the Dask task. Return a `GradingResult` as JSON. Raises `BadUsage`."""
+    _check_identity(grader_identity)
     course = inherited_course()
     if course.file:
         choose(course.file)  # the worker's path may be relative, and the job runs in another folder
@@ -187,6 +264,7 @@ def work_on(job: bytes, archive: bytes, hidden: dict[str, bytes] | None = None) 
             if not is_wanted():
                 running.stop()
             time.sleep(LOOK_EVERY)
+        _check_identity(grader_identity)  # somebody may have replaced the tests meanwhile
         for test in result.tests:
             test.id = ids.get(test.id, test.id)
         return msgspec.json.encode(result)
