@@ -10,6 +10,7 @@ import statistics
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -25,6 +26,8 @@ from labs.course.go import installation
 from labs.course.submission import own_code
 from labs.processes import busyness, quota
 from labs.sandbox import layers
+from labs.support.files import allows_symlinks
+from labs.support.paths import runs_folder
 
 PRESSURE_SECONDS: Final = 0.2
 """The check of the machine's load measures for this many seconds."""
@@ -65,6 +68,7 @@ def examine(announce: Announce = announce_nothing) -> list[MachineFact]:
         _cores(),
         _memory(),
         _files(),
+        *_folder(runs_folder().parent),
         _uvloop(),
         _runtimes(),
         *_go(),
@@ -116,6 +120,18 @@ def _files() -> MachineFact:
     most = sys.maxsize if hard == resource.RLIM_INFINITY else hard
     most_in_words = "no limit" if most == sys.maxsize else str(most)
     return _fact("Open files", f"{soft} ({most_in_words} at most)", most >= ENOUGH_FILES, "use fewer workers (-n)")
+
+
+def _folder(folder: Path) -> list[MachineFact]:
+    """Check the folder that gets the files of runs. Return [] if it is an ordinary one."""
+    if "microsoft" in platform.release().lower() and re.match(r"/mnt/[a-z](/|$)", str(folder)):
+        advice = "each call between servers is slower here: work in your Linux home folder"
+        return [MachineFact("Folder", f"{folder} is on a drive of Windows", False, advice)]
+    with suppress(OSError):  # the doctor also works in a read-only folder
+        if not allows_symlinks(folder):
+            advice = "lab up --data does not work here: use your home folder"
+            return [MachineFact("Folder", f"{folder} allows no symbolic links", False, advice)]
+    return []
 
 
 def _uvloop() -> MachineFact:

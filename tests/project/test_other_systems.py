@@ -10,6 +10,7 @@ import signal
 from pathlib import Path
 from unittest.mock import Mock
 
+import psutil
 import pytest
 
 from common import platforms
@@ -18,6 +19,7 @@ from labs.archives import unpacking
 from labs.archives.apart import MachineFailed, apart
 from labs.cluster.verdicts import HARNESS_FAILED
 from labs.course import inherited_course
+from labs.processes import leftovers
 from labs.sandbox import layers
 from labs.support.usage import BAD_USAGE, INCONCLUSIVE, PASSED
 from tests.commands import ROOT, lab
@@ -129,3 +131,13 @@ def test_the_limit_for_files_rises_even_if_unlimited_is_refused(monkeypatch):
     monkeypatch.setattr(resource, "setrlimit", Mock(side_effect=[ValueError, None]))
     platforms.raise_file_limit()
     resource.setrlimit.assert_called_with(resource.RLIMIT_NOFILE, (platforms.OPEN_MAX, resource.RLIM_INFINITY))
+
+
+@pytest.mark.parametrize("error", [SystemError, PermissionError])
+def test_a_process_that_psutil_cannot_read_is_skipped(monkeypatch, error):
+    monkeypatch.setattr(psutil.Process, "environ", Mock(side_effect=error))
+    monkeypatch.setattr(psutil.Process, "cmdline", Mock(side_effect=error))
+    monkeypatch.setattr(leftovers, "system", Mock(children=lambda _: [os.getpid()]))
+    assert not list(leftovers.belonging("no-run"))
+    leftovers.kill_servers(os.getpid())
+    leftovers.system.kill.assert_not_called()
