@@ -80,6 +80,7 @@ class Work(msgspec.Struct, frozen=True):
     """Like `labs`, for the packages that are not graded in this folder. None in journals of earlier releases."""
     team_from: str = ""
     """The platform that named the student's team, if this work came another way, such as by mail. Otherwise ""."""
+    fingerprint: str = ""
 
     @property
     def label(self) -> str:

@@ -469,6 +469,8 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
         folder=work.folder,
         source=work.source,
         digest=work.digest,
+        fingerprint=work.fingerprint,
+        tested_digest=results.digest,
         outcome=results.outcome,
         note=joined(results.note.removesuffix(work.remark).removesuffix("; "), work.doubt, work.remark),
         remark=work.remark,

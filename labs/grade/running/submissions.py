@@ -52,6 +52,8 @@ class Submission:
     """Why the last commit cannot be read, or ""."""
     others: list["Submission"] = field(default_factory=list)
     """The other attempts in the same download."""
+    fingerprint: str = ""
+    """The digest of its files that students see."""
 
     def work(self, graded: Collection[str] = ()) -> Work:
         """Return what the journal records about it, if these packages are graded."""
@@ -77,6 +79,7 @@ class Submission:
             labs=tuple(package for package in self.begun if package in graded) if self.digest else None,
             has_other_lab=bool(other_labs),
             other_labs=other_labs,
+            fingerprint="" if self.digest.startswith(self.fingerprint) else self.fingerprint,
         )
 
 
@@ -105,6 +108,7 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
     try:
         remark = apart(unpacking.take, course, entry.source, folder, entry.only, entry.trusted)
         submission = Submission(entry, unpacking.digest(folder), remark=remark)
+        submission.fingerprint = unpacking.fingerprint(folder)
     except SubmissionRefused as error:
         files = ", ".join(shown_part(part.rstrip("/")) for part in entry.only[: unpacking.MOST_SHOWN])
         refused = str(error)
