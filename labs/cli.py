@@ -118,9 +118,12 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
     if watch and seconds:
         raise BadUsage("choose either --watch or --for")
     if paths.is_handout():
+        from labs.starter.official import describe_changes
         from labs.starter.update import warn_of_outdated_assignments
 
         warn_of_outdated_assignments(paths.root())
+        if changes := describe_changes(paths.root()):
+            click.echo(f"Warning: {changes}", err=True)
     if watch:
         from labs.runner import watching
 
@@ -354,7 +357,7 @@ def grade(**options: Any) -> int:
     headings={
         "Which students and tests": "--student --team -k --only --dry-run",
         "After a change of tests or points": "--points --best --tests",
-        "Points by hand": "--add --reason --corrections",
+        "Points by hand": "--add --reason --corrections --gradebook",
         "Late work": "--hand-ins --choose --extension --extensions --due --late-penalty --late-days --handed-in",
         "Machines and limits": "-n --workers --cluster --seconds --limits --no-sandbox",
     }
@@ -384,6 +387,11 @@ def grade(**options: Any) -> int:
 )
 @click.option(
     "--reason", metavar="TEXT", help="The reason for --add. Students see it. Use it again to replace these points."
+)
+@click.option(
+    "--gradebook",
+    type=click.Choice(["keep", "replace"]),
+    help="What the export does with a number that was typed into the gradebook.",
 )
 @click.option("--hand-ins", is_flag=True, help="Only list the hand-ins and the extension of each student.")
 @click.option("--choose", type=click.IntRange(min=1), metavar="NUMBER", help="Let this hand-in of the student count.")
@@ -603,10 +611,12 @@ def freedoms(**options: Any) -> int:
 @click.option("--submission", type=FOLDER, default=OWN_CODE, metavar="DIR", help="The folder with your code.")
 @click.option("--out", type=NEW_FILE, metavar="FILE", help="The archive to write.  [default: LAB.zip]")
 def pack(course: Course, **options: Any) -> int:
-    """Make the archive to hand in, and check that the grader can read it.
+    """Make the archive to hand in, and rehearse its grading.
 
     It contains the lab's folder, and all of your code that the lab imports. For a lab that has a command in lab.toml,
-    it contains all of DIR. Exit status: 0 packed, 1 packed with warnings, 2 not packed.
+    it contains all of DIR. You get a warning for code that works here, but would not in grading.
+
+    Exit status: 0 packed, 1 packed with warnings, 2 not packed.
 
     \b
     lab pack lab1 --submission mine      makes lab1.zip

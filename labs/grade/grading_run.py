@@ -31,9 +31,8 @@ from labs.grade.ledger.facts import (
 )
 from labs.grade.ledger.grades import Grade, test_grades
 from labs.grade.ledger.journal import FILE, ColumnChosen, Journal, locked, now, resume_course
-from labs.grade.ledger.questions import grades_with_questions
 from labs.grade.output import classroom, provenance, result_files, summary
-from labs.grade.output.publishing import class_result, publish
+from labs.grade.output.publishing import prepare, publish, write_class
 from labs.grade.running import shelf
 from labs.grade.running.grader import Grader, GradingResources, terminal
 from labs.grade.running.submissions import Submission, take_in
@@ -77,6 +76,11 @@ class GradeOptions:
     deadline: DeadlineOptions = field(default_factory=DeadlineOptions)
     handed_in: str | None = None
     """The time at which the work in `sources` was handed in. It applies only to work that has no time of its own."""
+
+    @property
+    def class_list(self) -> Path:
+        """The file of `--roster`, or else the folder's copy of an earlier one, which need not exist."""
+        return self.roster or self.out / result_files.ROSTER
 
     @property
     def commands(self) -> Commands:
@@ -172,7 +176,8 @@ def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: boo
     known = journal.ledger.works
     has_unknown_student = not has_labels and any(work.id not in known for work in works)
     is_unclear = has_unknown_student or any(work.unmatched or work.doubt for work in works)
-    has_doubts = summary.show_decisions(terminal(), None, journal.ledger, ledger, grades_with_questions(ledger))
+    grades = prepare(journal, ledger, request.class_list, request.column).grades
+    has_doubts = summary.show_decisions(terminal(), None, journal.ledger, ledger, grades)
     print("This was a dry run: no test has run, and nothing was written")
     return INCONCLUSIVE if is_unclear or has_doubts or doubt or not has_column else PASSED
 
@@ -209,7 +214,7 @@ class _ResultSaver:
             result_files.write_student(self._request.out, grade, self._request.gradescope, self._lab)
         if grades and time.monotonic() - self._reported_at > REPORT_EVERY:
             self._reported_at = time.monotonic()
-            result_files.write_class(self._request.out, class_result(self._journal), self._journal.column)
+            write_class(self._journal, self._request.out)
         return grades
 
 
@@ -239,7 +244,8 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
             if journal.runs != earlier_runs:  # a cluster has failed midway, and the grades so far stay
                 publish(console, request.commands, journal, journal.efforts[earlier_calls:], request.gradescope)
             raise
-        status = publish(console, request.commands, journal, journal.efforts[earlier_calls:], request.gradescope)
+        efforts = journal.efforts[earlier_calls:]
+        status = publish(console, request.commands, journal, efforts, request.gradescope, bool(request.roster))
     if interrupted:
         console.print(Text("interrupted: the same command goes on from here", "red"))
     return INTERRUPTED if interrupted else status
@@ -422,7 +428,7 @@ def _announce_column(journal: Journal, request: GradeOptions, header: JournalHea
     If the folder was graded before and `--column` is not given, an unclear column only makes this return False. That
     way, the command that graded the class still works for late work.
     """
-    file = request.roster or request.out / result_files.ROSTER
+    file = request.class_list
     if not file.is_file():
         if request.column:
             raise BadUsage("--column names a column of the class list: add --roster FILE")
@@ -450,7 +456,7 @@ def _column_doubt(journal: Journal, request: GradeOptions, header: JournalHeader
     """Return a warning if the command names a new `--column` that looks like another lab's, or else ""."""
     if not (header and request.column) or request.column == journal.column:
         return ""
-    table = roster.read(request.roster or request.out / result_files.ROSTER)
+    table = roster.read(request.class_list)
     other = other_lab.of_column(request.course, header, table, request.column)
     if not other:
         return ""

@@ -19,10 +19,9 @@ from labs.grade.ledger.decisions import with_partners
 from labs.grade.ledger.facts import Dated, Fact, JournalHeader, Regraded, Results, Tested, Work, by_team
 from labs.grade.ledger.grades import Effort, Grade, TestGrade, is_hidden
 from labs.grade.ledger.journal import FILE, Journal, RunsDiscarded, locked, now, resume_course
-from labs.grade.ledger.questions import grades_with_questions
 from labs.grade.names import Names
-from labs.grade.output.publishing import publish
-from labs.grade.output.result_files import SUBMISSIONS
+from labs.grade.output.publishing import prepare, publish
+from labs.grade.output.result_files import ROSTER, SUBMISSIONS
 from labs.grade.output.summary import show_decisions, times_of
 from labs.grade.running.grader import Grader, GradingResources, terminal
 from labs.grade.running.shelf import files_of, switching
@@ -61,6 +60,8 @@ class RegradeOptions:
     extension: str | None = None
     handed_in: str | None = None
     extensions: Path | None = None
+    gradebook: str | None = None
+    """Whether to "keep" or to "replace" the numbers that were typed into the gradebook."""
 
     @property
     def commands(self) -> Commands:
@@ -90,10 +91,10 @@ def regrade(request: RegradeOptions) -> int:
         old = journal.grades
         names = Names(old, request.out)
         is_about_time = request.dates or request.deadline != DeadlineOptions()
-        exclusive_tasks = [request.hand_ins, request.choose, is_about_time]
+        exclusive_tasks = [request.hand_ins, request.choose, is_about_time, request.gradebook]
         tasks = [*exclusive_tasks, request.corrects, request.points, request.keyword or request.only]
         if any(exclusive_tasks) and sum(bool(task) for task in tasks) > 1:
-            raise BadUsage("hand-ins, times, corrections and tests each need a lab regrade of their own")
+            raise BadUsage("--gradebook, hand-ins, times, corrections and tests each need a lab regrade of their own")
         if is_about_time:
             return _date(journal, request, names)
         if request.corrects and not request.points:
@@ -102,6 +103,8 @@ def regrade(request: RegradeOptions) -> int:
         if request.hand_ins:
             choosing.show(journal.ledger, (old[name] for name in request.students or old))
             return _unchanged(journal, request)
+        if request.gradebook:
+            return _decide_typed_grades(journal, request)
         if request.choose:
             return _choose(journal, request, request.choose)
         if request.points:
@@ -113,7 +116,7 @@ def _apply(journal: Journal, facts: list[Fact], request: RegradeOptions, efforts
     """Add facts, unless this is a dry run, and show what they change. Return the exit status."""
     if request.dry_run:
         after = journal.ledger.after(*facts)
-        grades = grades_with_questions(after)
+        grades = prepare(journal, after, request.out / ROSTER).grades
         has_doubts = show_decisions(terminal(), None, journal.ledger, after, grades)
         print("This is a dry run, so no grade changes.")
         needs_attention = has_doubts or any(grade.needs_attention for grade in grades.values())
@@ -127,7 +130,8 @@ def _apply(journal: Journal, facts: list[Fact], request: RegradeOptions, efforts
 def _unchanged(journal: Journal, request: RegradeOptions) -> int:
     """Print the open questions, at the end of a command that has changed nothing. Return the exit status."""
     ledger = journal.ledger
-    has_doubts = show_decisions(terminal(), request.commands, ledger, ledger, grades_with_questions(ledger))
+    grades = prepare(journal, ledger, request.out / ROSTER).grades
+    has_doubts = show_decisions(terminal(), request.commands, ledger, ledger, grades)
     return INCONCLUSIVE if has_doubts else PASSED
 
 
@@ -179,6 +183,25 @@ def _date(journal: Journal, request: RegradeOptions, names: Names) -> int:
         print(visible(f"{name}: {times}"))
     _mention_partners("No extension", extended, journal.grades)
     return _with_table(table, _apply(journal, [deadline, dated], request))
+
+
+def _decide_typed_grades(journal: Journal, request: RegradeOptions) -> int:
+    """Keep or replace the class list's numbers for the chosen students, or else for all with an open question."""
+    export = prepare(journal, journal.ledger, request.out / ROSTER).export
+    if export is None:
+        raise BadUsage(f"--gradebook needs a class list, but {request.out} has none. Run lab grade with --roster FILE")
+    typed, keeps = export.typed, request.gradebook == "keep"
+    decided = {}
+    for name in request.students or typed.questions:
+        if cell := typed.comparisons.get(name):
+            decided[name] = typed.histories[name].after_decision(cell, keeps)
+            verb = "would get" if request.dry_run else "gets"
+            print(visible(f"{name}: the export {verb} {cell.listed if keeps else cell.computed:g}"))
+        else:
+            print(visible(f"{name}: the class list has no number that the export could replace"))
+    if not request.dry_run:
+        journal.add_cells(typed.histories | decided)
+    return _apply(journal, [], request)
 
 
 def _with_table(table: staff_table.StaffTable | None, status: int) -> int:

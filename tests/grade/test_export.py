@@ -10,6 +10,7 @@ import pytest
 
 from labs.grade.intake import export, roster
 from labs.grade.ledger import grades as shapes
+from labs.grade.ledger.gradebook import CellHistory, ExportedGrade
 from labs.grade.ledger.grades import VERSION, ClassResult, Grade
 from labs.grade.output import result_files
 from labs.support.usage import BadUsage
@@ -41,6 +42,11 @@ def ran(status, title="a", suite="s", essential=False):
 
 def result(*grades):
     return ClassResult(VERSION, "lab1", 0, 8, "all", [], list(grades))
+
+
+def exported(*numbers, student="11"):
+    """Return the histories of a folder that has exported these numbers."""
+    return {student: CellHistory(tuple(ExportedGrade(number, 20, number) for number in numbers))}
 
 
 def canvas(cells="", heads="Lab 1 (70)"):
@@ -89,7 +95,7 @@ def lines(plan):
     ],
 )
 def test_a_cell_changes_only_for_a_reliable_grade(read, old, given, new, attention):
-    plan = export.plan(read(canvas(old)), result(given))
+    plan = export.plan(read(canvas(old)), result(given), histories=exported(0, 9))
     assert (lines(plan)[-1], plan.needs_attention) == (f"Ann Lee,11,A,{new}", attention)
 
 
@@ -107,9 +113,48 @@ def test_a_surprising_grade_is_named(read, given, text):
 
 
 def test_the_column_the_scale_and_replaced_grades_are_announced(read):
-    assert export.plan(read(canvas("17.00")), result(grade("11", 6))).lines == [
+    assert export.plan(read(canvas("17.00")), result(grade("11", 6)), histories=exported(17)).lines == [
         "1 grade goes into the column 'Lab 1 (70)', scaled from 8 to 20 points.",
         "Replaced for 11: 17.00 -> 15",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("head", "row"),
+    [
+        ("Student,ID,Section,Lab 1 (70)\nPoints Possible,,,20", "Ann,11,A,{}"),
+        ("Identifier,Full name,Status,Grade,Maximum Grade,Modified", "Participant 11,Ann,Submitted,{},20.00,-"),
+        ("Username,Lab 1 [Total Pts: 20 Score] |9", "11,{}"),
+        ("OrgDefinedId,Lab 1 Points Grade <Numeric MaxPoints:20>,End-of-Line Indicator", "#11,{},#"),
+        ("SID,Total Score,Max Points", "11,{},20.0"),
+        ("id,Lab 1", "11,{}"),
+    ],
+)
+def test_only_a_number_that_the_folder_has_exported_is_replaced(read, head, row):
+    own = ["6.67", "6.67000", '"6,67"', "6.6667", "6.7", "7", "Needs Grading(6.67)"]
+    for cell in [*own, "0", "7.00", "6.5", "18", "Needs Grading(18.00)"]:
+        plan = export.plan(read(f"{head}\n{row.format(cell)}"), result(grade("11", 8)), histories=exported(6.67))
+        assert (bool(plan.changes), plan.needs_attention) == (cell in own, cell not in own), cell
+
+
+@pytest.mark.parametrize("cell", ["5", "25", "25.00 %"])
+def test_an_export_is_recognised_after_the_column_has_got_another_maximum(read, cell):
+    plan = export.plan(read(f"id,Lab 1 (Percentage)\n11,{cell}"), result(grade("11", 8)), histories=exported(5))
+    assert (lines(plan)[-1], plan.needs_attention) == ("11,100", False)
+
+
+def test_a_grade_that_somebody_has_rounded_stays_rounded(read):
+    plan = export.plan(read(canvas("13")), result(grade("11", 5)), histories=exported(12.5))
+    assert (plan.changes, plan.needs_attention) == ([], False)
+
+
+def test_the_table_of_tests_has_a_column_for_each_test_and_no_formulas():
+    tests = [ran("passed", "a.py::one", "=s"), ran("failed", "a.py::two"), ran("passed", "/hidden/a.py::two")]
+    grades = result(grade("=1;@2", 4, tests=tests), grade("bo", 0, "not built", tests=tests))
+    assert list(csv.reader(result_files.points_by_test(grades).splitlines())) == [
+        ["id", "name", "'=s::one (2)", "a.py::two (2)", "/hidden/a.py::two (2)"],
+        ["'=1,@2", "'=1,@2", "2", "0", "2"],
+        ["bo", "bo", "", "", ""],
     ]
 
 
@@ -240,7 +285,8 @@ def test_each_platform_gets_its_own_format(read, platform):
 def test_moodles_worksheet_may_have_any_language(read, head, participant):
     table = read(f'{head}\n{participant},Ann Lee,x,"4,00","20,00",-\n')
     assert [(name, table.name(row)) for row, name in table.students([])] == [("11", "Ann Lee")]
-    assert lines(export.plan(table, result(grade("11", 5))))[1] == f'{participant},Ann Lee,x,"12,5","20,00",-'
+    plan = export.plan(table, result(grade("11", 5)), histories=exported(4))
+    assert lines(plan)[1] == f'{participant},Ann Lee,x,"12,5","20,00",-'
 
 
 def test_staff_learn_that_blackboard_does_not_count_a_new_column(read):
@@ -272,8 +318,9 @@ def test_a_workbook_keeps_its_title_formulas_and_texts(tmp_path):
         sheet.append(row)
     sheet["A3"].number_format, sheet["B3"].data_type = "0000", "s"
     book.save(tmp_path / "class.xlsx")
-    result_files.write_roster(tmp_path, tmp_path / "class.xlsx")
-    plan = result_files.write_class(tmp_path, result(grade("0011", 5.5), grade("12", 1)))
+    grades = result(grade("0011", 5.5), grade("12", 1))
+    plan = export.plan(roster.read(tmp_path / "class.xlsx"), grades)
+    result_files.write_class(tmp_path, grades, plan)
     written = openpyxl.load_workbook(tmp_path / "import.xlsx")["Class"]
     rows[2][2] = 5.5
     assert (list(map(list, written.values)), written["B3"].data_type) == (rows, "s")
@@ -294,17 +341,18 @@ def test_an_export_changes_only_the_grades_that_it_announces(read, seed):
     )
     head = rng.sample([key, lab, other, "Student", "Section", "Maximum Grade"], 6)
     before = [dict.fromkeys(head, "") | {"Student": "Points Possible", lab: "20"}] if key == "ID" else []
-    grades = {}
+    grades, histories = {}, {}
     for number in rng.sample(range(100, 999), 12):
         row = {name: rng.choice(["", "-", "EX", "3.50", "0", 'a "b";\nc,', "Zoé", "007"]) for name in head}
         before.append(row | {key: f"0{number}", "Student": rng.choice(["Lee, Ann", "Total"]), "Maximum Grade": "20"})
         outcome = rng.choice(["graded", "graded", "missing", "refused", "broken"])
+        histories |= exported(3.5, 0, 7, student=f"0{number}")
         points = rng.randrange(17) / 2
         grades[f"0{number}"] = grade(f"0{number}", points if outcome == "graded" else 0.0, outcome)
     text, separator = io.StringIO(), rng.choice(",;")
     csv.writer(text, delimiter=separator).writerows([head, *([row[name] for name in head] for row in before)])
 
-    plan = export.plan(read(text.getvalue()), result(*grades.values()))
+    plan = export.plan(read(text.getvalue()), result(*grades.values()), histories=histories)
 
     changes = {change.student: change for change in plan.changes}
     separator = "," if key == "Username" else separator  # Blackboard

@@ -4,5 +4,6 @@
 * `roster`: Reads a class list, with `spreadsheet` for its file and `headings` for the names of its columns.
 * `staff_table`: Reads a table of extensions or corrections in the same way. `dates` reads the times in all tables.
 * `matching`: Combines the class list with the submissions. `owners` finds the students of one submission.
-* `export`: Writes the points back into the class list. `columns` chooses their column.
+* `export`: Writes the points back into the class list. `columns` chooses their column, and `typed_grades` protects
+  the numbers that staff have entered there.
 """

@@ -46,6 +46,12 @@ def grade_in(cell: str) -> str:
     return "" if grade == "-" else grade
 
 
+def number_in(cell: str, target: Column) -> float | None:
+    """Return the grade in a cell as a number, or None. In a column out of 100, Moodle may write 80 as "80.00 %"."""
+    grade = grade_in(cell)
+    return number(grade.removesuffix("%") if target.maximum == 100 else grade)
+
+
 def is_blank(cell: str) -> bool:
     """Whether a cell contains no grade."""
     return not grade_in(cell)

@@ -2,14 +2,25 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from enum import Enum
 from typing import Final, NamedTuple
 
 from labs.grade.intake import spreadsheet
-from labs.grade.intake.columns import AWAITS_GRADE, END_OF_LINE, Column, column, grade_in, is_blank, new_column
+from labs.grade.intake.columns import (
+    AWAITS_GRADE,
+    END_OF_LINE,
+    Column,
+    column,
+    grade_in,
+    is_blank,
+    new_column,
+    number_in,
+)
 from labs.grade.intake.roster import Index, Roster, canonical
 from labs.grade.intake.spreadsheet import Row, number
+from labs.grade.intake.typed_grades import TypedGrades
+from labs.grade.ledger.gradebook import CellHistory, ExportedGrade
 from labs.grade.ledger.grades import ClassResult, Grade
 from labs.support.usage import BadUsage
 
@@ -45,6 +56,7 @@ class Plan(NamedTuple):
     lines: list[str]
     """Plain text for the terminal."""
     needs_attention: bool
+    typed: TypedGrades
 
 
 class Kept(Enum):
@@ -53,6 +65,7 @@ class Kept(Enum):
     EXCUSED = "excused"
     NO_WORK = "there is no work to grade"
     AWAITED = "their work may still come. Grade a new download after their due date"
+    TYPED = "the number was entered or rounded in the gradebook"
     NO_NUMBER = "the cell has a text or formula. Empty it to get the points"
     ONLY_CORRECTED = "there is no work to grade, only a correction. Change the grade in the gradebook itself"
     AMBIGUOUS = "it is unclear which work is theirs"
@@ -62,10 +75,13 @@ class Kept(Enum):
     MAYBE_TOO_HIGH = "an essential test was inconclusive, so the points may be too high. Grade them again"
 
 
-def plan(table: Roster, result: ClassResult, wanted: str | None = None) -> Plan:
+def plan(
+    table: Roster, result: ClassResult, wanted: str | None = None, histories: Mapping[str, CellHistory] | None = None
+) -> Plan:
     """Return the class list with the points in the column `wanted`, or else in the lab's column.
 
     If the column is unclear, a new one is added. The tests have run by now, so it is too late to refuse.
+    `histories` has the earlier exports of each student. Without them, every number in the column counts as typed.
     """
     problems = []
     try:
@@ -78,25 +94,28 @@ def plan(table: Roster, result: ClassResult, wanted: str | None = None) -> Plan:
         problems.append(f"Not exported, as the class list has no row for it: {', '.join(map(_named, strays))}")
     if ungraded:
         problems.append(f"Left unchanged (there is no grade yet. Run lab grade): {'; '.join(ungraded)}")
-    changes, kept = _changes(table, target, target.maximum or result.max_points, grades, bool(strays))
+    typed = TypedGrades(table, target, histories or {})
+    changes, kept = _changes(table, target, typed, grades, bool(strays))
     lines = [_summary(target, result, changes)]
     if target.position is None and _is_from_blackboard(table):
         lines.append("Blackboard adds a new column as text, which counts in no total. Change it to a score there.")
     lines += [f"Replaced for {each.student}: {each.old} -> {each.new}" for each in changes if not is_blank(each.old)]
     for why, students in kept.items():
         message = f"Left unchanged ({why.value}): {'; '.join(students)}"
-        if why in (Kept.EXCUSED, Kept.NO_WORK, Kept.AWAITED):
+        if why in (Kept.EXCUSED, Kept.NO_WORK, Kept.AWAITED, Kept.TYPED):
             lines.append(message)
         else:
             problems.append(message)
     cells = {each.line: each.new for each in changes}
     lines += _surprises([grades[line] for line in cells])
     problems += _doubts(list(grades.values()))
-    replaces_grades = any(not is_blank(each.old) for each in changes)
-    if replaces_grades and (own := _empty_own_column(table, result.lab)):
-        problems.append(f"Grades in {target.name!r} are replaced, although {own!r} is empty. Is --column right?")
+    has_other_grades = typed.questions or any(not is_blank(each.old) for each in changes)
+    if has_other_grades and (own := _empty_own_column(table, result.lab)):
+        problems.append(f"{target.name!r} has other grades already, and {own!r} is empty. Is --column right?")
+    if len(typed.questions) > 1:
+        lines.append("To give the same answer about all numbers in the gradebook, leave out --student below.")
     content, workbook = _files(table, target, cells, result)
-    return Plan(target, content, workbook, changes, lines + problems, needs_attention=bool(problems))
+    return Plan(target, content, workbook, changes, lines + problems, bool(problems or typed.questions), typed)
 
 
 def _empty_own_column(table: Roster, lab: str) -> str:
@@ -190,7 +209,7 @@ def _by_line(table: Roster, grades: list[Grade]) -> tuple[dict[int, Grade], list
 
 
 def _changes(
-    table: Roster, target: Column, maximum: float, grades: dict[int, Grade], has_strays: bool
+    table: Roster, target: Column, typed: TypedGrades, grades: dict[int, Grade], has_strays: bool
 ) -> tuple[list[CellUpdate], dict[Kept, list[str]]]:
     """Return the cells that change, and the students whose points are not written."""
     changes = []
@@ -203,19 +222,23 @@ def _changes(
         old = "" if target.position is None else row.cells[target.position].strip()
         if (row.line, target.position) in table.sheet.formulas:
             old = "a formula"
-        factor = maximum / (grade.max_points or 1)
-        new = f"{round(grade.points * factor, 2):.10g}".replace(".", mark)
-        may_have_work = table.may_have_work(row, target.name)
-        if why := _why_kept(grade, old, new, may_have_work, has_strays):
+        listed = number_in(old, target)
+        new = ExportedGrade(grade.points, grade.max_points).scaled(target.maximum)
+        why = _why_kept(grade, old, listed, new, table.may_have_work(row, target.name), has_strays)
+        if why is None and not typed.offer(grade, listed, new):
+            why = Kept.TYPED
+        if why:
             student = _named(grade)
             kept[why].append(student if is_blank(old) else f"{student} keeps {old}")
-        elif number(old) != number(new):
-            changes.append(CellUpdate(row.line, _named(grade), old, new))
+        elif number(old) != new:
+            changes.append(CellUpdate(row.line, _named(grade), old, f"{new:.10g}".replace(".", mark)))
     return changes, kept
 
 
-def _why_kept(grade: Grade, cell: str, new: str, may_have_work: bool, has_strays: bool) -> Kept | None:
-    """Return why a cell must not get the points `new` of a grade, or None if it gets them.
+def _why_kept(
+    grade: Grade, cell: str, listed: float | None, new: float, may_have_work: bool, has_strays: bool
+) -> Kept | None:
+    """Return why a cell with the number `listed` must not get the points `new`, wherever that number is from.
 
     `may_have_work` means that the class list does not rule out a hand-in by this student. `has_strays` means that some
     work belongs to no row of the list.
@@ -227,7 +250,7 @@ def _why_kept(grade: Grade, cell: str, new: str, may_have_work: bool, has_strays
     is_missing = grade.outcome == "missing"
     no_work = is_missing or grade.outcome == "refused"
     # Either the cell has these points already, or it has a grade that a 0 will not replace.
-    is_settled = number(old) == number(new) or (bool(old) and not grade.points)
+    is_settled = listed == new or (bool(old) and not grade.points)
     if old.lower() in ("ex", "excused", "exempt"):
         return Kept.EXCUSED
     if why := _unreliable(grade):
@@ -240,11 +263,11 @@ def _why_kept(grade: Grade, cell: str, new: str, may_have_work: bool, has_strays
         return Kept.NOT_DOWNLOADED
     if no_work and old and not grade.points:
         return Kept.NO_WORK
-    if no_work and number(old) not in (None, 0, number(new)):
+    if grade.outcome == "refused" and listed not in (None, 0, new):
         return Kept.ONLY_CORRECTED
     if is_missing and has_strays:
         return Kept.MAYBE_THEIRS
-    if old and number(old) is None:
+    if old and listed is None:
         return Kept.NO_NUMBER
     return None
 

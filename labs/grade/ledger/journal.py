@@ -7,7 +7,7 @@ after a grader was killed, the next one continues after the last complete line, 
 import fcntl
 import os
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
@@ -17,7 +17,8 @@ import msgspec
 from labs.course import VARIABLE, Course, choose
 from labs.grade.ledger import rules
 from labs.grade.ledger.facts import Fact, Graded, JournalHeader, Regraded, Rescaled, Tested
-from labs.grade.ledger.grades import Effort, Grade, TestGrade, is_hidden
+from labs.grade.ledger.gradebook import CellHistory, ExportedGrade
+from labs.grade.ledger.grades import UNJUDGED, Effort, Grade, TestGrade, is_hidden
 from labs.grade.ledger.places import Places
 from labs.runner.discovery import current_id
 from labs.scoring.results import Attempt
@@ -81,8 +82,22 @@ class ChangesListed(msgspec.Struct, tag="listed", tag_field="event"):
     """
 
 
+class CellsChanged(msgspec.Struct, tag="cells", tag_field="event"):
+    """The new histories of these students' cells in the gradebook. It is recorded before an export is written."""
+
+    cells: dict[str, CellHistory]
+
+
 Note = (
-    ColumnChosen | LimitsChosen | SourcesFound | GradingStarted | RunsDiscarded | GradingTime | ChangesListed | Places
+    ColumnChosen
+    | LimitsChosen
+    | SourcesFound
+    | GradingStarted
+    | RunsDiscarded
+    | GradingTime
+    | ChangesListed
+    | CellsChanged
+    | Places
 )
 Event = Fact | Note
 
@@ -109,7 +124,9 @@ class Journal:
         """The current id of each test in the file, or None if the test no longer exists."""
         self._is_listed = False
         """Whether staff have seen the grades that follow from the newest fact."""
-        events = _events(self._file)
+        self._cells: dict[str, CellHistory] | None = None
+        """None until the first export is recorded."""
+        self._earlier_events = events = _events(self._file)
         self._places = _places(events)
         self._hidden = str(hidden.resolve()) if hidden else self._places.seen_from(folder).hidden
         marks = (number for number, event in enumerate(events) if isinstance(event, ChangesListed))
@@ -142,6 +159,18 @@ class Journal:
     def grades(self) -> dict[str, Grade]:
         """The grades that follow from the facts. They are computed anew on each access."""
         return rules.grades(self.ledger)
+
+    @property
+    def cells(self) -> dict[str, CellHistory]:
+        """What is known about each student's cell in the gradebook."""
+        return _unrecorded_exports(self._earlier_events) if self._cells is None else self._cells
+
+    def add_cells(self, cells: Mapping[str, CellHistory]) -> None:
+        """Record those of these histories that have changed."""
+        known = self._cells or {}
+        changed = {name: cell for name, cell in cells.items() if cell != known.get(name)}
+        if changed or self._cells is None:
+            self.add(CellsChanged(changed))
 
     @property
     def removed(self) -> set[str]:
@@ -205,6 +234,8 @@ class Journal:
                 pass  # `_places` reads these before all other events
             case ChangesListed():
                 self._is_listed = True
+            case CellsChanged():
+                self._cells = (self._cells or {}) | event.cells
             case ColumnChosen():
                 self.column = event.name
             case LimitsChosen():
@@ -240,6 +271,37 @@ def _results_in(event: Event) -> dict[str, list[TestGrade]]:
         case Rescaled():
             return {grade.id: grade.tests for grade in event.grades}
     return {}
+
+
+def _unrecorded_exports(events: list[Event]) -> dict[str, CellHistory]:
+    """Take each grade that staff have seen as exported.
+
+    Earlier releases did not record their exports. And without a class list, staff copy the numbers of `grades.csv`.
+    """
+    cells: dict[str, CellHistory] = {}
+    for grade in _published_grades(events):
+        if grade.outcome not in UNJUDGED:
+            export = ExportedGrade(grade.points, grade.max_points)
+            cells[grade.id] = cells.get(grade.id, CellHistory()).after_export(export)
+    return cells
+
+
+def _published_grades(events: list[Event]) -> Iterator[Grade]:
+    """Yield the grades at the end of each command, oldest first."""
+    ledger = rules.Ledger()
+    has_marks = False
+    for event in [*events, ChangesListed()]:
+        if isinstance(event, ChangesListed):
+            has_marks = True
+            yield from (grade for grade in rules.grades(ledger).values() if not grade.is_pending)
+        elif isinstance(event, Fact):
+            ledger.note(event)
+            # The releases without `other_labs` did not mark the end of a command, so any fact may have been its last.
+            if not has_marks and any(work.other_labs is None for work in ledger.works.values()):
+                affected = ledger.of(_results_in(event)) if isinstance(event, Tested | Graded) else ledger
+                for name, grade in rules.grades(affected).items():
+                    yield ledger.students[name].released or grade
+                    yield grade
 
 
 def resume_course(folder: Path) -> Course | None:

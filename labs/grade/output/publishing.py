@@ -2,13 +2,16 @@
 
 from collections.abc import Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from rich.console import Console
 from rich.text import Text
 
+from labs.grade.intake import roster
+from labs.grade.intake.export import Plan, plan
 from labs.grade.ledger import deadlines, rules, scale
 from labs.grade.ledger.commands import Commands
-from labs.grade.ledger.grades import VERSION, ClassResult, Effort
+from labs.grade.ledger.grades import VERSION, ClassResult, Effort, Grade
 from labs.grade.ledger.journal import Journal, now
 from labs.grade.ledger.questions import grades_with_questions
 from labs.grade.output import provenance, result_files, summary
@@ -16,21 +19,53 @@ from labs.support.text import shortened, visible
 from labs.support.usage import INCONCLUSIVE, PASSED
 
 
-def class_result(journal: Journal) -> ClassResult:
-    """Compute all grades of a folder."""
-    header = journal.header
+class Publication(NamedTuple):
+    """All grades with their questions, and their export if there is a class list."""
+
+    result: ClassResult
+    export: Plan | None
+
+    @property
+    def grades(self) -> dict[str, Grade]:
+        """The grades by id."""
+        return {grade.id: grade for grade in self.result.submissions}
+
+
+def prepare(journal: Journal, ledger: rules.Ledger, class_list: Path, column: str | None = None) -> Publication:
+    """Compute the grades of `ledger`, and compare them with the class list, if this file exists. Nothing is written."""
+    result = _class_result(journal, ledger)
+    if not class_list.is_file():
+        return Publication(result, None)
+    export = plan(roster.read(class_list), result, column or journal.column, journal.cells)
+    for grade in result.submissions:
+        if question := export.typed.questions.get(grade.id):
+            grade.questions.append(question)
+    return Publication(result, export)
+
+
+def write_class(journal: Journal, out: Path) -> Publication:
+    """Record the export, and write the files about the whole class."""
+    publication = prepare(journal, journal.ledger, out / result_files.ROSTER)
+    if publication.export:
+        journal.add_cells(publication.export.typed.histories)
+    result_files.write_class(out, publication.result, publication.export)
+    return publication
+
+
+def _class_result(journal: Journal, ledger: rules.Ledger) -> ClassResult:
+    header = ledger.header
     assert header, "a folder gets its scale before anything is graded"
     return ClassResult(
         version=VERSION,
         lab=scale.name(journal.course, header),
         tests=len(header.catalogue),
-        max_points=journal.ledger.maximum,
+        max_points=ledger.maximum,
         policy=header.settings.policy,
         efforts=journal.efforts,
-        submissions=list(grades_with_questions(journal.ledger).values()),
+        submissions=list(grades_with_questions(ledger).values()),
         original=header.selection is not None and header.selection.original,
-        due=journal.ledger.deadline.due_with_zone,
-        late_rule=deadlines.described(journal.ledger.deadline) if journal.ledger.deadline.due else "",
+        due=ledger.deadline.due_with_zone,
+        late_rule=deadlines.described(ledger.deadline) if ledger.deadline.due else "",
     )
 
 
@@ -40,9 +75,11 @@ def publish(
     journal: Journal,
     efforts: Sequence[Effort] = (),
     gradescope: Path | None = None,
+    has_new_list: bool = False,
 ) -> int:
     """Write all files, and print a summary. Return the exit status. `efforts` has this command's timing."""
-    out, result = commands.out, class_result(journal)
+    out = commands.out
+    result, export = write_class(journal, out)
     for grade in result.submissions:
         result_files.write_student(out, grade, gradescope, provenance.lab_of(journal))
         old = journal.ledger.students[grade.id].released
@@ -52,7 +89,11 @@ def publish(
                 f"By today's rules, these are {grade.points:g} of {grade.max_points}"
             )
             console.print(Text(visible(message)), soft_wrap=True)
-    export = result_files.write_class(out, result, journal.column)
+    if export and not has_new_list:
+        export.lines.append(
+            "The class list is from an earlier command. If grades were typed into the gradebook since then, grade "
+            "again with a fresh --roster before you import."
+        )
     summary.show(journal.course, console, result, commands, list(efforts), export)
     waiting = sorted(journal.ledger.students.keys() - {grade.id for grade in result.submissions})
     if waiting:

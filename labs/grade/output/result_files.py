@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 
 import msgspec
 
-from labs.grade.intake import export, roster, spreadsheet
+from labs.grade.intake import export, spreadsheet
 from labs.grade.ledger.grades import ClassResult, Grade, TestGrade
 from labs.grade.output import classpage, gradescope, studentpage
 from labs.scoring.points import percent
@@ -40,22 +40,20 @@ def write_roster(out: Path, file: Path) -> None:
     _write(out / ROSTER, file.read_bytes())
 
 
-def write_class(out: Path, result: ClassResult, column: str | None = None) -> export.Plan | None:
-    """Write the files about the whole class. Return the export into `column`, or None if there is no class list."""
+def write_class(out: Path, result: ClassResult, plan: export.Plan | None = None) -> None:
+    """Write the files about the whole class. `plan` is the export, if there is a class list."""
     _write(out / RESULTS, _json(result))
     _write(out / GRADES, grade_book(result).encode())
     _write(out / TESTS, points_by_test(result).encode())
     _write(out / JUNIT, junit(result))
     _write(out / CLASS_PAGE, classpage.page(result, STUDENTS).encode())
-    if not (out / ROSTER).is_file():
-        return None
-    plan = export.plan(roster.read(out / ROSTER), result, column)
+    if plan is None:
+        return
     _write(out / IMPORT, plan.content)
     if plan.workbook:
         _write(out / IMPORT_WORKBOOK, plan.workbook)
     elif (out / IMPORT_WORKBOOK).exists():
         plan.lines.append(f"{IMPORT_WORKBOOK} is not kept up to date, as the class list is no workbook. Use {IMPORT}.")
-    return plan
 
 
 def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None, lab: str = "") -> None:
