@@ -10,11 +10,18 @@ Since 0.5.0, the archive also has:
 * `late`: A grading folder with several hand-ins, a due date, an extension and a choice by staff.
 * `editions/NAME`: The `handout` of an edition without its harness and guides, and a `grading` folder.
 * `episodes`: A `wrong` solution, its failing runs of a sweep (`sim` and `process`), and the shrunk run `shrunk.json`.
+
+Since 0.6.0, those runs have findings. The recorder needs Go and git, and the archive also has:
+
+* `go`: A `wrong` solution in Go with its test, its failing simulated `run`, and the shrunk run `shrunk.json`.
+* `times`: A grading folder whose hand-ins have their times from different sources.
+* `author`: The lab `tickets` with parameters and `passages.toml`, a `course.toml`, and the resulting files in `given`.
 """
 
 import base64
 import io
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -28,15 +35,25 @@ HERE = Path(__file__).parent
 GRADED = "first_primary or test_one_tick_is_enough"
 ONE_TEST = ("--lab", "viewservice", "-k", "first_primary")
 LEFT_OUT = ("*.html", "*.md", "*.svg", "*.pyc")
-"""Pages and pictures are large, and no command reads them."""
+"""Pages and pictures are large, and no command reads them, except for those in `author`."""
 WRITE = "put a 1\nappend a 2\nput b 3"
 CHECK = "expect a 12\nexpect b 3"
 RELEASES = sorted(file.parent.name for file in HERE.glob("*/names.txt"))
 SINCE_0_5 = sorted(set(RELEASES) - {"d1997bd79", "36feb87c8", "2542e4a25", "7851120b6"})
+SINCE_0_6 = sorted(set(SINCE_0_5) - {"c6dd3a33b"})
 EDITIONS = ("eecs491", "mit2015")
 KEPT_OF_A_HANDOUT = ("course.toml", "setup.cfg", "labs/handout.sha256", "mine")
 """The rest is mostly a copy of the release's harness, tests and guides, which `lab update` replaces."""
 SWEEP = "pbservice::test_sweep_of_a_get"
+RACE = "go/wrong/races.py::test_counter"
+DUE = ("--due", "2026-03-02 23:59 America/Detroit", "--late-penalty", "10%", "--late-days", "3")
+WORKSHEET = """\
+Identifier,Full name,Status,Grade,Maximum Grade,Last modified (submission),Last modified (grade),Feedback comments
+Participant 101,listed,Submitted,,2.00,"Tuesday, 03 March 2026, 08:15 AM",-,
+Participant 102,platform,No submission,,2.00,-,-,
+Participant 103,named,No submission,,2.00,-,-,
+Participant 104,committed,No submission,,2.00,-,-,
+"""
 
 
 def unpack(release, folder):
@@ -91,6 +108,10 @@ def make_files(checkout, folder):
             make_edition(checkout, folder, name)
     if "--episode" in lab("test", "--help"):
         make_episodes(checkout, folder)
+    if "freedoms" in lab("--help"):  # a command of 0.6.0
+        make_go_runs(checkout, folder)
+        make_times(checkout, folder)
+        make_own_lab(checkout, folder)
 
 
 def make_late_work(checkout, folder):
@@ -100,12 +121,11 @@ def make_late_work(checkout, folder):
     the first hand-in.
     """
     lab = partial(run_lab, checkout, folder)
-    due = ("--due", "2026-03-02 23:59 America/Detroit", "--late-penalty", "10%", "--late-days", "3")
     for download, time in (("first", "2026-03-02 12:00"), ("second", "2026-03-04 09:30")):
         for student in ("chosen", "extended", "late"):
             package = shutil.copytree(checkout / "lab1_pbservice", folder / download / student / "lab1_pbservice")
             (package / "notes.txt").write_text(f"The {download} hand-in of {student}.\n")
-        lab("grade", download, "--out", "late", *ONE_TEST, *due, "--handed-in", time)
+        lab("grade", download, "--out", "late", *ONE_TEST, *DUE, "--handed-in", time)
         shutil.rmtree(folder / download)
     lab("regrade", "late", "--student", "extended", "--extension", "1")
     lab("regrade", "late", "--student", "chosen", "--choose", "1")
@@ -142,6 +162,59 @@ def make_episodes(checkout, folder):
         lab("test", SWEEP, *wrong, "--episode", episode, *run, status=1)
 
 
+def make_go_runs(checkout, folder):
+    """Let the simulation find a race in Go, which needs a goroutine that comes late to a Lock."""
+    lab = partial(run_lab, checkout, folder)
+    shutil.copytree(checkout / "tests/go/restless", folder / "go/wrong")
+    race = (RACE, "--submission", "go/wrong")
+    found = lab("test", *race, "--world", "sim", "--seeds", "50", "--out", "go/search", status=1)
+    shutil.rmtree(folder / "go/search")
+    seed = re.search(r"replay .* --seed (\d+)", found)[1]
+    lab("test", *race, "--world", "sim", "--seed", seed, "--out", "go/run", status=1)
+    lab("shrink", *race, "--seed", seed, "--out", "go/shrunk.json")
+
+
+def make_times(checkout, folder):
+    """Grade four late hand-ins. Their times come from a worksheet, from a platform, from staff and from a commit."""
+    lab = partial(run_lab, checkout, folder)
+    downloads = folder / "downloads"
+    for place in (
+        "moodle/listed_101_assignsubmission_file",
+        "blackboard/Lab_102_attempt_2026-03-04-09-30-00_lab",
+        "mail/103",
+        "clones/104",
+    ):
+        shutil.copytree(checkout / "lab1_pbservice", downloads / place / "lab1_pbservice")
+    (downloads / "worksheet.csv").write_text(WORKSHEET)
+    git = ("git", "-c", "user.name=student", "-c", "user.email=student@example.org")
+    dates = dict.fromkeys(("GIT_AUTHOR_DATE", "GIT_COMMITTER_DATE"), "2026-03-03T17:45:00-05:00")
+    for words in (["init", "-q"], ["add", "."], ["commit", "-qm", "Solve lab 1"]):
+        subprocess.run([*git, *words], cwd=downloads / "clones/104", env=os.environ | dates, check=True)
+
+    lab("grade", "downloads/moodle", "--out", "times", "--roster", "downloads/worksheet.csv", *ONE_TEST, *DUE)
+    lab("grade", "downloads/blackboard", "--out", "times")
+    lab("grade", "downloads/mail", "--out", "times", "--handed-in", "2026-03-05 10:00")
+    lab("grade", "downloads/clones", "--out", "times", status=3)  # a commit only raises a question
+    shutil.rmtree(downloads)
+
+
+def make_own_lab(checkout, folder):
+    """Append the files of our folder `author` to those of `lab new-lab`, and let the release adapt the assignment."""
+    lab = partial(run_lab, checkout, folder)
+    lab("new-lab", "author/tickets")
+    for addition in HERE.glob("author/**/*.in"):
+        with (folder / addition.relative_to(HERE).with_suffix("")).open("a") as file:
+            file.write(addition.read_text())
+    lab("new", "tickets", "author/given", "--course", "author/course.toml")
+
+
+def is_kept(name):
+    """Return whether the file with this relative path belongs into the archive."""
+    if name.parts[0] == "author" and name.suffix == ".md":
+        return True
+    return ".builds" not in name.parts and not any(map(name.match, LEFT_OUT))
+
+
 def without_paths(content, checkout, folder):
     """Replace the paths of this machine, also where they are relative, or in base64 as in a grading journal."""
 
@@ -161,7 +234,7 @@ def pack(checkout, folder, target):
     """Write the files into an archive, without the paths, users and times of this machine."""
     with tarfile.open(target, "w:xz") as archive:
         for file in sorted(folder.rglob("*")):
-            if file.is_file() and not file.is_symlink() and not any(map(file.match, LEFT_OUT)):
+            if file.is_file() and not file.is_symlink() and is_kept(file.relative_to(folder)):
                 content = without_paths(file.read_bytes(), checkout, folder)
                 member = tarfile.TarInfo(str(file.relative_to(folder)))
                 member.size = len(content)

@@ -4,19 +4,23 @@
 """
 
 import json
+import re
 import shutil
 import subprocess
 import sys
 
+import msgspec
 import pytest
 
 from labs.course import read_course
 from labs.handout import handout
+from labs.scoring.results import read_attempts
 from labs.starter import update
+from labs.traces import events
 from tests.commands import lab, lab_of
 from tests.grade.classes import results
 from tests.releases.names import accepts, problem
-from tests.releases.record import CHECK, EDITIONS, HERE, RELEASES, SINCE_0_5, SWEEP, run_on_data, unpack
+from tests.releases.record import CHECK, HERE, RELEASES, SINCE_0_5, SINCE_0_6, SWEEP, run_on_data, unpack
 
 CONTRADICTED = {
     "common.wire:Methods(requests)": "common.wire:Methods(handlers)",
@@ -25,6 +29,8 @@ CONTRADICTED = {
     ),
 }
 """Two signatures of d1997bd79 that were released differently in 36feb87c8, and what holds instead."""
+EDITIONS_OF_RELEASES = [("c6dd3a33b", "mit2015"), *((release, "eecs491") for release in SINCE_0_5)]
+"""Both editions have the same formats, and each case takes seconds. So only one release is tested with both."""
 
 
 @pytest.fixture(params=RELEASES)
@@ -34,6 +40,11 @@ def files(request, tmp_path):
 
 @pytest.fixture(params=SINCE_0_5)
 def newer_files(request, tmp_path):
+    return unpack(request.param, tmp_path)
+
+
+@pytest.fixture(params=SINCE_0_6)
+def files_since_0_6(request, tmp_path):
     return unpack(request.param, tmp_path)
 
 
@@ -147,7 +158,7 @@ def test_late_work_keeps_its_hand_ins_and_dates(newer_files):
     assert points(late) == {"chosen": 1, "extended": 1.5, "late": 1}
 
 
-@pytest.mark.parametrize("edition", EDITIONS)
+@pytest.mark.parametrize(("newer_files", "edition"), EDITIONS_OF_RELEASES, indirect=["newer_files"])
 def test_the_grading_folder_of_an_edition_can_be_regraded(newer_files, edition):
     """The folder knows its edition by a path in the release's checkout, which is gone."""
     grading = newer_files / "editions" / edition / "grading"
@@ -157,18 +168,18 @@ def test_the_grading_folder_of_an_edition_can_be_regraded(newer_files, edition):
     assert (new["id"], new["status"], new["before"]) == (old["id"], "passed", old["points"])
 
 
-def test_the_grading_folder_of_an_edition_keeps_its_points_until_it_is_regraded(newer_files):
-    """Its suites had no whole numbers of points, so each test has another share today."""
-    grading = newer_files / "editions/eecs491/grading"
+def test_the_grading_folder_of_an_edition_keeps_its_points_until_it_is_regraded(tmp_path):
+    """In 0.5.0, its suites had no whole numbers of points, so each test has another share today."""
+    grading = unpack("c6dd3a33b", tmp_path) / "editions/eecs491/grading"
     before = points(grading)["solved"]
-    shutil.copytree(grading / "submissions/solved", newer_files / "more/late")
-    output("grade", newer_files / "more", "--out", grading, "--edition", "eecs491", "--workers", 1)
+    shutil.copytree(grading / "submissions/solved", tmp_path / "more/late")
+    output("grade", tmp_path / "more", "--out", grading, "--edition", "eecs491", "--workers", 1)
     assert points(grading) == {"solved": before, "late": before}
     output("regrade", grading, "--points", "--edition", "eecs491")
     assert points(grading)["solved"] == points(grading)["late"] != before
 
 
-@pytest.mark.parametrize("edition", EDITIONS)
+@pytest.mark.parametrize(("newer_files", "edition"), EDITIONS_OF_RELEASES, indirect=["newer_files"])
 def test_the_handout_of_an_edition_can_be_updated(newer_files, edition):
     """The student has begun lab 3, so the release's skeleton stays, and must still start."""
     old, new = newer_files / "editions" / edition / "handout", newer_files / "today"
@@ -207,3 +218,68 @@ def test_the_name_of_an_episode_keeps_its_meaning(newer_files):
     episode = json.loads((newer_files / "episodes/shrunk.json").read_text())["episode"]
     options = ("--world", "sim", "--seed", 1, "--submission", "episodes/wrong", "--out", "again")
     assert "lost write" in lab("test", SWEEP, "--episode", episode, *options, folder=newer_files, status=1).stdout
+
+
+@pytest.mark.parametrize("world", ["sim", "process"])
+def test_a_failed_run_keeps_its_finding(files_since_0_6, world):
+    run = files_since_0_6 / "episodes" / world
+    finding = read_attempts(run / "attempts.jsonl")[0].failure.finding
+    _, last = events.header_and_last_event(min(run.rglob("trace.jsonl")))
+    verdict = msgspec.convert(last.body, events.RunVerdict)
+    assert finding.symptom == verdict.symptom == "wrong"
+    assert finding.subject == verdict.subject != events.Subject()
+    assert finding.proof
+    assert verdict.catches == str(finding.episode)
+
+
+def test_a_simulated_run_of_go_opens(files_since_0_6):
+    run = files_since_0_6 / "go/run"
+    assert "late to the Lock at src/viewservice/tricks.go" in output("trace", min(run.rglob("trace.jsonl")))
+    output("show", run, "--no-open")
+    assert "the counter gave 5, expected 6" in (run / "report.html").read_text()
+
+
+@pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
+def test_a_shrunk_run_of_go_replays_its_late_lock(files_since_0_6):
+    shrunk = files_since_0_6 / "go/shrunk.json"
+    shrunk.write_text(shrunk.read_text().replace('"/course/', f'"{files_since_0_6}/'))
+    failed = lab("replay", shrunk, "--submission", files_since_0_6 / "go/wrong", status=1)
+    assert "the counter gave 5, expected 6" in failed.stdout
+
+
+def test_the_times_of_hand_ins_keep_their_sources(files_since_0_6):
+    times = files_since_0_6 / "times"
+    hand_ins = lab("regrade", times, "--hand-ins").stdout
+    assert "2026-03-03 08:15 (from the class list)" in hand_ins
+    assert "2026-03-04 09:30 (from Blackboard)" in hand_ins
+    assert "2026-03-05 10:00 (named by staff)" in hand_ins
+    assert "its last commit is from 2026-03-03 17:45" in hand_ins
+    output("regrade", times, "--student", 104, "--handed-in", "2026-03-03 17:45")
+    assert points(times) == {"101": 1.8, "102": 1.6, "103": 1.4, "104": 1.8}
+
+
+def test_the_parameters_of_a_manifest_reach_its_tests(files_since_0_6):
+    options = ("--course", "course.toml", "--world", "sim", "--seed", 1, "--out", "run")
+    lab("test", "tickets", *options, folder=files_since_0_6 / "author", status=0)
+    tests = {
+        attempt.test.partition("::")[2] for attempt in read_attempts(files_since_0_6 / "author/run/attempts.jsonl")
+    }
+    assert "test_parameters" in tests
+    assert "test_speed" not in tests
+
+
+def test_passages_give_the_same_assignment(files_since_0_6):
+    def pages(folder):
+        return {page.name: re.sub(r"\S*/lab ", "lab ", page.read_text()) for page in folder.rglob("*.md")}
+
+    lab("new", "tickets", "today", "--course", "author/course.toml", folder=files_since_0_6, status=0)
+    old = pages(files_since_0_6 / "author/given")
+    assert "5 customers come." in old["README.md"]
+    assert "SPEED.md" not in old
+    assert pages(files_since_0_6 / "today") == old
+
+
+def test_the_recorded_files_have_no_paths_of_a_machine(files_since_0_6):
+    for file in files_since_0_6.rglob("*"):
+        if file.is_file():
+            assert not re.findall(rb"/(?:tmp/tmp|home/|root/|opt/|Users/)\S*", file.read_bytes()), file
