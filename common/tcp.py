@@ -291,6 +291,7 @@ class Served(Channel):
         self._handlers = handlers
         self._methods = methods
         self._running = 0
+        self._has_input_ended = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
@@ -301,6 +302,23 @@ class Served(Channel):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._host.connections.discard(self)
+
+    def eof_received(self) -> bool:
+        """Keep the connection open for the missing replies: the peer may have closed only its sending side.
+
+        A peer that has died looks the same, and a handler may never return. So the wait is limited.
+        """
+        self._has_input_ended = True
+        if self._running:
+            self.loop.call_later(CALL_TIMEOUT, self._close)
+        else:
+            self._close()
+        return True
+
+    def _close(self) -> None:
+        self._flush()
+        if self.transport is not None:
+            self.transport.close()
 
     def malformed(self, reason: str) -> None:
         self._host.log(f"closed a connection: {reason}")
@@ -361,6 +379,8 @@ class Served(Channel):
 
     def _one_less(self) -> None:
         self._running -= 1
+        if self._has_input_ended and not self._running:
+            self.loop.call_soon(self._close)  # the last reply is sent first
         if self._pauses:
             self._throttle()
 

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
+import msgpack
 import pytest
 
 from common import links, tcp
@@ -120,6 +121,21 @@ async def test_a_call_is_answered(world: World) -> None:
     a = world.host("a")
     world.link("a", "b")
     assert await a.call("b", Double([1, 2])) == Numbers([2, 4])
+
+
+@pytest.mark.parametrize("returns", [True, False])
+async def test_a_client_that_ends_its_input_gets_replies_for_a_while(world: World, monkeypatch, returns: bool) -> None:
+    monkeypatch.setattr(tcp, "CALL_TIMEOUT", 600 if returns else 0.01)
+    server = await world.server("b")
+    reader, writer = await asyncio.open_connection(*(world.net / "b/b").read_text().split())
+    writer.write(msgpack.packb([0, 7, "Wait", [1]]))
+    writer.write_eof()
+    await world.reached(1)
+    if returns:
+        await until(lambda: all(each._has_input_ended for each in server.connections))
+        world.gates[1].set_result(None)
+    assert await asyncio.wait_for(reader.read(), 60) == (msgpack.packb([1, 7, None, [[1]]]) if returns else b"")
+    writer.close()
 
 
 async def test_calls_share_a_connection_and_are_answered_in_any_order(world: World) -> None:

@@ -1,5 +1,6 @@
 """The Go kit and the skeleton, with a real compiler. Without Go these tests are skipped. In CI, they fail."""
 
+import asyncio
 import os
 import re
 import shutil
@@ -9,6 +10,7 @@ import zipfile
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
 
+import msgpack
 import pytest
 
 from common.host import CallFailed, CallRefused
@@ -205,6 +207,16 @@ async def test_calls_follow_the_links(toy, tmp_path):
         assert (await lost).startswith("network: ")
         with pytest.raises(CallRefused, match="has no method GetView"):
             await cluster.call("a", GetView())
+
+
+@pytest.mark.anyio
+async def test_a_client_that_ends_its_input_gets_its_reply(toy, tmp_path):
+    async with peers(toy, tmp_path) as cluster:
+        reader, writer = await asyncio.open_connection(*(cluster.net / "a/a").read_text().split())
+        writer.write(msgpack.packb([0, 7, "Start", [0, "x"]]))
+        writer.write_eof()
+        assert msgpack.unpackb(await reader.read()) == [1, 7, None, ["Done"]]
+        writer.close()
 
 
 @pytest.mark.anyio

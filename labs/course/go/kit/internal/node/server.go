@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"reflect"
 	"sort"
 	"strings"
 	"sync"
+	"time"
 	"unicode"
 
 	"labs/kit/internal/wire"
@@ -117,17 +119,31 @@ func flattenReply(reply any, rules wire.Rules) (any, error) {
 // A Dispatcher answers requests for any method.
 type Dispatcher func(method string, params []any) (any, error)
 
+// A client that has closed only its sending side still gets its replies. But a client that has died looks the same,
+// and a handler may never return. So the wait is limited.
+const lastRepliesWithin = 2 * time.Second
+
 // ServeConnection answers requests until the connection ends, or brings something else.
 func ServeConnection(socket io.ReadWriteCloser, d Dispatcher) {
 	defer socket.Close()
 	in := bufio.NewReader(socket)
+	var unanswered sync.WaitGroup
 	for {
 		switch frame, err := wire.ReadFrame(in); {
 		case err == nil && IsRequest(frame):
-			go d.answer(socket, frame[1], frame[2], frame[3])
+			unanswered.Add(1)
+			go func() {
+				d.answer(socket, frame[1], frame[2], frame[3])
+				unanswered.Done()
+			}()
 		case err == nil && len(frame) == 3 && frame[0] == notification:
 			go d.run(frame[1], frame[2])
 		default:
+			if _, isTCP := socket.(*net.TCPConn); isTCP && err == io.EOF {
+				limit := time.AfterFunc(lastRepliesWithin, func() { socket.Close() })
+				unanswered.Wait()
+				limit.Stop()
+			}
 			return
 		}
 	}
