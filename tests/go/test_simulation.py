@@ -15,8 +15,8 @@ from common.protocol import GetView, Ping
 from labs import building, doctor
 from labs.building import BuildFailed, NotBuilt
 from labs.building.for_simulation import built_for_simulation, toolchain
-from labs.course import go, read_course
-from labs.course.go import overlay
+from labs.course import read_course
+from labs.course.go import installation, overlay
 from labs.course.submission import commands
 from labs.simulation import go_child
 from labs.simulation.choices import LOCK
@@ -41,7 +41,7 @@ def version(request, compiler):
                 pytest.skip("LAB_OTHER_GO names no other Go")
             patch.setenv("PATH", other, prepend=os.pathsep)
             patch.delenv("GOROOT", raising=False)
-        yield go.installed_version()
+        yield installation.find().minor
 
 
 @pytest.fixture(scope="module")

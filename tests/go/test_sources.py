@@ -31,13 +31,8 @@ def submission(folder, files):
     ],
 )
 def test_only_imports_are_replaced(source):
-    changed = rewrite(Path("odd*/name.go"), source.replace("@", "net").encode(), lambda path: path.replace("net", "x"))
+    changed = rewrite(source.replace("@", "net").encode(), lambda path: path.replace("net", "x"))
     assert changed.decode() == source.replace("@", "x")
-
-
-def test_a_line_directive_names_the_students_file_and_adds_no_line():
-    changed = rewrite(Path("src/p/a.go"), b'package p\nimport "os"\nvar x int\n', str)
-    assert changed == b'package p\nimport "os"/*line src/p/a.go:2:12*/\nvar x int\n'
 
 
 @pytest.mark.parametrize("path", ["paxos", "../paxos", "src/paxos", "example.org/course/src/paxos"])
@@ -63,6 +58,7 @@ def test_own_files_are_the_packages_that_the_lab_imports(tmp_path):
     ("own", "built"),
     [
         ("go 1.12", 19),
+        ("", 19),
         ("go 1.99.1\ntoolchain go1.99.2", 99),
         ("go 1.23\ngodebug (\npanicnil=1\n)", "23\ngodebug panicnil=1"),
     ],
@@ -72,6 +68,26 @@ def test_a_foreign_go_mod_decides_only_the_version_of_the_language(tmp_path, own
         tmp_path, {"src/go.mod": f"module x\n{own}\nrequire example.org/y v1.0.0", "src/paxos/a.go": "package p"}
     )
     assert go.sources(LAB2, tmp_path)[Path("go.mod")].decode() == f"module labs\n\ngo 1.{built}\n"
+
+
+@pytest.mark.parametrize(
+    ("go_mods", "language"),
+    [({}, 25), ({"go.mod": "go 1.20"}, 20), ({"go.mod": "go 1.20", "src/paxos/go.mod": "go 1.22.1"}, 22)],
+)
+def test_the_nearest_go_mod_or_else_the_compiler_chooses_the_language(tmp_path, go_mods, language):
+    submission(tmp_path, go_mods | {"src/paxos/a.go": "package paxos"})
+    assert go.language_flags(LAB2, tmp_path, installed=25) == (f"-gcflags=labs/src/paxos=-lang=go1.{language}",)
+    assert set(go.own_files(LAB2, tmp_path)) >= set(map(Path, go_mods))
+
+
+@pytest.mark.parametrize(
+    ("path", "built"),
+    [("database/kv", "labs"), ("database/kv/util", "labs/util"), ("example.org/util", "example.org/util")],
+)
+def test_an_import_means_the_folder_that_go_would_take(tmp_path, path, built):
+    files = dict.fromkeys(["a.go", "util/a.go", "kv/util/a.go", "vendor/example.org/util/a.go"], "package p")
+    submission(tmp_path, files | {"go.mod": "module database/kv", "paxos/a.go": f'package paxos\nimport "{path}"'})
+    assert go.sources(LAB2, tmp_path)[Path("paxos/a.go")].decode() == f'package paxos\nimport "{built}"'
 
 
 def test_links_pipes_and_folders_outside_are_not_read(tmp_path):

@@ -50,7 +50,7 @@ _ACTIVITIES: Final = {
 
 def goroutines(text: str) -> list[Task]:
     """Return the goroutines that are running the solution's own code, or that were started by this code."""
-    tasks = [_goroutine(stack) for stack in text.split("\n\n") if BEGINNING.match(stack)]
+    tasks = [_goroutine(stack) for stack in re.split(r"\n\n+", text) if BEGINNING.match(stack)]
     return [task for task in tasks if task.places]
 
 
