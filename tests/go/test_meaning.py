@@ -51,6 +51,8 @@ def test_both_worlds_have_the_rules_of_go_test_and_the_students_lines(tmp_path, 
         pytest.skip(f"this makes a difference only since Go 1.{since}")
     files = {"meaning/meaning.go": PROBE, "meaning/a.txt": "data", "caller/a_test.go": "package caller"}
     files["caller/a.go"] = CALLER.format("" if go_mod is None else "mine/")
+    if go_mod == "":  # Go then assumes 1.16, which has no generics
+        files["meaning/meaning.go"] = PROBE.replace("[T any](describe func() T)", "(describe func() string)")
     environment = os.environ | go.BUILD_ENVIRONMENT
     if go_mod is None:
         environment |= {"GO111MODULE": "off", "GOPATH": str(tmp_path)}
