@@ -5,6 +5,7 @@ reply that it cannot decode.
 """
 
 import re
+import sys
 from collections.abc import Callable, Iterator
 from functools import cache
 from inspect import iscoroutine, signature
@@ -87,6 +88,8 @@ def why_not(type_: Any) -> str:
     """Return what is wrong with a type whose values cannot be sent, or "" if they can be sent."""
     for part in parts(type_):
         if isinstance(part, type) and not is_message(part) and isinstance(type_info(part), CustomType):
+            if part.__module__.partition(".")[0] in ("common", *sys.stdlib_module_names):
+                return "use numbers, texts, lists, dicts or a Record of your own instead"
             return f"write `class {part.__name__}(Record):`"
     try:
         msgspec.msgpack.Decoder(type_)
@@ -95,7 +98,10 @@ def why_not(type_: Any) -> str:
         if len(messages) < 2:
             return str(error).partition(" - type")[0]
         names = " and ".join(messages)
-        return f"{names} look the same when they arrive. Write `class {messages[0]}(…, tag=True):`, and so for each"
+        return (
+            f"{names} look the same when they arrive. Use only classes of your own here, each with a tag, as in "
+            "`class MyOperation(Record, tag=True):`. Such a class can have an official message as a field"
+        )
     return ""
 
 

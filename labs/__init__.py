@@ -30,6 +30,7 @@ Students' commands:
 * `debugger`: The commands `lab debug`, `lab shrink` and `lab replay` for simulated runs.
 * `live`: `lab up` starts a live cluster to play with.
 * `starter`: A student's first files, from `lab new`, and `lab update`.
+* `rehearsal`: The checks of `lab pack`: what works at home, but would not in grading.
 * `archives`: `lab pack` makes the archive to hand in, and the grader unpacks it.
 
 Staff's commands:

@@ -1,7 +1,8 @@
-"""`lab pack`: make the archive that a student hands in, and read it back with the grader's code."""
+"""`lab pack`: make the archive that a student hands in, read it back with the grader's code, and check it."""
 
 import ast
 import os
+import re
 import shutil
 import stat
 import time
@@ -9,96 +10,127 @@ import zipfile
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Final, NamedTuple
 
-from labs.archives import rehearsal, unpacking
+from labs.archives import products, unpacking
 from labs.archives.apart import SubmissionRefused, apart
-from labs.building import BuildFailed, built, diagnosis, sources
+from labs.building import BuildFailed, NotBuilt, built, diagnosis, sources
 from labs.course import Course, go
 from labs.course.submission import SubmissionCommand, check_offered, code_of, commands, packages, unused_changes
+from labs.rehearsal import checks
+from labs.rehearsal.file_names import quoted_paths
+from labs.rehearsal.python_modules import imported_names, parse
+from labs.starter import official
 from labs.support.files import LEFT_OUT
-from labs.support.paths import short
+from labs.support.paths import root, short
 from labs.support.text import readable
 from labs.support.usage import FAILED, PASSED, BadUsage
+
+GUIDE: Final = "docs/students/hand-in.md"
+
+
+class _Contents(NamedTuple):
+    """What goes into an archive."""
+
+    parts: set[str]
+    """Files and folders, at any depth."""
+    warnings: list[str]
+    can_run: bool = True
+    """False if the code cannot be built or started on this machine."""
 
 
 def pack(course: Course, lab: str, submission: Path | None, out: Path | None) -> int:
     """Pack a lab, and return an exit status. If this raises `BadUsage`, an earlier archive stays as it is."""
-    suite = course.find_suites(lab)[0]
+    suites = course.find_suites(lab)
+    package = suites[0].package
     if submission is None:
         raise BadUsage("name the folder with your code, for example with --submission mine")
-    out = out or Path(f"{suite.lab}.zip")
+    out = out or Path(f"{suites[0].lab}.zip")
     if out.suffix.lower() != ".zip":
         raise BadUsage(f"the name of the archive must end in .zip, and {out} does not")
-    check_offered(course, submission, suite.package, "process")
-    original = submission
-    unused_work = unused_changes(course, original, suite.package)
-    submission = code_of(course, original, suite.package) or original
-    top_names = {
-        path.name for path in submission.iterdir() if not LEFT_OUT.search(path.name) and path.resolve() != out.resolve()
-    }
-    command = commands(course, submission).get(suite.package)
-    if command:
-        parts, warnings = _parts_for_command(command, suite.package, top_names)
-    else:
-        parts, warnings = _parts_for_python(course, submission, suite.package)
-    if unused_work:
-        warnings.append(unused_work)
-    # "Own" means that the command comes from the student's lab.toml, and not from our kit for Go.
-    has_own_command = command is not None and not command.kit
-    has_own_build = bool(command and command.build and not command.kit)
+    _check_has_lab(course, submission, package)
+    changes = (official.describe_changes(root()), unused_changes(course, submission, package))
+    warnings = [text for text in changes if text]
     with TemporaryDirectory() as scratch:
-        archive = Path(scratch, out.name)
-        if has_own_build:
-            items: Iterable[unpacking.Item] = (item for item in unpacking.entries(submission) if item.name in parts)
-        else:
-            items = _files(submission, parts)
-        files = (item for item in items if (submission / item.name).resolve() != out.resolve())
-        warnings += _write(files, archive)
-        try:
-            warnings += _check(course, archive, suite.package)
-        except (SubmissionRefused, BadUsage) as error:
-            raise BadUsage(" ".join([*warnings, f"Nothing was packed. The grader would say: {error}"])) from None
-        if has_own_command and not warnings:
-            warnings += rehearsal.in_sandbox(course, suite, archive.with_name("unpacked"), original)
-        out.parent.mkdir(parents=True, exist_ok=True)
-        unfinished = out.with_name(f".{out.name}.new")
-        shutil.copyfile(archive, unfinished)
-        unfinished.replace(out)
+        unpacked = Path(scratch, "unpacked")
+        contents = _make_archive(course, package, submission, out, unpacked)
+        fingerprint = unpacking.fingerprint(unpacked)
+        warnings += contents.warnings
+        if contents.can_run:
+            warnings += map(str, checks.check(course, suites, submission, unpacked))
+    for warning in warnings:
+        print(f"Warning: {warning}")
+    print(f"Wrote {out} ({out.stat().st_size:,} bytes, files {fingerprint}). Only lab test shows your points.")
+    print(f"Check the warnings before you hand it in. {GUIDE} explains them." if warnings else "Hand in this file.")
+    return FAILED if warnings else PASSED
+
+
+def _check_has_lab(course: Course, folder: Path, package: str) -> None:
+    """Like `check_offered`, but a missing compiler is no reason to pack nothing."""
+    if package not in packages(course, folder):
+        check_offered(course, folder, package, "process")
+
+
+def _make_archive(course: Course, package: str, original: Path, out: Path, unpacked: Path) -> _Contents:
+    """Write the archive `out`, unpack it into the new folder `unpacked`, and print what it has. Raises `BadUsage`."""
+    code = code_of(course, original, package) or original
+    top_names = {
+        path.name for path in code.iterdir() if not LEFT_OUT.search(path.name) and path.resolve() != out.resolve()
+    }
+    command = commands(course, original).get(package)
+    if command:
+        contents = _contents_for_command(command, package, top_names)
+    else:
+        contents = _contents_for_python(course, code, package, top_names)
+    parts, warnings = contents.parts, contents.warnings
+    has_own_build = bool(command and command.build and not command.kit)  # from lab.toml, and not from our kit for Go
+    if has_own_build:
+        items: Iterable[unpacking.Item] = (item for item in unpacking.entries(code) if item.name in parts)
+    else:
+        items = _files(code, parts)
+    archive = unpacked.with_name(out.name)
+    warnings += _write((item for item in items if (code / item.name).resolve() != out.resolve()), archive)
+    try:
+        warnings += _unpack(course, archive, unpacked, package)
+    except (SubmissionRefused, BadUsage) as error:
+        raise BadUsage(" ".join([*warnings, f"Nothing was packed. The grader would say: {error}"])) from None
+    out.parent.mkdir(parents=True, exist_ok=True)
+    unfinished = out.with_name(f".{out.name}.new")
+    shutil.copyfile(archive, unfinished)
+    unfinished.replace(out)
     packed_tops = {part.partition("/")[0] for part in parts}
     shown = packed_tops if has_own_build else {os.path.dirname(part) or part for part in parts}
     print(f"Packed from {original}: {', '.join(sorted(shown))}")
     unused = top_names - packed_tops
-    if go.is_root(submission):  # the grader has its own kit, and the package's folder has only the assignment
+    if go.is_root(code):  # the grader has its own kit, and the package's folder has only the assignment
         unused -= {"kit", *course.packages}
     if others := sorted(name for name in unused if not name.startswith(".")):
-        why = "they are build products or links" if has_own_build else f"{suite.package} does not import them"
+        why = "they are build products or links" if has_own_build else f"{package} does not import them"
         print(f"Not packed, because {why}: {', '.join(others)}")
-    for warning in warnings:
-        print(f"Warning: {warning}")
-    tested = "Only lab test shows your points." if has_own_command else "No tests were run."
-    advice = "Check the warnings before you hand it in." if warnings else "Hand in this file."
-    print(f"The grader can read {out} ({out.stat().st_size:,} bytes). {tested} {advice}")
-    return FAILED if warnings else PASSED
+    return contents
 
 
-def _parts_for_command(command: SubmissionCommand, package: str, top_names: set[str]) -> tuple[set[str], list[str]]:
-    """Return the files and folders to pack, and warnings. `top_names` are the entries of the submission's folder."""
+def _contents_for_command(command: SubmissionCommand, package: str, top_names: set[str]) -> _Contents:
+    """Build a submission, and choose its files. `top_names` are the entries of its folder."""
+    code = None
     try:
+        if missing := command.missing_program(is_trusted=True):
+            raise NotBuilt(f"it needs {missing}, which this machine lacks")
         program = built(command, announce=print)
         code = program.folder
         warning = "" if command.kit else diagnosis.warning(program)
     except BuildFailed as error:
-        code = None
         warning = f"{package} would get no points, because {error}"
+    except NotBuilt as error:
+        warning = f"{package} was not checked, because {error}"
     if command.kit:
         parts = {str(file) for file in go.own_files(command.kit, command.folder)}
     elif command.build:
-        copy = rehearsal.without_products(command, code) if code else sources.read(command)
+        copy = products.without_products(command, code) if code else sources.read(command)
         parts = {readable(str(name)) for name in (*copy.files, *copy.empty_folders)}
     else:  # we cannot know which files a program in another language needs
         parts = top_names
-    warnings = [warning] if warning else []
-    return parts, warnings
+    return _Contents(parts, [warning] if warning else [], can_run=not warning)
 
 
 def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.Item]:
@@ -108,35 +140,35 @@ def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.Item]:
     return (item for item in unpacking.items(submission, tuple(tops)) if f"{item.name}/".startswith(wanted))
 
 
-def _parts_for_python(course: Course, submission: Path, package: str) -> tuple[set[str], list[str]]:
-    """Return the files and folders to pack for a Python package, and a warning for each file with a syntax error.
+def _contents_for_python(course: Course, submission: Path, package: str, top_names: set[str]) -> _Contents:
+    """Choose the files and folders for a Python package, with a warning for each file that has a syntax error.
 
-    Beginning with the package, follow the imports to other files and folders at the top of the submission.
+    Begin with the package, and add each of the `top_names` that the packed code imports or names.
     """
     parts: set[str] = set()
     errors: list[str] = []
-    modules = {package, *course.borrows(package)}
-    available = {path.name for path in submission.iterdir()} - {"common", "labs"}  # the grader has its own
-    while True:
-        new_parts = {name for name in available - parts if name.removesuffix(".py") in modules}
-        if not new_parts:
-            return parts, errors
+    used = {name.lower() for name in (package, *course.borrows(package))}
+    available = top_names - {"common", "labs"}  # the grader has its own
+    while new_parts := {name for name in available - parts if name.lower().removesuffix(".py") in used}:
         parts |= new_parts
         for item in _files(submission, new_parts):
             file = submission / item.name
             if file.suffix == ".py" and file.is_file():
                 try:
-                    modules.update(name.partition(".")[0] for name in _imports(file))
+                    used.update(name.lower().removesuffix(".py") for name in _names_used_by(file))
                 except (SyntaxError, ValueError) as error:
                     errors.append(f"Python cannot read {short(file)}: {error}. Files that it imports may be missing.")
+    return _Contents(parts, errors)
 
 
-def _imports(file: Path) -> Iterator[str]:
-    for node in ast.walk(ast.parse(file.read_bytes(), file)):
-        if isinstance(node, ast.Import):
-            yield from (alias.name for alias in node.names)
-        elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
-            yield node.module
+def _names_used_by(file: Path) -> Iterator[str]:
+    """Yield the modules that a file imports, and the files and folders that it names in quotes."""
+    for node in ast.walk(parse(file)):
+        yield from (name.partition(".")[0] for name in imported_names(node))
+    looks_for_files = re.search(rb"__file__|__import__|import_module", file.read_bytes())
+    for _, path in quoted_paths(file):
+        if not path.endswith(".log") and (looks_for_files or "." in path):  # elsewhere, "backup" is just a word
+            yield from path.split("/")
 
 
 def _write(files: Iterable[unpacking.Item], archive: Path) -> list[str]:
@@ -154,18 +186,16 @@ def _write(files: Iterable[unpacking.Item], archive: Path) -> list[str]:
             changed_at = min(max(item.time, sources.EPOCH), time.time())  # neither very old nor in the future
             info = zipfile.ZipInfo(item.name, time.localtime(changed_at)[:6])
             info.external_attr = item.mode << unpacking.ZIP_MODE_SHIFT
-            with content:  # a huge file is cut off just above the limit, so `_check` still refuses the archive
+            with content:  # a huge file is cut off just above the limit, so `_unpack` still refuses the archive
                 zipped.writestr(info, content.read(unpacking.MOST_BYTES + 1), zipfile.ZIP_DEFLATED)
     return warnings
 
 
-def _check(course: Course, archive: Path, package: str) -> list[str]:
+def _unpack(course: Course, archive: Path, folder: Path, package: str) -> list[str]:
     """Read an archive as `lab grade` does, and return its remarks. Raises `SubmissionRefused` or `BadUsage`."""
-    folder = archive.with_name("unpacked")
     remark = apart(unpacking.take, course, archive, folder)
     try:
-        packages(course, folder)
-        check_offered(course, folder, package, "process")
+        _check_has_lab(course, folder, package)
     except BadUsage as error:
         raise SubmissionRefused(str(error).replace(str(folder), archive.name)) from None
     return [remark] if remark else []

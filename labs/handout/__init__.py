@@ -22,6 +22,7 @@ from labs.handout.guides import add_guides
 from labs.runner.course_tests import load_course
 from labs.runner.discovery import check_tests
 from labs.starter import Language
+from labs.starter.official import save_originals
 from labs.starter.update import LIST, Changes, apply, write_list
 from labs.support import paths
 from labs.support.files import all_files, copy, copy_all, is_empty
@@ -70,6 +71,7 @@ def handout(
         if workflow:
             (fresh / WORKFLOW).parent.mkdir(parents=True)
             (fresh / WORKFLOW).write_text(workflow)
+        save_originals(fresh)
         write_list(fresh)
         return apply(fresh, folder)
 

@@ -66,6 +66,10 @@ class ClusterLogs:
         if self._cluster.recorder is not None:
             self._cluster.recorder.flush(began)
 
+    def most_written(self) -> int:
+        """Return the greatest number of bytes that one server has written to its log."""
+        return max((self.left_out[name] + logs.size_of(file) for name, file in self.files.items()), default=0)
+
     def mark(self, name: str, event: str) -> "asyncio.Future[None]":
         """Write a line about an event, such as "killed", to a server's log.
 

@@ -6,6 +6,8 @@ from datetime import datetime, time, timedelta
 from pathlib import Path
 from typing import Final, NamedTuple
 
+MAX_OUTPUT: Final = 64 * 2**20
+"""The bytes that a server may print in the sandbox, unless staff set another limit."""
 MOST_BYTES: Final = 4 * 1024 * 1024
 """The maximum length of a log, in bytes. If a log is longer, its middle is removed."""
 KEPT_START: Final = 256 * 1024

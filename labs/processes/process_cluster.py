@@ -108,7 +108,7 @@ class ProcessCluster(Cluster):
         """If `tap_all` is true, every link between servers has a tap, so that all messages are recorded."""
         super().__init__(package, seed, folder, patience, recorder)
         self.remark = ""
-        """A message about a measurement that was left out, because this system cannot make it."""
+        """Why the test may end differently in grading, for example because this system cannot measure memory."""
         self.has_real_disks = False
         """Whether the servers' folders lead to disks of real files. Then a restart must not empty these folders."""
         self._tap_all = tap_all
@@ -192,6 +192,10 @@ class ProcessCluster(Cluster):
         try:
             await self._keeper.end(self.net)
         finally:
+            if self._is_trusted and self._logs.most_written() > logs.MAX_OUTPUT:
+                self.remark = (
+                    f"a server printed more than {logs.MAX_OUTPUT // 2**20} MiB, which fails a test in grading"
+                )
             most = logs.MOST_BYTES if self._is_trusted else logs.MOST_KEPT
             for name in self._servers:
                 await self._logs.change(name, partial(logs.shorten, most=most))
@@ -422,6 +426,10 @@ class ProcessCluster(Cluster):
     def running(self, name: str) -> bool:
         server = self._servers.get(name)
         return server is not None and server.process is not None and server.process.how is None
+
+    def role(self, name: str) -> str:
+        """The role with which a server was started."""
+        return self._servers[name].role
 
     def pid(self, name: str) -> int:
         """The process id of a server that has been started."""

@@ -6,6 +6,7 @@
 * `confined_cluster`: Enforces cut links and limits, and stops a server that breaks a rule.
 * `confined_forkserver`, `confined_starter`: The keeper, which confines each server, and the harness's connection to it.
 * `confined_build`, `build_filter`: Builds a submission in a compiled language, and limits what the build can reach.
+* `imitation`, `imitated_launcher`: The same restrictions on a student's machine, for `lab pack`. They protect nothing.
 * `toolchains`: Finds the compilers of a build, wherever they are installed.
 * `layers`, `probing`: The sandbox's independent protections ("layers"), and the test of which ones work here.
 * `plan`: The sandbox of one run: the active layers, and the files that servers may read.

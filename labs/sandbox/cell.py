@@ -15,7 +15,7 @@ import msgspec
 from common import main as common_main
 from labs.course.loading import load_module
 from labs.processes.leftovers import cell_prefix, group_of
-from labs.sandbox import confine, users
+from labs.sandbox import confine, imitation, users
 from labs.sandbox.compiled import CompiledModules
 from labs.sandbox.confine import FilesAndUser, SandboxSettings, Started
 from labs.sandbox.users import User
@@ -99,14 +99,19 @@ class SandboxCell:
         """Start a confined process that runs `body` and can write to `folder`. Raises `confine.Unconfined`."""
 
         def with_submission_modules() -> NoReturn:
-            # Only the new process gets this module path. The keeper is not confined, so it must not import from it.
-            sys.path[:0] = self._module_path
-            sys.meta_path.insert(0, self._compiled)
+            self.enter()
             body()
 
         owner = folder.stat()
         user = User(owner.st_uid, owner.st_gid) if self._has_users else None
         return confine.start(self.settings, FilesAndUser(folder, log, self._root, user), with_submission_modules)
+
+    def enter(self) -> None:
+        """Let a new server import the submission. The keeper is not confined, so it must never call this."""
+        if self.settings.libraries is not None:
+            imitation.restrict(self.settings.libraries, self.settings.readable)
+        sys.path[:0] = self._module_path
+        sys.meta_path.insert(0, self._compiled)
 
     def remove(self) -> None:
         """Delete all files of the cell."""

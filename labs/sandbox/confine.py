@@ -76,6 +76,8 @@ class SandboxSettings(msgspec.Struct, frozen=True):
     """The packages of other labs that the lab imports."""
     builds: bool = False
     """Whether the process is a build instead of a server."""
+    libraries: list[str] | None = None
+    """As in `Sandbox.libraries`."""
 
 
 class Unconfined(Exception):

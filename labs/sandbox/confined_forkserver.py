@@ -18,6 +18,7 @@ check. If no check comes for a long time, the keeper kills them.
 import socket
 import sys
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -108,7 +109,7 @@ class ConfinedForkServer(ForkServer):
             mark.unlink()
 
 
-def main() -> None:
+def main(keeper: Callable[[str, socket.socket, SandboxCell], ForkServer] = ConfinedForkServer) -> None:
     """Run the command."""
     settings_json, package, descriptor, _, *folders = sys.argv[1:]
     system.become_subreaper()
@@ -116,7 +117,7 @@ def main() -> None:
     packages = [package, *settings.builds_on] if package else []
     cell = SandboxCell(settings, folders, packages)
     with socket.socket(fileno=int(descriptor)) as control:
-        ConfinedForkServer(package, control, cell).run()
+        keeper(package, control, cell).run()
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ from typing import Final, Self
 
 import msgspec
 
+from labs.processes.logs import MAX_OUTPUT
 from labs.support.usage import BadUsage
 
 UNCHECKED: Final = 1.5
@@ -53,7 +54,7 @@ class Limits(msgspec.Struct, frozen=True):
     """Open files and connections of one process."""
     disk: int = 256 * 2**20
     """Bytes in files."""
-    output: int = 64 * 2**20
+    output: int = MAX_OUTPUT
     """Bytes that one server may write to its log. Only 4 MiB of it are kept (labs/processes/logs.py)."""
 
     @classmethod

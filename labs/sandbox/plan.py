@@ -87,6 +87,8 @@ class Sandbox(msgspec.Struct, frozen=True):
     """The folder for the results of the run, if there is one."""
     other_labs: tuple[str, ...] = ()
     """The folders with the solutions and tests of the labs that do not come with the harness."""
+    libraries: list[str] | None = None
+    """In a rehearsal on a student's machine: the modules that the grader has installed (see `imitation.py`)."""
 
     @classmethod
     def prepare(cls, course: Course, limits: Limits, results: Path, lends: tuple[str, ...] = ()) -> Self:
@@ -198,7 +200,9 @@ class Sandbox(msgspec.Struct, frozen=True):
         if command is not None:
             program = _program(command.words[0]) + [Path(path) for path in command.readable]
         paths = self._readable(program)
-        return SandboxSettings(self._active, self.limits, paths, solutions, messages, course.borrows(package))
+        return SandboxSettings(
+            self._active, self.limits, paths, solutions, messages, course.borrows(package), libraries=self.libraries
+        )
 
     def plan_for_build(self, toolchains: Iterable[str]) -> SandboxSettings:
         """Return the settings for a build that needs these files."""

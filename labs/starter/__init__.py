@@ -2,7 +2,7 @@
 
 The lab's manifest names its parts: the skeleton, the assignment, and the given files of the solution.
 `pages.py` adapts the assignment to the course, and `passages.py` changes its text.
-`update.py` brings a newer handout into a student's repository.
+`update.py` brings a newer handout into a student's repository, and `official.py` finds changed files there.
 """
 
 import ast

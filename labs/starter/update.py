@@ -86,7 +86,7 @@ def update(source: str) -> int:
 def apply(handout: Path, repository: Path) -> Changes:
     """Replace the files in `repository` by those of a newer handout. Keep the files that the student has changed."""
     old, new = files_in(repository), files_in(handout)
-    listed = _listed(repository)
+    listed = listed_files(repository)
     own = {name for name in old | new if _is_own(name, repository, listed)}  # the student's files, which stay
     changed: list[str] = []
     for name in sorted((old | new).keys() - own):
@@ -135,10 +135,10 @@ def write_list(folder: Path) -> None:
 
 def files_in(folder: Path) -> dict[str, str]:
     """Return the files that were handed out and still exist, with their hashes. If this is no handout, return {}."""
-    return {name: digest for name, digest in _listed(folder).items() if (folder / name).is_file()}
+    return {name: digest for name, digest in listed_files(folder).items() if (folder / name).is_file()}
 
 
-def _listed(folder: Path) -> dict[str, str]:
+def listed_files(folder: Path) -> dict[str, str]:
     """Return the hash of each file in a handout's list, by its name. If there is no list, return {}."""
     if not (folder / LIST).is_file():
         return {}

@@ -12,6 +12,7 @@ from labs.course import inherited_course
 from labs.grade.intake import finding
 from labs.grade.running.shelf import shelved
 from labs.grade.running.submissions import take_in
+from labs.rehearsal import checks
 from labs.runner import suites_run
 from labs.support.usage import BadUsage
 
@@ -22,6 +23,7 @@ LAB1 = MINE / "lab1_pbservice"
 @pytest.fixture(autouse=True)
 def skeletons(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(checks, "check", lambda *_: [])  # see tests/rehearsal
     for name in ("lab1", "lab2", "lab3"):
         starter.new(inherited_course(), name, MINE)
 
@@ -53,7 +55,25 @@ def test_imported_helpers_are_packed_and_other_files_are_named(capsys):
     assert "diary.txt, lab3_shardkv" in capsys.readouterr().out
 
 
-@pytest.mark.slow
+def test_files_that_the_code_names_are_packed_and_the_printed_digest_is_the_graders(capsys):
+    (LAB1 / "settings.py").write_text("Path(__file__).parents[1] / 'times.json'; import_module('plugin'); 'a.log'")
+    (LAB1 / "words.py").write_text("role = 'backup'")
+    for name in ("times.json", "plugin.py", "a.log", "backup"):
+        (MINE / name).touch()
+    assert lab("pack lab1 --submission mine") == 0
+    folder = received("lab1.zip")
+    assert sorted(os.listdir(folder)) == ["lab1_pbservice", "plugin.py", "times.json"]
+    assert f"files {unpacking.fingerprint(folder)}" in capsys.readouterr().out
+
+
+def test_the_archive_is_written_even_without_its_compiler(capsys):
+    (LAB1 / "roles.py").unlink()
+    (MINE / "lab.toml").write_text('[lab1_pbservice]\nbuild = ["no-such-compiler"]\ncommand = ["./server"]')
+    assert lab("pack lab1 --submission mine") == 1
+    assert "was not checked, because it needs the program 'no-such-compiler'" in capsys.readouterr().out
+    assert (received("lab1.zip") / "lab.toml").is_file()
+
+
 def test_a_command_stays_executable_and_neither_git_nor_the_last_archive_is_packed():
     Path("go/.git").mkdir(parents=True)
     Path("go/.git/HEAD").touch()

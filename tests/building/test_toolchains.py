@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from labs.archives import rehearsal
 from labs.archives.pack import pack
 from labs.course import read_course
+from labs.rehearsal import checks
 from tests.building.projects import PROJECTS, TEST, C, need, project, write
 from tests.commands import lab
 
@@ -33,7 +33,7 @@ def packed(status=0):
 
 @pytest.fixture
 def no_trial(monkeypatch):
-    monkeypatch.setattr(rehearsal, "in_sandbox", lambda *_: [])
+    monkeypatch.setattr(checks, "check", lambda *_: [])
 
 
 @pytest.mark.parametrize("tool", ["make", "cargo", "cmake", "javac"])
@@ -70,7 +70,7 @@ def test_pack_finds_what_only_the_sandbox_refuses(capsys):
     need("cc")
     write("mine", f"cc {COMPILES}", "./run", C | {"run": '#!/bin/sh\n"$(pwd)/server" "$@"\n'})
     packed(status=1)
-    assert "your code works here, but not in the sandbox" in capsys.readouterr().out
+    assert "would fail in grading" in capsys.readouterr().out
 
 
 def test_a_missing_compiler_leaves_one_student_without_a_grade_until_it_is_installed():

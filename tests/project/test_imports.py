@@ -22,8 +22,8 @@ BORROWS: Final = {"lab3_shardkv": ("lab2_kvpaxos.durable", "lab2_kvpaxos.paxos",
 PACKAGES: Final = (
     *("support", "course", "building", "traces"),
     *("linearizability", "cluster", "processes", "sandbox", "simulation", "scoring"),
-    *("story", "report", "runner", "prompt", "debugger", "live", "starter", "archives", "grade", "handout"),
-    *("mistakes", "benchmark"),
+    *("story", "report", "runner", "prompt", "debugger", "live", "starter", "rehearsal", "archives"),
+    *("grade", "handout", "mistakes", "benchmark"),
 )
 """The packages of the harness. Each one imports only itself and the packages before it."""
 BESIDE_MANIFESTS: Final = ("tests/graded/*/*.py", "tests/graded/*/mistakes/*.py", "examples/*/*.py")

@@ -1,8 +1,5 @@
-"""Trial runs for `lab pack`: which files a build makes, and whether a program works in the grader's sandbox."""
+"""Find out which files a build makes, so that `lab pack` can leave them out."""
 
-import os
-import subprocess
-import sys
 from collections.abc import Iterable
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -10,12 +7,7 @@ from tempfile import TemporaryDirectory
 from pathspec import GitIgnoreSpec
 
 from labs.building import BuildFailed, NotBuilt, built, sources
-from labs.course import Course
-from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand
-from labs.scoring.results import ATTEMPTS, Attempt, read_attempts
-from labs.support.paths import command as lab_command
-from labs.support.paths import python_path
 
 
 def without_products(command: SubmissionCommand, code: Path) -> sources.SourceFiles:
@@ -74,44 +66,3 @@ def _made_from(command: SubmissionCommand, copy: sources.SourceFiles) -> set[Pat
         except (BuildFailed, NotBuilt):
             return None
         return {path.relative_to(code) for path in code.rglob("*")}
-
-
-def in_sandbox(course: Course, suite: Suite, unpacked: Path, original: Path) -> list[str]:
-    """Run the suite's first test on the `unpacked` archive, in the sandbox, as the grader would.
-
-    Return a warning if the code cannot be built or loaded there, or if the test fails there but passes in the student's
-    `original` folder without the sandbox.
-    """
-    from labs.runner.selection import select  # students in Python need not wait for this import
-
-    test = select(course, [suite.name])[0]
-    name = f"{suite.name}::{test.name}"
-    print(f"Trying {name} in the sandbox of the grader", flush=True)
-    confined = _attempt(name, unpacked, "--sandbox")
-    if confined is None:
-        print("This machine has no sandbox. docs/students/builds.md lists what the grader refuses.")
-    if confined is None or confined.failure is None:
-        return []
-    is_built = confined.failure.cause not in ("not loaded", "not built")
-    if is_built:
-        if confined.status == "inconclusive":
-            return []
-        unconfined = _attempt(name, original)
-        if not unconfined or unconfined.failure:  # the sandbox may not be the cause
-            return []
-    message = confined.failure.message.replace(f"{unpacked}/", "")
-    return [
-        f"your code works here, but not in the sandbox: {message}\nTo try again, add --sandbox to {lab_command()} test."
-    ]
-
-
-def _attempt(test: str, submission: Path, *options: str) -> Attempt | None:
-    """Run one test with `lab test`. Return its first attempt, or None if there was none."""
-    with TemporaryDirectory() as scratch:
-        out = Path(scratch, "run")
-        words = ["test", test, "--submission", str(submission), "--no-trace", "--out", str(out), *options]
-        environment = dict(os.environ, PYTHONPATH=python_path())
-        subprocess.run([sys.executable, "-P", "-m", "labs", *words], env=environment, capture_output=True, check=False)
-        if not (out / ATTEMPTS).is_file():
-            return None
-        return next(iter(read_attempts(out / ATTEMPTS)), None)

@@ -1,0 +1,169 @@
+"""Find the tests that fail as the grader runs them, but not as `lab test` does.
+
+An unfinished solution fails in both ways, and a flaky one fails now and then. Neither is a difference. So a failure
+counts only if its message names one of the grader's restrictions, or if it comes `ROUNDS` times in a row as graded, and
+never at home.
+"""
+
+import os
+import subprocess
+import sys
+import textwrap
+from collections.abc import Callable, Collection, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass, field
+from functools import cached_property
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, TypeVar
+
+import msgspec
+
+from labs.course.manifest import Suite
+from labs.course.tracebacks import place_in_log
+from labs.rehearsal import Difference
+from labs.rehearsal.messages import Played, Ready, Round, Setup
+from labs.sandbox.imitation import MARK
+from labs.support.paths import python_path
+from labs.support.text import printable
+
+T = TypeVar("T")
+
+ROUNDS: Final = 4
+"""A solution that fails at random is mistaken for a difference with a probability of at most 4 ** -ROUNDS."""
+SECONDS_FOR_PYTHON: Final = 1.6
+"""Each test is stopped after this time. Lab 1 has replaced a primary by then, and lab 3 has started a clerk."""
+SECONDS_FOR_PROGRAMS: Final = 12.0
+"""Some languages start slowly, and a server has ten seconds for that."""
+MARGIN: Final = 0.5
+"""A failed test is repeated for this many seconds longer than it had run."""
+
+
+class RehearsalFailed(Exception):
+    """This machine could not play the tests. That says nothing about the solution."""
+
+
+@dataclass
+class Rehearsal:
+    """The result of `rehearse`."""
+
+    has_sandbox: bool
+    differences: list[Difference] = field(default_factory=list)
+    roles: set[str] = field(default_factory=set)
+    """The roles that have started."""
+    hanging: set[str] = field(default_factory=set)
+    """The roles whose start has not ended in time."""
+    failing: list[str] = field(default_factory=list)
+    """The tests that have failed for another reason than a difference."""
+
+
+class _Worker:
+    """A process that runs `worker.py`."""
+
+    def __init__(self, setup: Setup, module_path: str) -> None:
+        os.mkdir(setup.scratch)
+        self._log = Path(setup.scratch).with_suffix(".log")
+        with self._log.open("wb") as log:
+            self._process = subprocess.Popen(
+                [sys.executable, "-P", "-m", "labs.rehearsal.worker", msgspec.json.encode(setup)],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                env=dict(os.environ, PYTHONPATH=module_path),
+            )
+
+    @cached_property
+    def ready(self) -> Ready:
+        return self._receive(Ready)
+
+    def play(self, round_: Round) -> list[Played]:
+        known = {test: seconds for test, seconds in round_.items() if test in self.ready.tests}
+        if not known:
+            return []
+        assert self._process.stdin
+        with suppress(BrokenPipeError):
+            self._process.stdin.write(msgspec.json.encode(known) + b"\n")
+            self._process.stdin.flush()
+        return self._receive(list[Played])
+
+    def _receive(self, kind: type[T]) -> T:
+        assert self._process.stdout
+        if line := self._process.stdout.readline():
+            return msgspec.json.decode(line, type=kind)
+        raise RehearsalFailed(_last_line(self._log.read_text(errors="replace")) or "its process has ended")
+
+    def close(self) -> None:
+        self._process.communicate()
+
+
+def rehearse(
+    suites: Sequence[Suite], original: Path, unpacked: Path, harness: Path, libraries: Collection[str], seconds: float
+) -> Rehearsal:
+    """Compare the `unpacked` archive with the student's `original` folder. Raises `RehearsalFailed`.
+
+    `harness` is the folder with the official `labs` and `common`.
+    """
+    package, names = suites[0].package, [suite.name for suite in suites]
+
+    def attempt(tries_sandbox: bool) -> Rehearsal:
+        with TemporaryDirectory() as scratch:
+            as_graded = Setup(package, names, str(unpacked), f"{scratch}/grader", sorted(libraries), tries_sandbox)
+            at_home = Setup(package, names, str(original), f"{scratch}/home")
+            with closing(_Worker(as_graded, str(harness))) as grader, closing(_Worker(at_home, python_path())) as home:
+                return _compare(grader, home, seconds)
+
+    try:
+        return attempt(tries_sandbox=True)
+    except RehearsalFailed:  # for example, the sandbox cannot use the student's compiler
+        return attempt(tries_sandbox=False)
+
+
+def _compare(grader: _Worker, home: _Worker, seconds: float) -> Rehearsal:
+    ready = grader.ready
+    if ready.build_error and not ready.has_verdict:
+        raise RehearsalFailed(ready.build_error)
+    if ready.build_error:
+        text = f"your code builds here, but not in grading: {ready.build_error}"
+        return Rehearsal(ready.has_sandbox, [Difference("", text)])
+    results = grader.play(dict.fromkeys(ready.tests, seconds))
+    if results and all(played.status == "inconclusive" for played in results):
+        raise RehearsalFailed(_last_line(results[0].message))
+    failures = [played for played in results if played.status == "failed"]
+    confirmed = only_as_graded(failures, grader.play, home.play)
+    by_cause = {_cause(played): played for played in reversed(confirmed)}
+    return Rehearsal(
+        ready.has_sandbox,
+        differences=[_describe(played) for played in by_cause.values()],
+        roles={role for played in results for role in played.roles},
+        hanging={role for played in results for role in played.starting},
+        failing=[played.test for played in failures if played not in confirmed],
+    )
+
+
+def only_as_graded(
+    failures: list[Played], as_graded: Callable[[Round], list[Played]], at_home: Callable[[Round], list[Played]]
+) -> list[Played]:
+    """Return those of the failures in grading that do not happen at home."""
+    if explained := [played for played in failures if MARK in _last_line(played.message)]:
+        return explained
+    suspects = {
+        played.test: played.seconds + MARGIN for played in failures if "NotImplementedError" not in played.message
+    }
+    for number in range(ROUNDS):
+        if number > 0:
+            suspects = {each.test: suspects[each.test] for each in as_graded(suspects) if each.status == "failed"}
+        suspects = {each.test: suspects[each.test] for each in at_home(suspects) if not each.message}
+    return [played for played in failures if played.test in suspects]
+
+
+def _cause(played: Played) -> str:
+    return place_in_log(played.message) or _last_line(played.message)
+
+
+def _describe(played: Played) -> Difference:
+    details = textwrap.indent(printable(played.message), "    ")
+    return Difference(place_in_log(played.message), f"{played.test} would fail in grading:\n{details}")
+
+
+def _last_line(text: str) -> str:
+    return text.strip().rpartition("\n")[2].strip()

@@ -1,0 +1,64 @@
+"""Find the lines of a solution in Go that need something which the grader lacks."""
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from labs.course.go.installation import GoInstallation
+from labs.course.go.modules import GoModule
+from labs.rehearsal import SAME_PID, Difference
+from labs.rehearsal.python_source import missing_variable
+from labs.sandbox.imitation import NO_PROCESS
+
+_NEW_LOOPS: Final = 22
+"""From Go 1.22 on, each turn of a loop has its own variable."""
+_REFUSED: Final = {
+    r"\bexec\.Command": f"{NO_PROCESS}.",
+    r"\b(os|syscall)\.Getpid\(": f"{SAME_PID}.",
+    r"\b(os|ioutil)\.(Create|OpenFile|WriteFile|Mkdir|MkdirAll)\((?!.*(TempDir|DevNull|O_RDONLY))": (
+        "in grading, a server can write only in os.TempDir(). Use log.Printf instead."
+    ),
+}
+_STRING_OR_COMMENT: Final = re.compile(r"""("(?:\\.|[^"\\\n])*"|'\\?.'|`[^`]*`)|//[^\n]*|/\*.*?\*/""", re.DOTALL)
+
+
+def differences(folder: Path, installed: GoInstallation) -> Iterator[Difference]:
+    """Check the Go files in `folder`. `installed` is the student's Go."""
+    modules = [GoModule.parse(file.read_text(errors="replace")) for file in folder.rglob("go.mod")]
+    if not modules and installed.minor >= _NEW_LOOPS:
+        text = "there is no go.mod, so the grader's version of Go decides what your `for` loops mean"
+        yield Difference("", f"{text}. Add one with `go mod init labs`.")
+    language = max(module.language for module in (GoModule(), *modules))
+    added = _added_after(language, installed)
+    for file in sorted(folder.rglob("*.go")):
+        source = _STRING_OR_COMMENT.sub(_without_comment, file.read_text(errors="replace"))
+        imported = {name: minor for (path, name), minor in added.items() if f'"{path}"' in source}
+        for number, line in enumerate(source.split("\n"), 1):
+            yield from (Difference(f"{file.relative_to(folder)}:{number}", text) for text in _problems(line, imported))
+
+
+def _without_comment(match: re.Match[str]) -> str:
+    return match[1] or "\n" * match[0].count("\n")
+
+
+def _problems(line: str, added: dict[str, int]) -> Iterator[str]:
+    yield from (text for pattern, text in _REFUSED.items() if re.search(pattern, line))
+    yield from filter(None, map(missing_variable, re.findall(r'\bos\.(?:Getenv|LookupEnv)\("(\w+)"', line)))
+    for name in re.findall(r"\w+\.\w+", line):
+        if minor := added.get(name):
+            yield f"{name} needs Go 1.{minor}, which the grader may lack. Avoid it, or write `go 1.{minor}` in go.mod."
+
+
+def _added_after(language: int, installed: GoInstallation) -> dict[tuple[str, str], int]:
+    """Return the names that Go's library has got since 1.`language`, as in {("slices", "slices.Sort"): 21}."""
+    added = {}
+    for minor in range(language + 1, installed.minor + 1):
+        file = installed.root / f"api/go1.{minor}.txt"
+        text = file.read_text() if file.is_file() else ""
+        for path, name, rest in re.findall(r"^pkg (\S+), (?:func|type|var|const) (\w+)(.*)", text, re.MULTILINE):
+            is_old_name = "//deprecated" in rest or re.search(r" (struct|interface), ", rest)  # it has a new member
+            if not is_old_name:
+                package = path.removesuffix("/v2").rpartition("/")[2]
+                added[path, f"{package}.{name}"] = minor
+    return added

@@ -1,0 +1,45 @@
+"""The messages between `lab pack` and the processes that play its tests (`worker.py`)."""
+
+from typing import Literal
+
+import msgspec
+
+
+class Setup(msgspec.Struct):
+    """The code that a worker runs, and how."""
+
+    package: str
+    suites: list[str]
+    submission: str
+    scratch: str
+    """An empty folder for the worker's files."""
+    libraries: list[str] | None = None
+    """The grader's libraries. With None, servers run as in `lab test`."""
+    tries_sandbox: bool = True
+
+
+class Ready(msgspec.Struct):
+    """A worker's answer to `Setup`."""
+
+    tests: list[str]
+    has_sandbox: bool
+    build_error: str = ""
+    has_verdict: bool = True
+    """Whether `build_error` is the fault of the code, and not of the machine."""
+
+
+Round = dict[str, float]
+"""The tests to play, each with the seconds after which it is stopped."""
+
+
+class Played(msgspec.Struct):
+    """The result of one test of a `Round`."""
+
+    test: str
+    status: Literal["passed", "failed", "inconclusive", "stopped"] = "stopped"
+    message: str = ""
+    seconds: float = 0.0
+    roles: set[str] = set()
+    """The roles of the servers that have started."""
+    starting: set[str] = set()
+    """The roles of the servers that had not begun to serve when the test was stopped."""

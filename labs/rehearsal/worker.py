@@ -1,0 +1,141 @@
+"""A process that plays the beginning of a few tests, either as the grader would or as `lab test` would.
+
+It is a process of its own because it enters the sandbox's namespaces, and may have to import the official `common`.
+
+    python -m labs.rehearsal.worker SETUP
+
+It speaks lines of JSON (`messages.py`). SETUP is a `Setup`, which it answers with `Ready`. Then it answers each
+`Round` with a list of `Played`, until its input ends.
+"""
+
+import asyncio
+import os
+import sys
+from contextlib import closing, suppress
+from itertools import filterfalse
+from pathlib import Path
+from tempfile import mkdtemp
+from typing import Final
+
+import msgspec
+
+from labs.cluster.grading import play
+from labs.cluster.verdicts import judge, status_of
+from labs.course import Course, inherited_course
+from labs.course.submission import module_path
+from labs.processes import interruption
+from labs.processes.launcher import Launcher
+from labs.processes.process_cluster import ProcessCluster
+from labs.rehearsal.messages import Played, Ready, Round, Setup
+from labs.runner.course_tests import course_tests, load_course
+from labs.runner.discovery import graded_items
+from labs.runner.graded_item import GradedItem
+from labs.runner.options import TestOptions
+from labs.runner.programs import Program, Programs
+from labs.sandbox.confined_launcher import ConfinedLauncher
+from labs.sandbox.imitated_launcher import ImitatedLauncher
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
+from labs.support.runfolders import Run
+from labs.support.usage import BadUsage
+
+TICK: Final = 0.05
+"""Seconds between two checks whether a server has stopped."""
+FREE_START: Final = 1.0
+"""The first seconds of a server's start do not count. So a test gets as far on a slow machine as on a quick one."""
+
+
+def chosen_tests(course: Course, package: str, suites: list[str]) -> list[GradedItem]:
+    """Return the first test of each suite, which starts its roles, and one essential test, which kills a server."""
+    first: list[GradedItem] = []
+    essential: list[GradedItem] = []
+    for suite in course.suites:
+        if suite.package == package and suite.name in suites:
+            items = list(filterfalse(course_tests(course).is_left_out, graded_items(course, suite).values()))
+            first += items[:1]
+            essential += [item for item in items[1:] if item.grade.essential]
+    return first + essential[:1]
+
+
+def _launcher(course: Course, setup: Setup) -> Launcher:
+    run = Run.begin(setup.scratch).id
+    if setup.libraries is None:
+        return Launcher(course, run)
+    lends = tuple(course.known)
+    if setup.tries_sandbox:
+        with suppress(BadUsage):  # this machine has no sandbox
+            sandbox = Sandbox.prepare(course, Limits(), Path(setup.scratch), lends)
+            sandbox.enter()
+            return ConfinedLauncher(course, run, msgspec.structs.replace(sandbox, libraries=setup.libraries))
+    return ImitatedLauncher(course, run, Sandbox([], Limits(), lends, libraries=setup.libraries))
+
+
+class _TestPlayer:
+    """Plays tests side by side, each in a cluster of its own."""
+
+    def __init__(self, course: Course, setup: Setup, launcher: Launcher, program: Program) -> None:
+        self.tests = {item.key: item for item in chosen_tests(course, setup.package, setup.suites)}
+        self._setup = setup
+        self._launcher = launcher
+        self._language = program.language
+        self._rules = course.rules(setup.package, program.parameters)
+        folders = module_path(course, Path(setup.submission), setup.package)
+        self._keeper = launcher.keepers.get(setup.package, folders, program.command)
+
+    async def play_all(self, round_: Round) -> list[Played]:
+        return await asyncio.gather(*(self._play(test, seconds) for test, seconds in round_.items()))
+
+    async def _play(self, test: str, seconds: float) -> Played:
+        folder = Path(mkdtemp(dir=self._setup.scratch))
+        cluster = self._launcher.cluster(self._setup.package, self._keeper, 1, folder)
+        cluster.rules = self._rules
+        cluster.language = self._language
+        played = Played(test)
+        try:
+            async with cluster:
+                await cluster.prepare()
+                await _play_for(seconds, self.tests[test], cluster, played)
+        except Exception as error:
+            played.status = "failed" if status_of(error) == "failed" else "inconclusive"
+            played.message = self._launcher.original_paths(str(error)).replace(f"{folder}/", "")
+        return played
+
+
+async def _play_for(seconds: float, item: GradedItem, cluster: ProcessCluster, played: Played) -> None:
+    """Play a test until it ends or `seconds` have passed. Raises the error of a test that fails in this time."""
+    test = cluster.spawn(play(item.function, cluster))
+    while not test.done() and played.seconds < seconds:
+        await asyncio.wait([test], timeout=TICK)
+        if all(cluster.now() - began > FREE_START for began in cluster.starting.values()):
+            played.seconds += TICK
+        cluster.check()
+        played.roles |= {cluster.role(name) for name in cluster.names if name not in cluster.starting}
+    played.starting = {cluster.role(name) for name in cluster.starting}
+    await cluster.check_resources()
+    if test.done():
+        test.result()
+        judge(cluster)
+        played.status = "passed"
+
+
+def main() -> None:
+    """Run the command."""
+    answers = os.fdopen(os.dup(1), "wb", buffering=0)
+    os.dup2(2, 1)  # a test may print
+    setup = msgspec.json.decode(sys.argv[1], type=Setup)
+    course = inherited_course()
+    with closing(_launcher(course, setup)) as launcher:
+        load_course(course)
+        builds = None if setup.libraries is None else Path(setup.scratch, "builds")
+        options = TestOptions(course=course, submission=Path(setup.submission), builds=builds)
+        program = Programs(launcher, options).get(setup.package, "process")
+        player = _TestPlayer(course, setup, launcher, program)
+        ready = Ready(list(player.tests), isinstance(launcher, ConfinedLauncher), program.error, program.has_verdict)
+        answers.write(msgspec.json.encode(ready) + b"\n")
+        for line in sys.stdin:
+            played = interruption.run(player.play_all(msgspec.json.decode(line, type=Round)))
+            answers.write(msgspec.json.encode(played) + b"\n")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,66 @@
+"""Start servers as nearly as possible as the sandbox would, on a machine that has none. Nothing is confined.
+
+Each server gets the sandbox's environment and a folder of its own. It imports a copy of the code by itself, under the
+restrictions of `imitation.py`. This module is also the program of the keeper, with the same arguments as
+`confined_forkserver.py`.
+"""
+
+import os
+import socket
+import sys
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from labs.course import Course
+from labs.processes.forkserver import ForkServer, import_lab
+from labs.processes.launcher import Launcher
+from labs.processes.servers import Keepers, ServerStarter
+from labs.sandbox import confined_forkserver
+from labs.sandbox.cell import SandboxCell
+from labs.sandbox.plan import Sandbox, harmless, original_paths
+
+
+class ImitatedLauncher(Launcher):
+    """Starts servers in an imitation of `sandbox`, which has no layers."""
+
+    def __init__(self, course: Course, run: str, sandbox: Sandbox) -> None:
+        self.keepers = Keepers(run, partial(_ImitatedStarter, course=course, sandbox=sandbox))
+
+    def original_paths(self, text: str) -> str:
+        return original_paths(text)
+
+
+class _ImitatedStarter(ServerStarter):
+    def __init__(self, *arguments: Any, course: Course, sandbox: Sandbox, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._settings = sandbox.plan(course, self.package, self._folders, self.command)
+
+    def _program(self) -> tuple[list[str], dict[str, str]]:
+        return [__name__, msgspec.json.encode(self._settings).decode()], harmless()
+
+
+class _ImitatedForkServer(ForkServer):
+    def __init__(self, package: str, control: socket.socket, cell: SandboxCell) -> None:
+        super().__init__(package, control)
+        self._cell = cell
+
+    def clear_up(self) -> None:
+        super().clear_up()
+        self._cell.remove()
+
+    def _load(self, command: dict[str, Any]) -> None:
+        folder = Path(command["net"], command["name"])
+        folder.mkdir(exist_ok=True)
+        os.chdir(folder)
+        os.environ.update(HOME=str(folder), TMPDIR=str(folder))
+        super()._load(command)
+        self._cell.enter()
+        if failure := import_lab(self._package, self._cell.settings.builds_on):
+            sys.exit(failure)
+
+
+if __name__ == "__main__":
+    confined_forkserver.main(_ImitatedForkServer)

@@ -1,0 +1,79 @@
+"""Let a server in Python meet the grader's restrictions on a student's machine, for `lab pack`.
+
+That machine has more libraries than the grader, and may have no sandbox. So two hooks of Python refuse what would fail
+in grading. They protect nothing: a server can remove them.
+"""
+
+import errno
+import os
+import sys
+import sysconfig
+from collections.abc import Collection, Iterable
+from importlib.machinery import PathFinder
+from typing import Any, Final
+
+MARK: Final = "in grading,"
+"""Each error of this module contains these words."""
+NO_LIBRARY: Final = f"{MARK} there are only Python's library, the course's requirements.txt and your archive"
+NO_WRITING: Final = f"{MARK} a server can write only in its current folder"
+NO_READING: Final = f"{MARK} a server has none of your files outside of the archive"
+NO_PROCESS: Final = f"{MARK} a server cannot start processes"
+NO_CALL: Final = f"{MARK} a server cannot lock or link files, or change their modes and times"
+
+_WRITE_FLAGS: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT
+_SYSTEM: Final = ("/dev", "/proc", "/System")
+# These are names of audit events: https://docs.python.org/3/library/audit_events.html
+_WRITES: Final = ("os.mkdir", "os.remove", "os.rename", "os.rmdir", "sqlite3.connect")
+_READS: Final = ("open", "os.chdir", "os.scandir")
+_STARTS: Final = ("os.fork", "os.posix_spawn", "subprocess.Popen")
+_UNKNOWN_CALLS: Final = ("fcntl.flock", "fcntl.lockf", "os.chmod", "os.link", "os.symlink", "os.utime")
+
+
+def restrict(libraries: Collection[str], readable: Iterable[str]) -> None:
+    """From now on, import only `libraries`, read only `readable`, and write only in the current folder.
+
+    Modules in folders that are added to `sys.path` later can be imported, too.
+    """
+    sys.meta_path.insert(0, _ImportFilter(libraries))
+    sys.addaudithook(_AuditHook(readable))
+
+
+class _ImportFilter:
+    """A finder for `sys.meta_path` that hides the modules which the grader lacks."""
+
+    def __init__(self, libraries: Collection[str]) -> None:
+        self._allowed = {*libraries, *sys.stdlib_module_names}
+        self._hidden_folders = set(sys.path) - {sysconfig.get_path("stdlib")}
+
+    def find_spec(self, name: str, _path: object = None, _target: object = None) -> None:
+        if "." in name or name in self._allowed:
+            return
+        if PathFinder.find_spec(name, [folder for folder in sys.path if folder not in self._hidden_folders]) is None:
+            raise ModuleNotFoundError(f"No module named {name!r}: {NO_LIBRARY}", name=name)
+
+
+class _AuditHook:
+    """Raises `OSError` for each operation that the sandbox refuses."""
+
+    def __init__(self, readable: Iterable[str]) -> None:
+        self._writable = (_prefix(os.getcwd()), _prefix(os.devnull))
+        self._readable = (*self._writable, *map(_prefix, (*readable, *_SYSTEM)))
+
+    def __call__(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if event in _STARTS:
+            raise PermissionError(errno.EPERM, NO_PROCESS)
+        if event in _UNKNOWN_CALLS:
+            raise OSError(errno.ENOSYS, NO_CALL)
+        if event not in (*_WRITES, *_READS) or not isinstance(arguments[0], str | bytes | os.PathLike):
+            return
+        path = os.fsdecode(arguments[0])
+        if event in _WRITES or (event == "open" and arguments[2] & _WRITE_FLAGS):
+            if not _prefix(path).startswith(self._writable):
+                raise PermissionError(errno.EACCES, NO_WRITING, path)
+        elif not _prefix(path).startswith(self._readable):
+            raise FileNotFoundError(errno.ENOENT, NO_READING, path)
+
+
+def _prefix(path: str) -> str:
+    """Return the real path with a slash at its end, so that /a/b is no prefix of /a/bc."""
+    return os.path.join(os.path.realpath(path), "")
