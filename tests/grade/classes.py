@@ -109,6 +109,7 @@ def timeless(value: Any) -> Any:
     """Remove everything from results that differs between two runs, such as times."""
     if isinstance(value, dict):
         differs = ("seconds", "began", "slot", "logs", "time", "starved", "message", "replay", "failed_seeds")
+        differs += ("diagram", "report")
         return {name: timeless(each) for name, each in value.items() if name not in differs}
     return [timeless(each) for each in value] if isinstance(value, list) else value
 

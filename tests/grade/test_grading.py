@@ -70,8 +70,9 @@ def test_failure_messages_contain_no_paths_of_this_machine(graded: Path) -> None
     (failed,) = [test for test in results(graded)["bob"]["tests"] if test["status"] == "failed"]
     assert "expected View(viewnum=2" in failed["message"]
     assert failed["logs"]
-    replay = r"./lab test viewservice -k test_waits_for_acknowledgement --world process --seed \d+ --submission mine"
+    replay = r"./lab test viewservice::test_waits_for_acknowledgement --sandbox --seed \d+ --submission mine"
     assert re.fullmatch(replay, failed["replay"])
+    assert "What happened to view 3" in (graded / "students/bob.html").read_text()
     crashed = results(graded)["carol"]["tests"][0]
     assert "nothing_that_exists" in crashed["message"]
     assert 'File "lab1_pbservice/roles.py"' in crashed["message"]

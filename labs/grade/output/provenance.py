@@ -19,7 +19,7 @@ def lab_of(journal: Journal) -> str:
     course, header = journal.course, journal.header
     assert header, "a folder gets its scale before anything is graded"
     names = dict.fromkeys(test.lab for test in header.catalogue)
-    parts = [f"{name}: {course.known[name].title}" if name in course.known else name for name in names]
+    parts = [f"{name} ({course.known[name].title})" if name in course.known else name for name in names]
     if header.selection:
         parts += [f"checkpoint {name}" for name in header.selection.labs if name in course.settings.checkpoints]
     return ", ".join(parts)
@@ -31,7 +31,7 @@ def facts(grade: Grade, lab: str) -> list[tuple[str, str]]:
     if not grade.digest:
         return lines
     files = grade.fingerprint or grade.digest[:12]
-    lines.append(("Your work", f"files {files}. Compare this with what lab pack printed."))
+    lines.append(("Your work", f"files {files}. If you handed in an archive, compare this with what lab pack printed."))
     setups = [test.setup for test in grade.tests if test.setup]
     if edits := _edits(grade, setups):
         lines.append(("Edited", edits))
