@@ -9,7 +9,7 @@
 * `decisions`: For each decision of staff, the fact that records it, and the options of `lab regrade` that make it.
 * `changes`, `undo`: The grades that a command has changed, and how to undo that. `commands` spells out what to type.
 * `gradebook`: Tells the numbers that the folder has exported from those that staff have typed into the gradebook.
-* `slips`: Signs that staff have used the due date or the class list of another lab.
+* `slips`: Signs that staff have used the due date or the class list of another lab, or an outdated undo.
 * `grades`: The grades, as they are written to `results.json`.
 * `scale`: The tests and points that all grades of a folder use. `old_suites` lists the suites of earlier releases.
 """

@@ -278,6 +278,7 @@ class Ledger:
                 new = replace(new, tests=on_scale(new.tests, catalogue, policy, fill=False))
                 student.results = _regraded(old, new, fact.best, old_grade)
             if name in fact.results or fact.header:
+                student.best_share = max(student.best_share, points(old_grade.tests) / (old_grade.max_points or 1))
                 student.before = old_grade.points
                 student.released = None
 

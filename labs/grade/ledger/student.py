@@ -19,6 +19,8 @@ class Student:
     """The corrections by hand, by reason. One of 0 points records that staff want none."""
     corrected_grades: Mapping[str, Grade] = field(default_factory=dict)
     """The grade that staff saw when they made or confirmed each correction, by reason."""
+    best_share: float = 0.0
+    """The highest share of the maximum that the tests gave before any regrade."""
     before: Points | None = None
     """The points before the last regrade or correction."""
     released: Grade | None = None
