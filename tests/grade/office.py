@@ -85,6 +85,8 @@ class Office:
         ):
             self.stack.enter_context(patch.object(module, name, value))
         self.points_today = [4, 3, 2, 1]
+        self.wrong_tests = []
+        """The numbers of the tests that fail every submission."""
         self.jobs_until_interrupt = None
 
     def teardown(self):
@@ -106,7 +108,7 @@ class Office:
         code = read(files)
         finishes = 0 if code.is_slow and job.seconds < LONG else code.finishes
         attempts = [
-            replace(test, status="failed" if number in code.fails else "passed", runs=1)
+            replace(test, status="failed" if number in [*code.fails, *self.wrong_tests] else "passed", runs=1)
             for number, test in enumerate(self.catalogue()[:finishes])
         ]
         tests = grades.test_grades(job.tests, attempts, {}, "out of time")

@@ -139,7 +139,8 @@ def test_only_a_number_that_the_folder_has_exported_is_replaced(read, head, row)
 
 @pytest.mark.parametrize("cell", ["5", "25", "25.00 %"])
 def test_an_export_is_recognised_after_the_column_has_got_another_maximum(read, cell):
-    plan = export.plan(read(f"id,Lab 1 (Percentage)\n11,{cell}"), result(grade("11", 8)), histories=exported(5))
+    table = read(f"id,Lab 1 (Percentage)\n11,{cell}")
+    plan = export.plan(table, result(grade("11", 8)), "Lab 1 (Percentage)", exported(5))
     assert (lines(plan)[-1], plan.needs_attention) == ("11,100", False)
 
 

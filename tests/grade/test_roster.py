@@ -129,7 +129,7 @@ def test_canvas_gets_its_own_rows_and_no_other_grades(tmp_path: Path) -> None:
         ["", "", "", "", "", "Manual Posting"],
         ["    Points Possible", "", "", "", "", "100.00"],
         ["Lee, Ann", "101", "u0101", "alee", "CS 240", "90"],
-        ["Müller, Bo", "102", "u0102", "bmueller", "CS 240", "87.5"],
+        ["Müller, Bo", "102", "u0102", "bmueller", "CS 240", "55.50"],  # staff have typed it
         ["O'Neil, Zoé", "103", "u0103", "zoneil", "CS 240", "0"],
         ["Student, Test", "900", "", "", "CS 240", ""],
     ]

@@ -67,6 +67,8 @@ class Term(Office, RuleBasedStateMachine):
         """Today, the day of the work that counts, and each student's due date, all in days after the due date."""
         self.penalty = 0
         self.dropped = set()
+        self.gradebook, self.typed = {}, {}
+        """The cells that staff have imported into the gradebook, and the numbers that they have typed over them."""
 
     # --- the model
 
@@ -100,7 +102,8 @@ class Term(Office, RuleBasedStateMachine):
             assert re.search(rf"{student}\.html.*?<b>{points:g}</b>", (out / "index.html").read_text(), re.DOTALL)
             if student in self.dropped:
                 continue
-            assert float(exported[student]["viewservice (1)"]) == pytest.approx(20 * points / maximum, abs=0.01)
+            cell = self.typed.get(student, 20 * points / maximum)
+            assert float(exported[student]["viewservice (1)"]) == pytest.approx(cell, abs=0.01)
             assert "Lab 1 (2)" not in exported[student], "a part of a lab must not overwrite the lab's column"
             if code := self.work.get(self.owner(student)):  # a later regrade would use these files
                 assert read(out / "submissions" / student) == code
@@ -112,18 +115,23 @@ class Term(Office, RuleBasedStateMachine):
     # --- commands
 
     def command(self, line, interrupt=None):
-        """Type a command, and give each correction of team red to today's members."""
+        """Type a command. Give each correction of team red to today's members, and keep all numbers of staff."""
         self.jobs_until_interrupt = interrupt
         said = self.lab(line, None)
         self.jobs_until_interrupt = None
+        assert set(re.findall(r"(\w+): the gradebook has", said)) <= self.typed.keys(), "a false alarm"
         while answer := re.search(r"if exactly today's members have it: .*", said):
             said = self.follow(answer[0], None)
+        while answer := re.search(r"(?:if it is for something else|to keep [\d.]+): lab (.*)", said):
+            _, said = self.run(answer[1])  # the laws have just been checked for each answer
         assert "Please" not in said
         if "median" in said:
             self.check(said)
 
     def write_list(self):
-        rows = [f"{name},{name},1,{team},,95\n" for name, team in self.teams.items() if name not in self.dropped]
+        cells = self.gradebook | self.typed
+        present = [name for name in STUDENTS if name not in self.dropped]
+        rows = [f"{name},{name},1,{self.teams[name]},{cells.get(name, '')},95\n" for name in present]
         Path("list.csv").write_text(GRADEBOOK + "".join(rows))
 
     def grade(self, source, options="", has_list=True, interrupt=None):
@@ -272,7 +280,38 @@ class Term(Office, RuleBasedStateMachine):
     def regrade_some_tests(self, keyword, only, best):
         self.regrade(f"-k {keyword} {only} {best}")
 
+    @rule(student=students, keeps=st.booleans())
+    def grade_typed_after_an_appeal(self, student, keeps):
+        """Staff import the grades, type over one of them, and grade with a fresh list."""
+        with_work = [name for name in STUDENTS if self.owner(name) in self.work and name not in self.dropped]
+        for row in csv.DictReader(Path("out/import.csv").read_text().splitlines()):
+            if row["ID"] in with_work:
+                self.gradebook[row["ID"]] = f"{float(row['viewservice (1)']):.5f}"
+        if student not in with_work:
+            return
+        self.day += 1
+        self.typed[student] = 50 + self.day  # a new number, which no grade can have
+        self.grade("class")
+        if not keeps:
+            self.gradebook[student] = self.typed.pop(student)
+            self.regrade(f"--student {student} --gradebook replace")
+
     # --- slips
+
+    @precondition(lambda self: not self.dropped)  # questions about a student who has left wait until they are back
+    @rule(number=st.integers(0, 3), by_hand=st.booleans())
+    def wrong_test_that_is_mended_later(self, number, by_hand):
+        """Meanwhile, staff give the points back, by hand or with the printed undo."""
+        regrade = f"regrade out -k {NAMES[number]}"
+        self.wrong_tests = [number]
+        _, said = self.run(regrade)
+        for command in re.findall("to undo: lab (.*)", said):
+            self.run(f"{command} --reason 'wrong test' --add 0.5" if by_hand else command)
+        self.wrong_tests = []
+        said = self.lab(regrade, None)
+        for command in re.findall("to remove it: lab (.*(?:wrong test|before the regrade).*)", said):
+            self.run(command)
+        self.command("grade --out out")
 
     @precondition(lambda self: not self.dropped)
     @rule(has_this_lab=st.booleans(), due=st.sampled_from(["", "--due 2026-03-28"]))
@@ -398,3 +437,12 @@ def test_a_term_with_the_steps_that_once_gave_wrong_grades():
         term.new_partner(None)
         term.drop_or_come_back()
         term.penalty_and_extension(10, "ann", 1)
+
+
+def test_a_term_with_numbers_from_staff():
+    term = Term()
+    with term.stack:
+        term.deadline(Code([0], 4, False), {"cem": Code([1], 4, False)}, None)
+        term.wrong_test_that_is_mended_later(0, by_hand=False)
+        term.grade_typed_after_an_appeal("cem", keeps=True)
+        term.correction("ann", 25, "x", "p")

@@ -1,0 +1,124 @@
+"""Numbers from staff never count twice, and are never replaced, without a question."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from labs.course import read_course
+from labs.grade.ledger.facts import Graded
+from labs.grade.ledger.grades import Correction
+from labs.grade.ledger.journal import Journal
+from labs.support import jsonlines
+from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, hand_in
+
+ANN = "regrade out --student ann"
+
+
+def answer(office, said, label):
+    office.follow(re.search(f"{label}: .*", said)[0])
+
+
+def grade_with_cell(office, cell, status=0, options=""):
+    Path("list.csv").write_text(f"id,viewservice\nann,{cell}\n")
+    return office.lab(f"grade class {OUT} --roster list.csv {options}", status)
+
+
+def exported():
+    return Path("out/import.csv").read_text().splitlines()[1].removeprefix("ann,")
+
+
+@pytest.mark.parametrize(
+    ("label", "points"), [("to remove it", "6"), ("only the difference", "7"), ("for something else", "9")]
+)
+def test_points_for_a_wrong_test_are_questioned_once_it_is_mended(office, label, points):
+    office.wrong_tests = [2]
+    hand_in(office, "class/ann", WEAK)
+    office.run(f"{ANN} --add 3 --reason appeal")
+    office.wrong_tests = []
+    answer(office, office.lab("regrade out", 3), label)
+    assert column() == [points]
+
+
+@pytest.mark.parametrize("way", ["no weight", "new work", "extension", "another test fails"])
+def test_the_points_may_come_in_any_way(office, way):
+    office.wrong_tests = [2]
+    hand_in(office, "class/ann", GOOD, f"{DUE} --handed-in 2026-03-03")
+    office.run(f"{ANN} --add 1 --reason appeal")
+    office.wrong_tests = [0] if way == "another test fails" else []
+    if way == "no weight":
+        office.points_today = [4, 3, 0, 1]
+        said = office.lab("regrade out --points", 3)
+    elif way == "new work":
+        said = hand_in(office, "mailed/ann", Code([1], 4, False), "--handed-in 2026-03-04", 3)
+    else:
+        said = office.lab(f"{ANN} --extension 1" if way == "extension" else ANN, 3)
+    assert "may count twice" in said
+
+
+def test_a_deduction_is_questioned_once_a_test_takes_the_points_too(office):
+    hand_in(office, "class/ann", GOOD)
+    office.run(f"{ANN} --add -2 --reason 'loses data'")
+    office.run(f"{ANN} --add 1 --reason bonus")
+    office.wrong_tests = [2]
+    assert re.findall("correction (.*) may count twice", office.lab(ANN, 3)) == ["'loses data' (-2)"]
+    office.wrong_tests, office.points_today = [], [8, 6, 4, 2]
+    office.lab("regrade out")
+
+
+def test_an_undo_that_is_typed_after_the_test_was_mended_needs_attention(office):
+    hand_in(office, "class/ann", WEAK)
+    office.wrong_tests = [2]
+    _, said = office.run(ANN)
+    office.wrong_tests = []
+    office.run(ANN)
+    assert "Is this undo out of date?" in office.follow(said, 3)
+
+
+def test_the_same_table_of_corrections_again_is_no_answer(office):
+    hand_in(office, "class/ann", WEAK)
+    Path("table.csv").write_text("student,add,reason\nann,4,appeal\n")
+    office.run("regrade out --corrections table.csv")
+    hand_in(office, "class/ann", GOOD, status=3)
+    office.lab("regrade out --corrections table.csv", 3)
+
+
+def test_a_kept_number_stays_and_is_questioned_again_when_the_grade_changes(office):
+    hand_in(office, "class/ann", WEAK)
+    assert "the gradebook has 8" in grade_with_cell(office, 8, 3, "--dry-run")
+    answer(office, grade_with_cell(office, 8, 3), "to keep 8")
+    grade_with_cell(office, "8.00")
+    said = hand_in(office, "class/ann", GOOD, status=3)
+    assert (exported(), column()) == ("8.00", ["10"])
+    answer(office, said, "to export 10")
+    assert exported() == "10"
+    grade_with_cell(office, 9, 3)
+    office.lab("regrade out --gradebook replace")
+
+
+def test_an_earlier_grade_that_staff_have_typed_back_is_questioned(office):
+    hand_in(office, "class/ann", GOOD)
+    hand_in(office, "class/ann", WEAK)
+    for cell, status, result in [(10, 0, "6"), (6, 0, "6"), (10, 3, "10")]:
+        grade_with_cell(office, cell, status)
+        assert exported() == result
+
+
+def test_a_journal_with_whole_grades_gets_both_questions(office):
+    """The first releases stored these, and no exports."""
+    grades = []
+    for code in (WEAK, GOOD):
+        hand_in(office, "class/ann", code)
+        grades.append(Journal(read_course(""), Path("out")).grades["ann"])
+    file = Path("out/journal.jsonl")
+    header = next(line for line in file.read_text().splitlines() if json.loads(line)["event"] == "opened")
+    file.write_text(f"{header}\n")
+    for grade in grades:
+        corrected = replace(grade, points=grade.points + 1, corrections=[Correction(1, "appeal")])
+        jsonlines.append(file, Graded(corrected, 1.0))
+    answer(office, office.run("grade --out out")[1], "to remove it")
+    grade_with_cell(office, 8, 3)
+    grade_with_cell(office, 7)
+    assert exported() == "10"
