@@ -108,6 +108,7 @@ class SandboxCell:
 
     def enter(self) -> None:
         """Let a new server import the submission. The keeper is not confined, so it must never call this."""
+        tempfile.tempdir = None  # Python remembers the keeper's folder, but the server has its own TMPDIR
         if self.settings.libraries is not None:
             imitation.restrict(self.settings.libraries, self.settings.readable)
         sys.path[:0] = self._module_path
