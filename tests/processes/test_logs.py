@@ -106,3 +106,13 @@ async def test_the_event_loop_never_waits_for_a_log(cluster: ProcessCluster, mon
     cluster.resume("a")
     await cluster.until(lambda: len({change for change, _ in changes}) == 4, SOON, "all kinds of changes")
     assert threading.get_ident() not in {thread for _, thread in changes}
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize(("lines", "is_too_much"), [(1, False), (1000, True)])
+async def test_more_output_than_the_grader_allows_gets_a_remark(cluster, monkeypatch, lines, is_too_much):
+    monkeypatch.setattr(logs, "MAX_OUTPUT", 500_000)
+    await cluster.start("adder", "a")
+    await cluster.call("a", Flood(lines), timeout=SOON)
+    await cluster.close()
+    assert ("fails a test in grading" in cluster.remark) == is_too_much

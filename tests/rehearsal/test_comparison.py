@@ -79,7 +79,7 @@ def test_habits_that_work_in_grading_get_no_warning(pack_with, tmp_path, machine
     (tmp_path / "mine/settings.json").touch()
     code = "import rich.pretty, uuid; open('a.log', 'w'); tempfile.mkstemp(); open(HERE.parent / 'settings.json')"
     output = pack_with(code, 0, **machine)
-    assert ": clerk, counter\n" in output
+    assert ": clerk, server\n" in output
     assert ("Not checked, because the sandbox does not work here" in output) == bool(machine)
 
 
