@@ -39,6 +39,7 @@ from labs.sandbox.plan import Sandbox
 from labs.support.runfolders import Run
 from labs.support.usage import BadUsage
 
+MAX_OTHER_TESTS: Final = 4
 TICK: Final = 0.05
 """Seconds between two checks whether a server has stopped."""
 FREE_START: Final = 1.0
@@ -46,15 +47,19 @@ FREE_START: Final = 1.0
 
 
 def chosen_tests(course: Course, package: str, suites: list[str]) -> list[GradedItem]:
-    """Return the first test of each suite, which starts its roles, and one essential test, which kills a server."""
+    """Return the first test of each suite, which starts its roles, and one essential test, which kills a server.
+
+    A small lab has no essential test, and its first test may need no clerk. So it gets its next tests instead.
+    """
     first: list[GradedItem] = []
-    essential: list[GradedItem] = []
+    others: list[GradedItem] = []
     for suite in course.suites:
         if suite.package == package and suite.name in suites:
             items = list(filterfalse(course_tests(course).is_left_out, graded_items(course, suite).values()))
             first += items[:1]
-            essential += [item for item in items[1:] if item.grade.essential]
-    return first + essential[:1]
+            others += items[1:]
+    essential = [item for item in others if item.grade.essential]
+    return first + (essential[:1] or others[:MAX_OTHER_TESTS])
 
 
 def _launcher(course: Course, setup: Setup) -> Launcher:
