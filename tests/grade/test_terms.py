@@ -124,7 +124,7 @@ class Term(Office, RuleBasedStateMachine):
             said = self.follow(answer[0], None)
         while answer := re.search(r"(?:if it is for something else|to keep [\d.]+): lab (.*)", said):
             _, said = self.run(answer[1])  # the laws have just been checked for each answer
-        assert "Please" not in said
+        assert "Please" not in said or "--dry-run" in line  # a dry run prints no answers
         if "median" in said:
             self.check(said)
 
