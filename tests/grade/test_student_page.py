@@ -6,6 +6,7 @@ import re
 import shlex
 import shutil
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -14,7 +15,7 @@ from labs import cli
 from labs.archives import unpacking
 from labs.course import inherited_course
 from labs.grade.ledger.grades import RunSetup
-from labs.grade.output import classroom, gradescope, provenance, studentpage
+from labs.grade.output import classroom, gradescope, provenance, result_files, studentpage
 from labs.grade.running import job as jobs
 from labs.grade.running import repeating
 from labs.report import saved_diagrams
@@ -94,6 +95,16 @@ def test_the_first_diagrams_are_drawn_without_the_files_of_the_run(tmp_path):
     assert "&lt;i&gt;lost&lt;/i&gt; in core.py" in page
     tests[0].diagram = saved_diagrams.packed('["another release"]')
     assert studentpage.page(grade("ann", tests=tests), "").count('<div class="story"') == jobs.MOST_DIAGRAMS - 1
+
+
+def test_a_page_is_drawn_again_only_after_a_change(tmp_path):
+    with patch.object(studentpage, "page", return_value="") as page:
+        for points in (1, 1, 2):
+            result_files.write_student(tmp_path, grade("ann", points))
+        assert page.call_count == 2
+        with patch.object(studentpage, "_code_digest", return_value=b"another release"):
+            result_files.write_student(tmp_path, grade("ann", 2))
+        assert page.call_count == 3
 
 
 def test_only_staff_get_the_report_of_a_hidden_test(tmp_path):

@@ -58,8 +58,10 @@ def write_class(out: Path, result: ClassResult, plan: export.Plan | None = None)
 
 def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None, lab: str = "") -> None:
     """Write the files about one submission. `lab` names the graded lab."""
-    page = studentpage.page(grade.for_student(), f"../{CLASS_PAGE}", lab)
-    _write(out / STUDENTS / f"{grade.folder}.html", page.encode())
+    file, shown = out / STUDENTS / f"{grade.folder}.html", grade.for_student()
+    stamp = studentpage.stamp(shown, lab)
+    if not (file.is_file() and file.read_bytes().endswith(stamp)):
+        _write(file, studentpage.page(shown, f"../{CLASS_PAGE}", lab).encode() + stamp)
     write_gradescope(out, grade, gradescope_file, lab)
 
 

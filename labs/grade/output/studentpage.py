@@ -1,6 +1,10 @@
 """The page of one student: the points, the result of each test, and what helps to understand a failure."""
 
+import hashlib
+from functools import cache
 from typing import Final
+
+import msgspec
 
 from labs.grade.ledger.grades import Grade, points
 from labs.grade.output import provenance
@@ -8,6 +12,7 @@ from labs.grade.output.look import MARKS, clock
 from labs.report import saved_diagrams
 from labs.scoring.points import by_suite, percent
 from labs.support.html import render
+from labs.support.paths import LABS
 
 FEW: Final = 4
 """If a page has more failures than this, each explanation opens with a click."""
@@ -32,6 +37,26 @@ def page(grade: Grade, class_page: str, lab: str = "") -> str:
         marks=MARKS,
         clock=clock,
     )
+
+
+def stamp(grade: Grade, lab: str) -> bytes:
+    """Return the last line of a page's file: a comment that changes whenever the page could change.
+
+    Drawing the diagrams of a large class takes many seconds, so a page with the right stamp is not made again.
+    """
+    checksum = hashlib.sha256(_code_digest() + msgspec.json.encode([grade, lab]))
+    return f"\n<!-- {checksum.hexdigest()} -->\n".encode()
+
+
+@cache
+def _code_digest() -> bytes:
+    """Return a hash of the packages that make a page, with their templates."""
+    checksum = hashlib.sha256()
+    for package in ("grade", "report", "scoring", "support"):
+        for file in sorted((LABS / package).rglob("[!.]*")):
+            if file.suffix in (".py", ".html", ".css"):
+                checksum.update(file.read_bytes())
+    return checksum.digest()
 
 
 def _sentence(grade: Grade) -> str:
