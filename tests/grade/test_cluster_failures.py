@@ -1,5 +1,6 @@
 """A Dask cluster changes during the grading. The cluster runs in this process, and its jobs run no tests."""
 
+import logging
 import shutil
 import sys
 import threading
@@ -105,6 +106,7 @@ def test_the_loss_of_the_scheduler_ends_the_grading(grading):
 
     with pytest.raises(BadUsage, match=r"scheduler at \S+ is lost.* the same command again"):
         grading.run(lose_scheduler)
+    assert not logging.getLogger("distributed.client").isEnabledFor(logging.ERROR), "it would print a traceback"
     assert len(grading.graded) == 1
 
 

@@ -46,6 +46,8 @@ def limit(seconds: float, parallelism: Parallelism, busy: float | None, done: Se
     if busy is not None and busy >= BUSY:
         return f"The processors: they were busy {busy:.0%} of the time."
     if len(done) > 1 and slots_in_use < IDLE_SLOTS:
+        if busy is None:  # we do not know when each job ran, or whether workers were lost
+            return f"The finished submissions used {slots_in_use:.0%} of the workers' time."
         slowest = max(done, key=lambda grade: grade.seconds)
         return (
             f"The slowest submission: {slowest.id} took {slowest.seconds:.0f} s of {seconds:.0f} s, and was still "

@@ -61,7 +61,8 @@ class SubmissionSource(Protocol):
 
 def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], source: SubmissionSource) -> Parallelism:
     """Run all jobs. Return how many jobs ran at the same time. Raises `BadUsage` if the cluster cannot run them."""
-    logging.getLogger("distributed").setLevel(logging.CRITICAL)  # it logs tracebacks of the errors that we report
+    for name in ("distributed", "distributed.client"):  # they log tracebacks of the errors that we report
+        logging.getLogger(name).setLevel(logging.CRITICAL)
     try:
         client = Client(address, timeout=CONNECT_SECONDS, set_as_default=False)
     except (OSError, ValueError) as error:
