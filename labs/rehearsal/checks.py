@@ -25,7 +25,7 @@ def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Pat
         modules = libraries.of_grader(course, package, harness)
         reading = thread.submit(_in_source, course, package, command, unpacked, modules)
         try:
-            rehearsal = comparison.rehearse(suites, original, unpacked, harness, modules, seconds)
+            rehearsal = comparison.rehearse(suites, original, unpacked, harness, modules, seconds, _own_go(command))
         except comparison.RehearsalFailed as error:
             print(f"Not checked: whether your servers start in grading. This machine could not try it: {error}")
             return reading.result()
@@ -40,6 +40,13 @@ def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Pat
     found = reading.result()
     places = {difference.place for difference in found} - {""}
     return found + [difference for difference in rehearsal.differences if difference.place not in places]
+
+
+def _own_go(command: SubmissionCommand | None) -> dict[str, str]:
+    """Return the variables that make the student's Go the default. The sandbox would not find it by itself."""
+    if command is None or command.build[:1] != ("go",):
+        return {}
+    return installation.find(command.go_chosen_in(is_trusted=True)).environment()
 
 
 def _in_source(

@@ -9,7 +9,7 @@ import os
 import subprocess
 import sys
 import textwrap
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -60,7 +60,7 @@ class Rehearsal:
 class _Worker:
     """A process that runs `worker.py`."""
 
-    def __init__(self, setup: Setup, module_path: str) -> None:
+    def __init__(self, setup: Setup, module_path: str, environment: Mapping[str, str]) -> None:
         os.mkdir(setup.scratch)
         self._log = Path(setup.scratch).with_suffix(".log")
         with self._log.open("wb") as log:
@@ -69,7 +69,7 @@ class _Worker:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=log,
-                env=dict(os.environ, PYTHONPATH=module_path),
+                env={**os.environ, **environment, "PYTHONPATH": module_path},
             )
 
     @cached_property
@@ -97,11 +97,17 @@ class _Worker:
 
 
 def rehearse(
-    suites: Sequence[Suite], original: Path, unpacked: Path, harness: Path, libraries: Collection[str], seconds: float
+    suites: Sequence[Suite],
+    original: Path,
+    unpacked: Path,
+    harness: Path,
+    libraries: Collection[str],
+    seconds: float,
+    environment: Mapping[str, str],
 ) -> Rehearsal:
     """Compare the `unpacked` archive with the student's `original` folder. Raises `RehearsalFailed`.
 
-    `harness` is the folder with the official `labs` and `common`.
+    `harness` is the folder with the official `labs` and `common`. Both sides get the variables in `environment`.
     """
     package, names = suites[0].package, [suite.name for suite in suites]
 
@@ -109,7 +115,10 @@ def rehearse(
         with TemporaryDirectory() as scratch:
             as_graded = Setup(package, names, str(unpacked), f"{scratch}/grader", sorted(libraries), tries_sandbox)
             at_home = Setup(package, names, str(original), f"{scratch}/home")
-            with closing(_Worker(as_graded, str(harness))) as grader, closing(_Worker(at_home, python_path())) as home:
+            with (
+                closing(_Worker(as_graded, str(harness), environment)) as grader,
+                closing(_Worker(at_home, python_path(), environment)) as home,
+            ):
                 return _compare(grader, home, seconds)
 
     try:

@@ -24,6 +24,7 @@ import json
 import os
 import posixpath
 import re
+import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from fnmatch import fnmatchcase
@@ -110,7 +111,8 @@ def missing_compiler(folder: Path, chosen_in: Path | None = None, oldest: int = 
     try:
         found = installation.find(chosen_in)
     except installation.NoGo as error:
-        return f"{needed} ({error})"
+        is_broken_default = chosen_in is None and shutil.which("go")
+        return f"{needed} as the default for all folders ({error})" if is_broken_default else f"{needed} ({error})"
     if found.minor >= max(module.minor, oldest):  # patch releases do not change the language
         return ""
     fact = f"`go` is {found.name}"
