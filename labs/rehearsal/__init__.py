@@ -1,13 +1,15 @@
 """The checks of `lab pack`: what works on a student's machine, but would not in grading?
 
-`docs/students/hand-in.md` lists the differences. Two kinds of check complement each other:
+`docs/students/hand-in.md` lists the differences. Two kinds of check complement each other. A run finds any cause, but
+only in code that runs in the first seconds. Reading the source also covers code that rarely runs, but finds only the
+usual causes.
 
+* `checks`: Runs all checks, and says what they have covered.
+* `libraries`: The modules that the grader has installed.
 * `comparison`: Plays the beginning of a few tests as the grader would, and repeats their failures as `lab test` would.
-  It finds any cause, but only in code that runs in the first seconds. `worker` is the process that plays the tests.
-* `python_source`, `python_versions`, `go_source`, `file_names`: Read the source. They also see code that rarely runs,
-  but know only the usual causes.
-
-`checks` runs them all. `libraries` lists the modules that the grader has installed.
+* `worker`, `messages`: The process that plays these tests, and its messages.
+* `python_modules`: Finds the Python code that can run in grading.
+* `python_source`, `python_versions`, `go_source`, `file_names`: Look for the usual causes in the source.
 """
 
 from typing import Final, NamedTuple
@@ -15,7 +17,7 @@ from typing import Final, NamedTuple
 SAME_PID: Final = "in grading, every server has the process id 1. For an id, use the server's name or a random number"
 
 
-class Difference(NamedTuple):
+class Discrepancy(NamedTuple):
     """Something that behaves differently in grading."""
 
     place: str

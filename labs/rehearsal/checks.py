@@ -9,12 +9,12 @@ from labs.course import Course
 from labs.course.go import installation
 from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand, code_of, commands
-from labs.rehearsal import Difference, comparison, file_names, go_source, libraries, python_source
+from labs.rehearsal import Discrepancy, comparison, file_names, go_source, libraries, python_source
 from labs.starter import official
 from labs.support import paths
 
 
-def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Path) -> list[Difference]:
+def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Path) -> list[Discrepancy]:
     """Return the differences between a student's `original` folder and its `unpacked` archive in grading."""
     package = suites[0].package
     command = commands(course, original).get(package)
@@ -51,7 +51,7 @@ def _own_go(command: SubmissionCommand | None) -> dict[str, str]:
 
 def _in_source(
     course: Course, package: str, command: SubmissionCommand | None, unpacked: Path, modules: Collection[str]
-) -> list[Difference]:
+) -> list[Discrepancy]:
     """Return the differences that the source shows. Skip the files that students may not change."""
     code = code_of(course, unpacked, package) or unpacked
     found = list(file_names.wrong_case(code))

@@ -21,7 +21,7 @@ import msgspec
 
 from labs.course.manifest import Suite
 from labs.course.tracebacks import place_in_log
-from labs.rehearsal import Difference
+from labs.rehearsal import Discrepancy
 from labs.rehearsal.messages import Played, Ready, Round, Setup
 from labs.sandbox.imitation import MARK
 from labs.support.paths import python_path
@@ -48,7 +48,7 @@ class Rehearsal:
     """The result of `rehearse`."""
 
     has_sandbox: bool
-    differences: list[Difference] = field(default_factory=list)
+    differences: list[Discrepancy] = field(default_factory=list)
     roles: set[str] = field(default_factory=set)
     """The roles that have started."""
     hanging: set[str] = field(default_factory=set)
@@ -133,7 +133,7 @@ def _compare(grader: _Worker, home: _Worker, seconds: float) -> Rehearsal:
         raise RehearsalFailed(ready.build_error)
     if ready.build_error:
         text = f"your code builds here, but not in grading: {ready.build_error}"
-        return Rehearsal(ready.has_sandbox, [Difference("", text)])
+        return Rehearsal(ready.has_sandbox, [Discrepancy("", text)])
     results = grader.play(dict.fromkeys(ready.tests, seconds))
     if results and all(played.status == "inconclusive" for played in results):
         raise RehearsalFailed(_last_line(results[0].message))
@@ -169,9 +169,9 @@ def _cause(played: Played) -> str:
     return place_in_log(played.message) or _last_line(played.message)
 
 
-def _describe(played: Played) -> Difference:
+def _describe(played: Played) -> Discrepancy:
     details = textwrap.indent(printable(played.message), "    ")
-    return Difference(place_in_log(played.message), f"{played.test} would fail in grading:\n{details}")
+    return Discrepancy(place_in_log(played.message), f"{played.test} would fail in grading:\n{details}")
 
 
 def _last_line(text: str) -> str:

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from labs.rehearsal import Difference
+from labs.rehearsal import Discrepancy
 from labs.support.files import all_files
 
 _SOURCE: Final = re.compile(r"\.(py|go|[mc]?js|ts|rs|java|kt|[ch](pp)?|cc|sh|toml)")
@@ -19,7 +19,7 @@ def quoted_paths(source: Path) -> Iterator[tuple[int, str]]:
             yield from ((number, match[2]) for match in _QUOTED_PATH.finditer(line))
 
 
-def wrong_case(folder: Path) -> Iterator[Difference]:
+def wrong_case(folder: Path) -> Iterator[Discrepancy]:
     """Find the files that are named in another letter case than they have. That works only on macOS and Windows."""
     files = all_files(folder)
     names = {part for file in files for part in file.relative_to(folder).parts}
@@ -34,4 +34,4 @@ def wrong_case(folder: Path) -> Iterator[Difference]:
             for part in parts:
                 if part not in names and part.lower() in by_lower_case:
                     text = f"write {by_lower_case[part.lower()]} instead of {part}: in grading, letter case matters."
-                    yield Difference(f"{source.relative_to(folder)}:{line}", text)
+                    yield Discrepancy(f"{source.relative_to(folder)}:{line}", text)

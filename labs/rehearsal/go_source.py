@@ -7,7 +7,7 @@ from typing import Final
 
 from labs.course.go.installation import GoInstallation
 from labs.course.go.modules import GoModule
-from labs.rehearsal import SAME_PID, Difference
+from labs.rehearsal import SAME_PID, Discrepancy
 from labs.rehearsal.python_source import missing_variable
 from labs.sandbox.imitation import NO_PROCESS
 
@@ -23,19 +23,19 @@ _REFUSED: Final = {
 _STRING_OR_COMMENT: Final = re.compile(r"""("(?:\\.|[^"\\\n])*"|'\\?.'|`[^`]*`)|//[^\n]*|/\*.*?\*/""", re.DOTALL)
 
 
-def differences(folder: Path, installed: GoInstallation) -> Iterator[Difference]:
+def differences(folder: Path, installed: GoInstallation) -> Iterator[Discrepancy]:
     """Check the Go files in `folder`. `installed` is the student's Go."""
     modules = [GoModule.parse(file.read_text(errors="replace")) for file in folder.rglob("go.mod")]
     if not modules and installed.minor >= _NEW_LOOPS:
         text = "there is no go.mod, so the grader's version of Go decides what your `for` loops mean"
-        yield Difference("", f"{text}. Add one with `go mod init labs`.")
+        yield Discrepancy("", f"{text}. Add one with `go mod init labs`.")
     language = max(module.language for module in (GoModule(), *modules))
     added = _added_after(language, installed)
     for file in sorted(folder.rglob("*.go")):
         source = _STRING_OR_COMMENT.sub(_without_comment, file.read_text(errors="replace"))
         imported = {name: minor for (path, name), minor in added.items() if f'"{path}"' in source}
         for number, line in enumerate(source.split("\n"), 1):
-            yield from (Difference(f"{file.relative_to(folder)}:{number}", text) for text in _problems(line, imported))
+            yield from (Discrepancy(f"{file.relative_to(folder)}:{number}", text) for text in _problems(line, imported))
 
 
 def _without_comment(match: re.Match[str]) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
-from labs.rehearsal import SAME_PID, Difference, python_versions
+from labs.rehearsal import SAME_PID, Discrepancy, python_versions
 from labs.rehearsal.python_modules import READS_VARIABLE, SourceModule, imported_names, used_modules
 from labs.sandbox.imitation import NO_CALL, NO_LIBRARY, NO_PROCESS, NO_READING, NO_WRITING
 from labs.sandbox.plan import SYSTEM, harmless
@@ -32,7 +32,7 @@ _MAX_STEPS: Final = 16
 """A path is followed through this many expressions. `path = path / name` would lead on forever."""
 
 
-def differences(folder: Path, package: str, libraries: Collection[str]) -> Iterator[Difference]:
+def differences(folder: Path, package: str, libraries: Collection[str]) -> Iterator[Discrepancy]:
     """Check the code in `folder` that the servers of a lab import."""
     own = {path.name.partition(".")[0] for path in folder.rglob("*")}  # at any depth, because code may extend sys.path
     available = {"", *own, *libraries, *sys.stdlib_module_names}
@@ -41,7 +41,7 @@ def differences(folder: Path, package: str, libraries: Collection[str]) -> Itera
         findings = [(node.lineno, _problem(module, node, available)) for node in code]
         for line, text in sorted([*findings, *python_versions.problems(module, own)]):
             if text:
-                yield Difference(f"{module.file.relative_to(folder)}:{line}", text)
+                yield Discrepancy(f"{module.file.relative_to(folder)}:{line}", text)
 
 
 def _problem(module: SourceModule, node: ast.AST, available: Collection[str]) -> str:
