@@ -25,7 +25,7 @@ from labs.archives.apart import SubmissionRefused, is_fault_of_machine
 from labs.course import Course, given, go
 from labs.course.submission import FILE
 from labs.starter.update import HARNESS, LIST
-from labs.support.files import LEFT_OUT, is_system_file
+from labs.support.files import LEFT_OUT
 from labs.support.text import readable, shown_part
 from labs.support.usage import BadUsage
 
@@ -152,8 +152,6 @@ def _checksum(folder: Path, with_modes: bool) -> str:
     checksum = hashlib.sha256()
     for file in sorted(path for path in folder.rglob("*") if path.is_file()):
         if LEFT_OUT.search(str(file.relative_to(folder))):  # a file manager or Python may have added it since
-            continue
-        if is_system_file(file.name) and LEFT_OUT.search(file.name):  # it was not handed in: staff have used Finder
             continue
         name = os.fsencode(file.relative_to(folder))
         status = file.stat()
