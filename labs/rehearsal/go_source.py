@@ -6,13 +6,11 @@ from pathlib import Path
 from typing import Final
 
 from labs.course.go.installation import GoInstallation
-from labs.course.go.modules import GoModule
+from labs.course.go.modules import NEW_LOOPS, GoModule
 from labs.rehearsal import SAME_PID, Discrepancy
 from labs.rehearsal.python_source import missing_variable
 from labs.sandbox.imitation import NO_PROCESS
 
-_NEW_LOOPS: Final = 22
-"""From Go 1.22 on, each turn of a loop has its own variable."""
 _REFUSED: Final = {
     r"\bexec\.Command": f"{NO_PROCESS}.",
     r"\b(os|syscall)\.Getpid\(": f"{SAME_PID}.",
@@ -26,13 +24,16 @@ _STRING_OR_COMMENT: Final = re.compile(r"""("(?:\\.|[^"\\\n])*"|'\\?.'|`[^`]*`)|
 def differences(folder: Path, installed: GoInstallation) -> Iterator[Discrepancy]:
     """Check the Go files in `folder`. `installed` is the student's Go."""
     modules = [GoModule.parse(file.read_text(errors="replace")) for file in folder.rglob("go.mod")]
-    if not modules and installed.minor >= _NEW_LOOPS:
+    if not modules and installed.minor >= NEW_LOOPS:
         text = "there is no go.mod, so the grader's version of Go decides what your `for` loops mean"
         yield Discrepancy("", f"{text}. Add one with `go mod init labs`.")
     language = max(module.language for module in (GoModule(), *modules))
     added = _added_after(language, installed)
     for file in sorted(folder.rglob("*.go")):
-        source = _STRING_OR_COMMENT.sub(_without_comment, file.read_text(errors="replace"))
+        source = file.read_text(errors="replace")
+        if file.stem.endswith("_darwin") or re.search(r"^//go:build darwin\s*$", source, re.MULTILINE):
+            yield Discrepancy(f"{file.relative_to(folder)}:1", "the grader runs Linux, so Go leaves this file out.")
+        source = _STRING_OR_COMMENT.sub(_without_comment, source)
         imported = {name: minor for (path, name), minor in added.items() if f'"{path}"' in source}
         for number, line in enumerate(source.split("\n"), 1):
             yield from (Discrepancy(f"{file.relative_to(folder)}:{number}", text) for text in _problems(line, imported))

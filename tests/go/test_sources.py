@@ -72,7 +72,12 @@ def test_a_foreign_go_mod_decides_only_the_version_of_the_language(tmp_path, own
 
 @pytest.mark.parametrize(
     ("go_mods", "language"),
-    [({}, 25), ({"go.mod": "go 1.20"}, 20), ({"go.mod": "go 1.20", "src/paxos/go.mod": "go 1.22.1"}, 22)],
+    [
+        ({}, 25),
+        ({"go.mod": "module m"}, 21),
+        ({"go.mod": "go 1.20"}, 20),
+        ({"go.mod": "go 1.20", "src/paxos/go.mod": "go 1.22.1"}, 22),
+    ],
 )
 def test_the_nearest_go_mod_or_else_the_compiler_chooses_the_language(tmp_path, go_mods, language):
     submission(tmp_path, go_mods | {"src/paxos/a.go": "package paxos"})

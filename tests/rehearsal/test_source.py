@@ -135,6 +135,11 @@ def test_a_line_of_go_that_fails_in_grading_is_named(code, words):
     assert words in text
 
 
+def test_a_file_for_macos_is_not_built_in_grading():
+    written({"mine/kv/log_darwin.go": ""})
+    assert [text.partition(":")[0] for text in in_go("//go:build darwin")] == ["kv/a.go", "kv/log_darwin.go"]
+
+
 def test_go_needs_a_go_mod_and_may_use_all_that_its_version_has():
     assert "no go.mod" in in_go("", go_mod="")[0]
     assert in_go('rand.Seed(1); os.Create(os.TempDir() + "/a")') == []

@@ -34,7 +34,7 @@ from typing import Final
 
 from labs.course.go import installation
 from labs.course.go.imports import rewrite
-from labs.course.go.modules import MODULE, OLDEST, GoModule
+from labs.course.go.modules import MODULE, NEW_LOOPS, OLDEST, GoModule
 from labs.course.go.variants import GoVariant, without_comments
 from labs.course.manifest import Lab
 from labs.support.files import matching
@@ -87,7 +87,13 @@ def language_flags(labs: Sequence[Lab], folder: Path, installed: int) -> tuple[s
     flags = []
     for package in _GoSources(labs, folder).packages:
         file = _nearest_go_mod(folder, package)
-        language = _module(folder, file).language if file else installed
+        module = _module(folder, file)
+        if file is None:
+            language = installed
+        elif module.version:
+            language = module.language
+        else:  # Go assumes 1.16. Programs mean the same in 1.21, and earlier releases have allowed its features
+            language = min(installed, NEW_LOOPS - 1)
         flags.append(f"-gcflags={Path(MODULE, package)}=-lang=go1.{language}")
     return tuple(flags)
 

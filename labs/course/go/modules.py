@@ -7,6 +7,8 @@ MODULE: Final = "labs"
 """The name of the copy's module."""
 OLDEST: Final = 19
 """The kit needs Go 1.19."""
+NEW_LOOPS: Final = 22
+"""From Go 1.22 on, each turn of a loop has its own variable."""
 
 
 class GoModule(NamedTuple):
