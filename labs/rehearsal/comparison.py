@@ -19,19 +19,23 @@ from typing import Final, TypeVar
 
 import msgspec
 
+from labs.course import inherited_course
 from labs.course.manifest import Suite
 from labs.course.tracebacks import place_in_log
 from labs.rehearsal import Discrepancy
 from labs.rehearsal.messages import Played, Ready, Round, Setup
 from labs.sandbox.imitation import MARK
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
 from labs.support.paths import python_path
 from labs.support.text import printable
+from labs.support.usage import BadUsage
 
 T = TypeVar("T")
 
 ROUNDS: Final = 4
 """A solution that fails at random is mistaken for a difference with a probability of at most 4 ** -ROUNDS."""
-SECONDS_FOR_PYTHON: Final = 1.6
+SECONDS_FOR_PYTHON: Final = 1.5
 """Each test is stopped after this time. Lab 1 has replaced a primary by then, and lab 3 has started a clerk."""
 SECONDS_FOR_PROGRAMS: Final = 12.0
 """Some languages start slowly, and a server has ten seconds for that."""
@@ -77,14 +81,16 @@ class _Worker:
         return self._receive(Ready)
 
     def play(self, round_: Round) -> list[Played]:
-        known = {test: seconds for test, seconds in round_.items() if test in self.ready.tests}
-        if not known:
+        if not round_ or self.ready.build_error:
             return []
+        self.send(round_)
+        return self._receive(list[Played])
+
+    def send(self, message: Sandbox | Round | None) -> None:
         assert self._process.stdin
         with suppress(BrokenPipeError):
-            self._process.stdin.write(msgspec.json.encode(known) + b"\n")
+            self._process.stdin.write(msgspec.json.encode(message) + b"\n")
             self._process.stdin.flush()
-        return self._receive(list[Played])
 
     def _receive(self, kind: type[T]) -> T:
         assert self._process.stdout
@@ -113,13 +119,15 @@ def rehearse(
 
     def attempt(tries_sandbox: bool) -> Rehearsal:
         with TemporaryDirectory() as scratch:
-            as_graded = Setup(package, names, str(unpacked), f"{scratch}/grader", sorted(libraries), tries_sandbox)
+            as_graded = Setup(package, names, str(unpacked), f"{scratch}/grader")
             at_home = Setup(package, names, str(original), f"{scratch}/home")
-            with (
-                closing(_Worker(as_graded, str(harness), environment)) as grader,
-                closing(_Worker(at_home, python_path(), environment)) as home,
-            ):
-                return _compare(grader, home, seconds)
+            with closing(_Worker(as_graded, str(harness), environment)) as grader:
+                sandbox = _sandbox(Path(as_graded.scratch), libraries, tries_sandbox)
+                grader.send(sandbox)
+                ready = grader.ready
+                with closing(_Worker(at_home, python_path(), environment)) as home:
+                    home.send(None)
+                    return _compare(ready, grader, home, seconds, has_sandbox=bool(sandbox.layers))
 
     try:
         return attempt(tries_sandbox=True)
@@ -127,22 +135,31 @@ def rehearse(
         return attempt(tries_sandbox=False)
 
 
-def _compare(grader: _Worker, home: _Worker, seconds: float) -> Rehearsal:
-    ready = grader.ready
+def _sandbox(scratch: Path, libraries: Collection[str], probes: bool) -> Sandbox:
+    """Return this machine's sandbox, or else one without layers. It lends all solutions that the student has."""
+    course = inherited_course()
+    sandbox = Sandbox([], Limits())
+    if probes:
+        with suppress(BadUsage):
+            sandbox = Sandbox.prepare(course, Limits(), scratch)
+    return msgspec.structs.replace(sandbox, lends=tuple(course.known), libraries=sorted(libraries))
+
+
+def _compare(ready: Ready, grader: _Worker, home: _Worker, seconds: float, has_sandbox: bool) -> Rehearsal:
     if ready.build_error and not ready.has_verdict:
         raise RehearsalFailed(ready.build_error)
     if ready.build_error:
         text = f"your code builds here, but not in grading: {ready.build_error}"
-        return Rehearsal(ready.has_sandbox, [Discrepancy("", text)])
+        return Rehearsal(has_sandbox, [Discrepancy("", text)])
     results = grader.play(dict.fromkeys(ready.tests, seconds))
     if results and all(played.status == "inconclusive" for played in results):
         raise RehearsalFailed(_last_line(results[0].message))
     failures = [played for played in results if played.status == "failed"]
     confirmed = only_as_graded(failures, grader.play, home.play)
-    by_cause = {_cause(played): played for played in reversed(confirmed)}
+    by_place = {place_in_log(played.message): played for played in reversed(confirmed)}
     return Rehearsal(
-        ready.has_sandbox,
-        differences=[_describe(played) for played in by_cause.values()],
+        has_sandbox,
+        differences=[_describe(played) for played in by_place.values()],
         roles={role for played in results for role in played.roles},
         hanging={role for played in results for role in played.starting},
         failing=[played.test for played in failures if played not in confirmed],
@@ -163,10 +180,6 @@ def only_as_graded(
             suspects = {each.test: suspects[each.test] for each in as_graded(suspects) if each.status == "failed"}
         suspects = {each.test: suspects[each.test] for each in at_home(suspects) if not each.message}
     return [played for played in failures if played.test in suspects]
-
-
-def _cause(played: Played) -> str:
-    return place_in_log(played.message) or _last_line(played.message)
 
 
 def _describe(played: Played) -> Discrepancy:

@@ -6,23 +6,19 @@ import msgspec
 
 
 class Setup(msgspec.Struct):
-    """The code that a worker runs, and how."""
+    """The code that a worker runs."""
 
     package: str
     suites: list[str]
     submission: str
     scratch: str
     """An empty folder for the worker's files."""
-    libraries: list[str] | None = None
-    """The grader's libraries. With None, servers run as in `lab test`."""
-    tries_sandbox: bool = True
 
 
 class Ready(msgspec.Struct):
-    """A worker's answer to `Setup`."""
+    """A worker's first answer, after it has built the code."""
 
     tests: list[str]
-    has_sandbox: bool
     build_error: str = ""
     has_verdict: bool = True
     """Whether `build_error` is the fault of the code, and not of the machine."""

@@ -4,14 +4,16 @@ It is a process of its own because it enters the sandbox's namespaces, and may h
 
     python -m labs.rehearsal.worker SETUP
 
-It speaks lines of JSON (`messages.py`). SETUP is a `Setup`, which it answers with `Ready`. Then it answers each
-`Round` with a list of `Played`, until its input ends.
+SETUP is a `Setup` as JSON (`messages.py`). The first line of input is the `Sandbox`, or null to run as `lab test` does.
+It comes later than SETUP, so that the tests load while the sandbox is probed. The worker answers with `Ready`. Then it
+answers each `Round` with a list of `Played`, until its input ends.
 """
 
 import asyncio
+import gc
 import os
 import sys
-from contextlib import closing, suppress
+from contextlib import closing
 from itertools import filterfalse
 from pathlib import Path
 from tempfile import mkdtemp
@@ -34,10 +36,8 @@ from labs.runner.options import TestOptions
 from labs.runner.programs import Program, Programs
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.imitated_launcher import ImitatedLauncher
-from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
 from labs.support.runfolders import Run
-from labs.support.usage import BadUsage
 
 MAX_OTHER_TESTS: Final = 4
 TICK: Final = 0.05
@@ -62,24 +62,19 @@ def chosen_tests(course: Course, package: str, suites: list[str]) -> list[Graded
     return first + (essential[:1] or others[:MAX_OTHER_TESTS])
 
 
-def _launcher(course: Course, setup: Setup) -> Launcher:
-    run = Run.begin(setup.scratch).id
-    if setup.libraries is None:
+def _launcher(course: Course, run: str, sandbox: Sandbox | None) -> Launcher:
+    if sandbox is None:
         return Launcher(course, run)
-    lends = tuple(course.known)
-    if setup.tries_sandbox:
-        with suppress(BadUsage):  # this machine has no sandbox
-            sandbox = Sandbox.prepare(course, Limits(), Path(setup.scratch), lends)
-            sandbox.enter()
-            return ConfinedLauncher(course, run, msgspec.structs.replace(sandbox, libraries=setup.libraries))
-    return ImitatedLauncher(course, run, Sandbox([], Limits(), lends, libraries=setup.libraries))
+    if not sandbox.layers:
+        return ImitatedLauncher(course, run, sandbox)
+    sandbox.enter()
+    return ConfinedLauncher(course, run, sandbox)
 
 
 class _TestPlayer:
     """Plays tests side by side, each in a cluster of its own."""
 
     def __init__(self, course: Course, setup: Setup, launcher: Launcher, program: Program) -> None:
-        self.tests = {item.key: item for item in chosen_tests(course, setup.package, setup.suites)}
         self._setup = setup
         self._launcher = launcher
         self._language = program.language
@@ -87,19 +82,19 @@ class _TestPlayer:
         folders = module_path(course, Path(setup.submission), setup.package)
         self._keeper = launcher.keepers.get(setup.package, folders, program.command)
 
-    async def play_all(self, round_: Round) -> list[Played]:
-        return await asyncio.gather(*(self._play(test, seconds) for test, seconds in round_.items()))
+    async def play_all(self, tests: list[GradedItem], round_: Round) -> list[Played]:
+        return await asyncio.gather(*(self._play(test, round_[test.key]) for test in tests if test.key in round_))
 
-    async def _play(self, test: str, seconds: float) -> Played:
+    async def _play(self, test: GradedItem, seconds: float) -> Played:
         folder = Path(mkdtemp(dir=self._setup.scratch))
         cluster = self._launcher.cluster(self._setup.package, self._keeper, 1, folder)
         cluster.rules = self._rules
         cluster.language = self._language
-        played = Played(test)
+        played = Played(test.key)
         try:
             async with cluster:
                 await cluster.prepare()
-                await _play_for(seconds, self.tests[test], cluster, played)
+                await _play_for(seconds, test, cluster, played)
         except Exception as error:
             played.status = "failed" if status_of(error) == "failed" else "inconclusive"
             played.message = self._launcher.original_paths(str(error)).replace(f"{folder}/", "")
@@ -129,16 +124,19 @@ def main() -> None:
     os.dup2(2, 1)  # a test may print
     setup = msgspec.json.decode(sys.argv[1], type=Setup)
     course = inherited_course()
-    with closing(_launcher(course, setup)) as launcher:
-        load_course(course)
-        builds = None if setup.libraries is None else Path(setup.scratch, "builds")
+    load_course(course)
+    tests = chosen_tests(course, setup.package, setup.suites)
+    gc.freeze()  # otherwise Python spends a tenth of a second collecting garbage when it exits
+    sandbox = msgspec.json.decode(sys.stdin.readline(), type=Sandbox | None)
+    with closing(_launcher(course, Run.begin(setup.scratch).id, sandbox)) as launcher:
+        builds = None if sandbox is None else Path(setup.scratch, "builds")
         options = TestOptions(course=course, submission=Path(setup.submission), builds=builds)
         program = Programs(launcher, options).get(setup.package, "process")
         player = _TestPlayer(course, setup, launcher, program)
-        ready = Ready(list(player.tests), isinstance(launcher, ConfinedLauncher), program.error, program.has_verdict)
+        ready = Ready([test.key for test in tests], program.error, program.has_verdict)
         answers.write(msgspec.json.encode(ready) + b"\n")
         for line in sys.stdin:
-            played = interruption.run(player.play_all(msgspec.json.decode(line, type=Round)))
+            played = interruption.run(player.play_all(tests, msgspec.json.decode(line, type=Round)))
             answers.write(msgspec.json.encode(played) + b"\n")
 
 
