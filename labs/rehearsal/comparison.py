@@ -177,7 +177,8 @@ def only_as_graded(
     }
     for number in range(ROUNDS):
         if number > 0:
-            suspects = {each.test: suspects[each.test] for each in as_graded(suspects) if each.status == "failed"}
+            longer = {test: seconds + SECONDS_FOR_PYTHON for test, seconds in suspects.items()}  # a failure ends it
+            suspects = {each.test: suspects[each.test] for each in as_graded(longer) if each.status == "failed"}
         suspects = {each.test: suspects[each.test] for each in at_home(suspects) if not each.message}
     return [played for played in failures if played.test in suspects]
 

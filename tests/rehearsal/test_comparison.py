@@ -4,6 +4,9 @@ import shutil
 
 import pytest
 
+from labs.archives.pack import pack
+from labs.course import inherited_course
+from labs.rehearsal import comparison
 from labs.rehearsal.comparison import only_as_graded
 from labs.rehearsal.messages import Played
 from tests.commands import ROOT, lab
@@ -44,7 +47,7 @@ def test_a_failure_counts_if_it_always_comes_in_grading_and_never_at_home(as_gra
 def pack_with(tmp_path):
     """Return a function that adds code to the tutorial's solution, packs it, and returns the output."""
 
-    def pack(code, status, **environment):
+    def packed(code, status, **environment):
         package = shutil.copytree(ROOT / "examples/counter/solution/counter", tmp_path / "mine/counter")
         with (package / "roles.py").open("a") as roles:
             roles.write(f"import os, pathlib, tempfile\nHERE = pathlib.Path(__file__).parent\n{code}\n")
@@ -52,7 +55,7 @@ def pack_with(tmp_path):
         assert (tmp_path / "counter.zip").is_file()
         return done.stdout
 
-    return pack
+    return packed
 
 
 @pytest.mark.parametrize(
@@ -95,5 +98,8 @@ def test_a_mistake_that_lab_test_shows_is_no_warning(pack_with):
         ("lab3", "clerk, masterclerk, shardkv, shardmaster"),
     ],
 )
-def test_each_role_of_the_reference_starts_and_gets_no_warning(name, roles, tmp_path):
-    assert f": {roles}\n" in lab("pack", name, "--submission", ROOT, folder=tmp_path, status=0).stdout
+@pytest.mark.slow
+def test_each_role_of_the_reference_starts_and_gets_no_warning(name, roles, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(comparison, "SECONDS_FOR_PYTHON", 6)  # other tests keep this machine busy
+    assert pack(inherited_course(), name, ROOT, tmp_path / "a.zip") == 0
+    assert f": {roles}\n" in capsys.readouterr().out
