@@ -25,7 +25,9 @@ def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Pat
         modules = libraries.of_grader(course, package, harness)
         reading = thread.submit(_in_source, course, package, command, unpacked, modules)
         try:
-            rehearsal = comparison.rehearse(suites, original, unpacked, harness, modules, seconds, _own_go(command))
+            rehearsal = comparison.rehearse(
+                course, suites, original, unpacked, harness, modules, seconds, _own_go(command)
+            )
         except comparison.RehearsalFailed as error:
             print(f"Not checked: whether your servers start in grading. This machine could not try it: {error}")
             return reading.result()

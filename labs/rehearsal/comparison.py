@@ -19,7 +19,7 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from labs.course import inherited_course
+from labs.course import Course
 from labs.course.manifest import Suite
 from labs.course.tracebacks import place_in_log
 from labs.rehearsal import Discrepancy
@@ -103,6 +103,7 @@ class _Worker:
 
 
 def rehearse(
+    course: Course,
     suites: Sequence[Suite],
     original: Path,
     unpacked: Path,
@@ -122,7 +123,7 @@ def rehearse(
             as_graded = Setup(package, names, str(unpacked), f"{scratch}/grader")
             at_home = Setup(package, names, str(original), f"{scratch}/home")
             with closing(_Worker(as_graded, str(harness), environment)) as grader:
-                sandbox = _sandbox(Path(as_graded.scratch), libraries, tries_sandbox)
+                sandbox = _sandbox(course, Path(as_graded.scratch), libraries, tries_sandbox)
                 grader.send(sandbox)
                 ready = grader.ready
                 with closing(_Worker(at_home, python_path(), environment)) as home:
@@ -135,9 +136,8 @@ def rehearse(
         return attempt(tries_sandbox=False)
 
 
-def _sandbox(scratch: Path, libraries: Collection[str], probes: bool) -> Sandbox:
+def _sandbox(course: Course, scratch: Path, libraries: Collection[str], probes: bool) -> Sandbox:
     """Return this machine's sandbox, or else one without layers. It lends all solutions that the student has."""
-    course = inherited_course()
     sandbox = Sandbox([], Limits())
     if probes:
         with suppress(BadUsage):
