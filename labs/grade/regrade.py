@@ -116,15 +116,19 @@ def _apply(journal: Journal, facts: list[Fact], request: RegradeOptions, efforts
     """Add facts, unless this is a dry run, and show what they change. Return the exit status."""
     if request.dry_run:
         after = journal.ledger.after(*facts)
-        grades = prepare(journal, after, request.out / ROSTER).grades
-        has_doubts = show_decisions(terminal(), None, journal.ledger, after, grades)
-        print("This is a dry run, so no grade changes.")
-        needs_attention = has_doubts or any(grade.needs_attention for grade in grades.values())
-        return INCONCLUSIVE if needs_attention else PASSED
+        return _preview(journal.ledger, after, prepare(journal, after, request.out / ROSTER).grades)
     for fact in facts:
         journal.add(fact)
     journal.add_places()
     return publish(terminal(), request.commands, journal, efforts)
+
+
+def _preview(before: rules.Ledger, after: rules.Ledger, grades: dict[str, Grade]) -> int:
+    """End a dry run that would lead to these grades. Return the exit status."""
+    has_doubts = show_decisions(terminal(), None, before, after, grades)
+    print("This is a dry run, so no grade changes.")
+    needs_attention = has_doubts or any(grade.needs_attention for grade in grades.values())
+    return INCONCLUSIVE if needs_attention else PASSED
 
 
 def _unchanged(journal: Journal, request: RegradeOptions) -> int:
@@ -199,8 +203,11 @@ def _decide_typed_grades(journal: Journal, request: RegradeOptions) -> int:
             print(visible(f"{name}: the export {verb} {cell.listed if keeps else cell.computed:g}"))
         else:
             print(visible(f"{name}: the class list has no number that the export could replace"))
-    if not request.dry_run:
-        journal.add_cells(typed.histories | decided)
+    cells = typed.histories | decided
+    if request.dry_run:
+        grades = prepare(journal, journal.ledger, request.out / ROSTER, cells=cells).grades
+        return _preview(journal.ledger, journal.ledger, grades)
+    journal.add_cells(cells)
     return _apply(journal, [], request)
 
 

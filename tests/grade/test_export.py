@@ -144,6 +144,21 @@ def test_an_export_is_recognised_after_the_column_has_got_another_maximum(read, 
     assert (lines(plan)[-1], plan.needs_attention) == ("11,100", False)
 
 
+@pytest.mark.parametrize("outcome", ["missing", "refused"])
+@pytest.mark.parametrize(("points", "new"), [(0, "0"), (2, "5")])
+def test_without_work_an_exported_correction_is_replaced_but_a_real_grade_is_questioned(read, outcome, points, new):
+    def plan_after(histories):
+        return export.plan(read(canvas("10")), result(grade("11", points, outcome)), histories=histories)
+
+    corrected = plan_after(export.plan(read(canvas()), result(grade("11", 4, outcome))).typed.histories)
+    assert (corrected.changes[0].new, corrected.needs_attention) == (new, False)
+    graded = plan_after(export.plan(read(canvas()), result(grade("11", 4))).typed.histories)
+    assert (graded.changes, list(graded.typed.questions)) == ([], ["11"])
+    for keeps in (True, False):
+        decided = plan_after({"11": graded.typed.histories["11"].after_decision(graded.typed.comparisons["11"], keeps)})
+        assert (not decided.changes, decided.needs_attention) == (keeps, False)
+
+
 def test_a_grade_that_somebody_has_rounded_stays_rounded(read):
     plan = export.plan(read(canvas("13")), result(grade("11", 5)), histories=exported(12.5))
     assert (plan.changes, plan.needs_attention) == ([], False)

@@ -68,13 +68,50 @@ def test_a_deduction_is_questioned_once_a_test_takes_the_points_too(office):
     office.lab("regrade out")
 
 
-def test_an_undo_that_is_typed_after_the_test_was_mended_needs_attention(office):
+@pytest.mark.parametrize(("still_wrong", "label"), [([], "to remove it"), ([1], "only the difference")])
+def test_an_outdated_undo_is_questioned_until_it_is_removed_or_reduced(office, still_wrong, label):
     hand_in(office, "class/ann", WEAK)
-    office.wrong_tests = [2]
-    _, said = office.run(ANN)
-    office.wrong_tests = []
+    office.wrong_tests = [1, 2]
+    _, undo = office.run(ANN)
+    office.wrong_tests = still_wrong
     office.run(ANN)
-    assert "Is this undo out of date?" in office.follow(said, 3)
+    office.follow(undo, 3)
+    office.follow(undo, 3)
+    answer(office, office.lab("grade --out out", 3), label)
+    assert column() == ["6"]
+
+
+def test_a_fresh_undo_raises_no_question_but_is_only_for_its_hand_in(office):
+    hand_in(office, "class/ann", GOOD, f"{DUE} --handed-in 2026-03-03")
+    for wrong_tests in ([2], [1, 2]):
+        office.wrong_tests = wrong_tests
+        office.follow(office.run(ANN)[1])
+    office.points_today = [8, 6, 4, 2]
+    office.lab("regrade out --points")
+    assert "gives back more" in hand_in(office, "mailed/ann", WEAK, "--handed-in 2026-03-04", 3)
+
+
+def test_exported_points_of_a_student_without_work_can_be_undone(office):
+    def grade_with(cell):
+        Path("list.csv").write_text(f"id,viewservice\nann,{cell}\nbo,\n")
+        hand_in(office, "class/bo", GOOD, "--roster list.csv")
+
+    grade_with("")
+    _, undo = office.run(f"{ANN} --add 5 --reason oral")
+    grade_with(5)
+    office.follow(undo)
+    assert exported() == "0"
+    grade_with(0)
+    grade_with(5)  # this one was typed
+    assert exported() == "5"
+
+
+@pytest.mark.parametrize("decision", ["keep", "replace"])
+def test_a_dry_run_of_an_answer_settles_the_question_but_is_not_saved(office, decision):
+    hand_in(office, "class/ann", WEAK)
+    grade_with_cell(office, 8, 3)
+    assert "Please decide" not in office.lab(f"regrade out --gradebook {decision} --dry-run")
+    assert office.run("grade --out out")[0] == 3
 
 
 def test_the_same_table_of_corrections_again_is_no_answer(office):

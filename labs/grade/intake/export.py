@@ -224,9 +224,10 @@ def _changes(
             old = "a formula"
         listed = number_in(old, target)
         new = ExportedGrade(grade.points, grade.max_points).scaled(target.maximum)
-        why = _why_kept(grade, old, listed, new, table.may_have_work(row, target.name), has_strays)
+        is_outdated = typed.read(grade.id, listed, new)
+        why = _why_kept(grade, old, listed, new, is_outdated, table.may_have_work(row, target.name), has_strays)
         if why is None and not typed.offer(grade, listed, new):
-            why = Kept.TYPED
+            why = Kept.NO_WORK if is_outdated and not grade.has_work else Kept.TYPED
         if why:
             student = _named(grade)
             kept[why].append(student if is_blank(old) else f"{student} keeps {old}")
@@ -236,21 +237,21 @@ def _changes(
 
 
 def _why_kept(
-    grade: Grade, cell: str, listed: float | None, new: float, may_have_work: bool, has_strays: bool
+    grade: Grade, cell: str, listed: float | None, new: float, is_outdated: bool, may_have_work: bool, has_strays: bool
 ) -> Kept | None:
-    """Return why a cell with the number `listed` must not get the points `new`, wherever that number is from.
+    """Return why a cell with the number `listed` must not get the points `new`.
 
-    `may_have_work` means that the class list does not rule out a hand-in by this student. `has_strays` means that some
-    work belongs to no row of the list.
+    `is_outdated` means that `listed` is an earlier export of this folder. `may_have_work` means that the class list
+    does not rule out a hand-in by this student. `has_strays` means that some work belongs to no row of the list.
 
     A student for whom we found no work gets 0, or the points of a correction by staff. In both cases we may have
     overlooked the work, so both are held back for the same reasons.
     """
     old = grade_in(cell)
     is_missing = grade.outcome == "missing"
-    no_work = is_missing or grade.outcome == "refused"
+    has_grade_to_keep = bool(old) and not is_outdated
     # Either the cell has these points already, or it has a grade that a 0 will not replace.
-    is_settled = listed == new or (bool(old) and not grade.points)
+    is_settled = listed == new or (has_grade_to_keep and not grade.points)
     if old.lower() in ("ex", "excused", "exempt"):
         return Kept.EXCUSED
     if why := _unreliable(grade):
@@ -261,9 +262,9 @@ def _why_kept(
         return Kept.AWAITED
     if is_missing and (AWAITS_GRADE.fullmatch(cell) or (may_have_work and not is_settled)):
         return Kept.NOT_DOWNLOADED
-    if no_work and old and not grade.points:
+    if has_grade_to_keep and not grade.has_work and not grade.points:
         return Kept.NO_WORK
-    if grade.outcome == "refused" and listed not in (None, 0, new):
+    if has_grade_to_keep and grade.outcome == "refused" and listed not in (None, 0, new):
         return Kept.ONLY_CORRECTED
     if is_missing and has_strays:
         return Kept.MAYBE_THEIRS

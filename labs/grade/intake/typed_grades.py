@@ -22,16 +22,23 @@ class TypedGrades:
         """For each student whose cell has a number."""
         self.questions: dict[str, Question] = {}
 
+    def read(self, student: str, listed: float | None, computed: float) -> bool:
+        """Note the number `listed` in a student's cell. Return whether it is an export that differs from `computed`."""
+        if listed is None or student not in self.histories:
+            return False
+        cell = Comparison(self._column.name, listed, computed)
+        history = self.histories[student] = self.histories[student].after_reading(cell, self._format)
+        return listed != computed and history.origin(listed, self._format) is not None
+
     def offer(self, grade: Grade, listed: float | None, computed: float) -> bool:
-        """Offer the number `computed` for a cell that has `listed`. Return whether the cell takes it."""
+        """Offer the number `computed` for a cell that has `listed`, after `read`. Return whether the cell takes it."""
         history = self.histories.get(grade.id, CellHistory())
         is_taken = True
         if listed is not None:
             cell = self.comparisons[grade.id] = Comparison(self._column.name, listed, computed)
-            history = history.after_reading(cell, self._format)
             is_taken = listed == computed or self._may_replace(grade, cell, history)
         if is_taken:
-            history = history.after_export(ExportedGrade(grade.points, grade.max_points, computed))
+            history = history.after_export(ExportedGrade(grade.points, grade.max_points, computed, grade.has_work))
         self.histories[grade.id] = history
         return is_taken
 
@@ -45,6 +52,9 @@ class TypedGrades:
         origin = history.origin(cell.listed, self._format)
         if origin is None:
             self._ask(grade, cell, "which seems to have been entered there")
+            return False
+        if cell.listed and not grade.has_work and any(export.has_work for export in history.exports):
+            self._ask(grade, cell, "and the work that was graded earlier is now missing or unusable")
             return False
         # Either the gradebook or staff may have rounded 12.5 to 13. So the 13 stays until the grade changes.
         return self._format.is_exact(cell.listed, origin) or origin.scaled(self._column.maximum) != cell.computed

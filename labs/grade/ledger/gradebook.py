@@ -23,6 +23,8 @@ class ExportedGrade(msgspec.Struct, frozen=True):
     max_points: Points
     number: float | None = None
     """The number in the exported cell, or None if it was not recorded."""
+    has_work: bool = True
+    """False if the student had no work to grade."""
 
     def scaled(self, maximum: float | None) -> float:
         """Return the number for a column with this maximum. Without a maximum, points are not scaled."""

@@ -240,6 +240,11 @@ class Grade(msgspec.Struct, kw_only=True):
         return self.is_awaited or self.outcome == "not built"
 
     @property
+    def has_work(self) -> bool:
+        """Whether there is work that can be graded. Without it, all points are from corrections."""
+        return self.outcome not in ("missing", "refused")
+
+    @property
     def number(self) -> int:
         """The number of the hand-in that counts, or 0."""
         return next((each.number for each in self.hand_ins if each.counts), 0)

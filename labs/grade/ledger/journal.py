@@ -281,7 +281,7 @@ def _unrecorded_exports(events: list[Event]) -> dict[str, CellHistory]:
     cells: dict[str, CellHistory] = {}
     for grade in _published_grades(events):
         if grade.outcome not in UNJUDGED:
-            export = ExportedGrade(grade.points, grade.max_points)
+            export = ExportedGrade(grade.points, grade.max_points, has_work=grade.has_work)
             cells[grade.id] = cells.get(grade.id, CellHistory()).after_export(export)
     return cells
 

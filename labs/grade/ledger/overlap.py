@@ -38,6 +38,13 @@ def overlap(correction: Points, then: Grade, now: Grade) -> Overlap | None:
     return None
 
 
+def justified_part(given_back: Points, best_share: float, now: Grade) -> Points:
+    """Return how many points of an undo are still lost. The tests once gave the same work `best_share`."""
+    lost = max(0, rounded(best_share * now.max_points - points(now.tests)))
+    is_too_much = rounded(given_back - lost) > max(_ROUNDING * now.max_points, 0.01)  # points have two decimals
+    return lost if is_too_much else given_back
+
+
 def _share(grade: Grade) -> float:
     """Return the share of the maximum that a grade has without the corrections by hand."""
     return points(grade.tests, [grade.penalty] if grade.penalty else []) / (grade.max_points or 1)

@@ -13,10 +13,11 @@ from msgspec.structs import replace
 from labs.grade.ledger import deadlines, decisions, hand_ins, rules
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.facts import Adjustment, Deadline, Extension, reason_key
-from labs.grade.ledger.grades import UNJUDGED, Answer, Grade, Question, points
-from labs.grade.ledger.overlap import overlap
+from labs.grade.ledger.grades import UNJUDGED, Answer, Correction, Grade, Question, points
+from labs.grade.ledger.overlap import justified_part, overlap
 from labs.grade.ledger.rules import Ledger
 from labs.grade.ledger.student import Student
+from labs.grade.ledger.undo import GIVEN_BACK
 from labs.scoring.results import Points, rounded
 
 
@@ -30,7 +31,7 @@ def grades_with_questions(ledger: Ledger) -> dict[str, Grade]:
     for name, grade in present.items():
         student = ledger.students[name]
         grade.questions = [*about_hand_ins(ledger, student), *_about_reasons(student, grade)]
-        grade.questions += _about_overlap(student, grade)
+        grade.questions += _about_corrections(student, grade)
         grade.questions += _about_team(student, teams, grade.max_points)
     for name, question in _about_identical_work(ledger, present):
         grades[name].questions.append(question)
@@ -214,24 +215,49 @@ def _about_reasons(student: Student, grade: Grade) -> Iterator[Question]:
             yield _ask(text, answer("to keep it", adjustment), answer("to remove it", replace(adjustment, points=0)))
 
 
-def _about_overlap(student: Student, grade: Grade) -> Iterator[Question]:
-    """Ask about each correction whose points may since have come in another way, as from a mended test."""
+def _about_corrections(student: Student, grade: Grade) -> Iterator[Question]:
     for correction in grade.corrections:
-        then = student.corrected_grades.get(correction.reason)
-        change = overlap(correction.points, then, grade) if then else None
-        if change is None:
-            continue
-        adjustment = student.adjustments[correction.reason]
-        choices = {"to remove it": replace(adjustment, points=0), "if it is for something else": adjustment}
-        if abs(change.points) < abs(correction.points):
-            rest = replace(adjustment, points=rounded(correction.points - change.points), out_of=grade.max_points)
-            choices = {"to keep only the difference": rest, **choices}
-        answers = [
-            _answer(label, student, decisions.correction_options(choice, grade.max_points))
-            for label, choice in choices.items()
-        ]
-        text = f"the correction {correction.reason!r} ({correction.points:+g}) may count twice"
-        yield _ask(f"{text}. Since it was made, {change.cause}", *answers)
+        if question := _about_undo(student, grade, correction) or _about_overlap(student, grade, correction):
+            yield question
+
+
+def _about_undo(student: Student, grade: Grade, correction: Correction) -> Question | None:
+    """Ask if the undo of a regrade gives back more than is lost. Typing it again is no answer."""
+    if reason_key(correction.reason) != GIVEN_BACK:
+        return None
+    lost = justified_part(correction.points, student.best_shares.get(grade.digest, 0.0), grade)
+    if lost == correction.points:
+        return None
+    adjustment = student.adjustments[correction.reason]
+    choices = {"to remove it": replace(adjustment, points=0)}
+    if lost:
+        choices = {"to keep only the difference": replace(adjustment, points=lost, out_of=grade.max_points), **choices}
+    why = f"It gives back more than regrades have taken from this hand-in ({lost:g}). A bonus needs another reason"
+    return _counts_twice(student, grade, correction, why, choices)
+
+
+def _about_overlap(student: Student, grade: Grade, correction: Correction) -> Question | None:
+    """Ask if the points of a correction may since have come in another way, as from a mended test."""
+    then = student.corrected_grades.get(correction.reason)
+    change = overlap(correction.points, then, grade) if then else None
+    if change is None:
+        return None
+    adjustment = student.adjustments[correction.reason]
+    choices = {"to remove it": replace(adjustment, points=0), "if it is for something else": adjustment}
+    if abs(change.points) < abs(correction.points):
+        rest = replace(adjustment, points=rounded(correction.points - change.points), out_of=grade.max_points)
+        choices = {"to keep only the difference": rest, **choices}
+    return _counts_twice(student, grade, correction, f"Since it was made, {change.cause}", choices)
+
+
+def _counts_twice(
+    student: Student, grade: Grade, correction: Correction, why: str, choices: Mapping[str, Adjustment]
+) -> Question:
+    answers = [
+        _answer(label, student, decisions.correction_options(choice, grade.max_points))
+        for label, choice in choices.items()
+    ]
+    return _ask(f"the correction {correction.reason!r} ({correction.points:+g}) may count twice. {why}", *answers)
 
 
 def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: Points) -> Iterator[Question]:

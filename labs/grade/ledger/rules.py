@@ -173,6 +173,7 @@ class Ledger:
     def _add_results(self, fact: Tested) -> None:
         for name in fact.students:
             student = self.students[name]
+            student.remember_share(grade(self, name))
             student.results = _continued(student.results, fact.results)
             student.released = None
             student.check_old_choice()
@@ -260,6 +261,8 @@ class Ledger:
             self._take(work, fact.time, fact.is_chosen)
         for team in _teams(self.students.values()):
             if len(team) > 1:
+                for member in team:
+                    member.remember_share(grade(self, member.work.id))
                 _share_results(team)
                 _share_times(team, fact.time)
 
@@ -278,7 +281,7 @@ class Ledger:
                 new = replace(new, tests=on_scale(new.tests, catalogue, policy, fill=False))
                 student.results = _regraded(old, new, fact.best, old_grade)
             if name in fact.results or fact.header:
-                student.best_share = max(student.best_share, points(old_grade.tests) / (old_grade.max_points or 1))
+                student.remember_share(old_grade)
                 student.before = old_grade.points
                 student.released = None
 
@@ -335,6 +338,7 @@ class Ledger:
         student.adjustments = adjustments
         student.before = old.before
         student.released = old
+        student.remember_share(replace(old, digest=digest))
         student.check_old_choice()
 
 

@@ -1,7 +1,6 @@
-"""Signs that staff have used the due date or the class list of another lab, or an outdated undo.
+"""Signs that staff have used the due date or the class list of another lab. This module has no clock and no IO.
 
-These signs are about a command or the whole class. `questions` has those about one student.
-This module has no clock and no IO.
+These signs are about the whole class. `questions` has those about one student.
 """
 
 from collections.abc import Iterator
@@ -11,10 +10,7 @@ from labs.grade.ledger import deadlines
 from labs.grade.ledger.changes import GradeChange
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.facts import by_team
-from labs.grade.ledger.grades import points
 from labs.grade.ledger.rules import Ledger
-from labs.grade.ledger.undo import GIVEN_BACK
-from labs.scoring.results import rounded
 
 FEW: Final = 2
 """Up to this many hand-ins can all be late, or all be early, by chance."""
@@ -36,8 +32,6 @@ def signs(before: Ledger, after: Ledger, changed: list[GradeChange]) -> Iterator
     awaited = [change.new.id for change in changed if change.new.is_awaited]
     if awaited and not before.last_collected:
         yield Sign(f"An earlier release has exported a grade for {', '.join(awaited)}, whose work may still come.")
-    if names := [change.new.id for change in changed if _gives_back_too_much(change, after)]:
-        yield Sign(f"{', '.join(names)} got back more points than the regrades have taken. Is this undo out of date?")
     deadline = after.deadline
     if not deadline.due:
         return
@@ -48,15 +42,6 @@ def signs(before: Ledger, after: Ledger, changed: list[GradeChange]) -> Iterator
     if due_has_changed or not is_confirmed:
         answer = "" if is_confirmed else option("due", deadline.due_with_zone)
         yield from (Sign(text, answer) for text in _about_due_date(after))
-
-
-def _gives_back_too_much(change: GradeChange, ledger: Ledger) -> bool:
-    """Whether staff have typed the undo of a regrade, although the tests give these points again by now."""
-    old, new = change.old, change.new
-    given_back = [each for each in new.corrections if each.reason == GIVEN_BACK and each not in old.corrections]
-    if not given_back or old.max_points != new.max_points:
-        return False
-    return points(new.tests, given_back) > rounded(ledger.students[new.id].best_share * new.max_points)
 
 
 def _about_due_date(ledger: Ledger) -> Iterator[str]:

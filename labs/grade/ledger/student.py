@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from labs.grade.ledger import hand_ins
 from labs.grade.ledger.facts import Adjustment, Clues, Extension, ListedExtension, Results, Work
-from labs.grade.ledger.grades import Grade, TestGrade
+from labs.grade.ledger.grades import Grade, TestGrade, points
 from labs.scoring.results import Points
 
 
@@ -19,8 +19,8 @@ class Student:
     """The corrections by hand, by reason. One of 0 points records that staff want none."""
     corrected_grades: Mapping[str, Grade] = field(default_factory=dict)
     """The grade that staff saw when they made or confirmed each correction, by reason."""
-    best_share: float = 0.0
-    """The highest share of the maximum that the tests gave before any regrade."""
+    best_shares: Mapping[str, float] = field(default_factory=dict)
+    """The highest share of the maximum that earlier results have given, by the digest of the work."""
     before: Points | None = None
     """The points before the last regrade or correction."""
     released: Grade | None = None
@@ -89,6 +89,12 @@ class Student:
         if work.dated:
             self.times = {number: work.dated, **self.times}
             self.used_times |= {work.dated}
+
+    def remember_share(self, old: Grade | None) -> None:
+        """Update `best_shares` with a grade whose results may be replaced."""
+        if old and old.max_points:
+            best = max(self.best_shares.get(old.digest, 0.0), points(old.tests) / old.max_points)
+            self.best_shares = {**self.best_shares, old.digest: best}
 
     def take(self, work: Work, time: float, is_chosen: bool = False) -> None:
         """Let this work count."""

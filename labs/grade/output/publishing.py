@@ -1,6 +1,6 @@
 """Write and print the grades. The terminal and all files show the same `ClassResult`."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -11,6 +11,7 @@ from labs.grade.intake import roster
 from labs.grade.intake.export import Plan, plan
 from labs.grade.ledger import deadlines, rules, scale
 from labs.grade.ledger.commands import Commands
+from labs.grade.ledger.gradebook import CellHistory
 from labs.grade.ledger.grades import VERSION, ClassResult, Effort, Grade
 from labs.grade.ledger.journal import Journal, now
 from labs.grade.ledger.questions import grades_with_questions
@@ -31,12 +32,21 @@ class Publication(NamedTuple):
         return {grade.id: grade for grade in self.result.submissions}
 
 
-def prepare(journal: Journal, ledger: rules.Ledger, class_list: Path, column: str | None = None) -> Publication:
-    """Compute the grades of `ledger`, and compare them with the class list, if this file exists. Nothing is written."""
+def prepare(
+    journal: Journal,
+    ledger: rules.Ledger,
+    class_list: Path,
+    column: str | None = None,
+    cells: Mapping[str, CellHistory] | None = None,
+) -> Publication:
+    """Compute the grades of `ledger`, and compare them with the class list, if this file exists. Nothing is written.
+
+    A dry run passes the `column` and the `cells` that it has not added to the journal.
+    """
     result = _class_result(journal, ledger)
     if not class_list.is_file():
         return Publication(result, None)
-    export = plan(roster.read(class_list), result, column or journal.column, journal.cells)
+    export = plan(roster.read(class_list), result, column or journal.column, cells or journal.cells)
     for grade in result.submissions:
         if question := export.typed.questions.get(grade.id):
             grade.questions.append(question)
