@@ -43,8 +43,13 @@ PRELOADED: Final = (
     "common.workload",
 )
 """Modules that most servers import. They are loaded before the fork. None of them comes from a submission."""
-LEFT_OUT: Final = shutil.ignore_patterns(".git", ".venv", "__pycache__", "runs")
-"""Files that are not copied with the code."""
+
+
+def _left_out(folder: str, _names: list[str]) -> list[str]:
+    """Return the names that are not copied with the code. `runs` has our results, unless it has modules."""
+    names = [".git", ".venv", "__pycache__"]
+    runs = Path(folder, "runs")
+    return names if not runs.is_symlink() and any(runs.glob("*.py")) else [*names, "runs"]
 
 
 class SandboxCell:
@@ -60,11 +65,11 @@ class SandboxCell:
             self.home.chmod(0o750)
         self._copies = {folder: str(self.home / f"code-{number}") for number, folder in enumerate(folders)}
         for folder, copy in self._copies.items():
-            shutil.copytree(folder, copy, symlinks=True, ignore=LEFT_OUT)  # only servers may follow the links
+            shutil.copytree(folder, copy, symlinks=True, ignore=_left_out)  # only servers may follow the links
         borrowed = self.home / "borrowed"  # for the code that the submission gets from us
         borrowed.mkdir()
         for solution in map(Path, settings.solutions):
-            shutil.copytree(solution, borrowed / solution.name, ignore=LEFT_OUT)
+            shutil.copytree(solution, borrowed / solution.name, ignore=_left_out)
         for messages in settings.messages:  # import them now, so that a submission's own copy does not count
             load_module(Path(shutil.copy(messages, borrowed)), importable=True)
         self._module_path = [*self._copies.values(), str(borrowed)]

@@ -186,13 +186,24 @@ def _run_child(
         os._exit(1)
     try:
         keeper.detach()
-        os.closerange(3, MOST_DESCRIPTORS)  # keep only stdin, stdout and stderr
+        _close_descriptors()
         body()
     except BaseException:
         traceback.print_exc()
     finally:
         sys.stderr.flush()
         os._exit(1)
+
+
+def _close_descriptors() -> None:
+    """Keep only stdin, stdout and stderr.
+
+    In some builds of Python, such as conda's, `os.closerange` makes one call for each number, and takes a second.
+    """
+    try:
+        kernel.syscall(kernel.SYS_close_range, 3, MOST_DESCRIPTORS, 0)
+    except OSError:  # Linux before 5.9
+        os.closerange(3, MOST_DESCRIPTORS)
 
 
 def _restrict_files(settings: SandboxSettings, files_and_user: FilesAndUser) -> None:

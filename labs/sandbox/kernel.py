@@ -15,6 +15,7 @@ from labs.sandbox import system_calls
 
 # The numbers of system calls.
 SYS_pidfd_open: Final = 434
+SYS_close_range: Final = 436
 SYS_pidfd_getfd: Final = 438
 SYS_mount_setattr: Final = 442
 

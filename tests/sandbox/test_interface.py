@@ -1,5 +1,8 @@
 """The sandbox is apart from the rest of the harness."""
 
+import subprocess
+import sys
+
 from tests.commands import lab
 
 NOTE_IMPORTS = """
@@ -22,3 +25,12 @@ def test_no_process_of_a_students_lab_test_imports_the_sandbox(tmp_path):
     imported = (tmp_path / "sitecustomize.py.txt").read_text().split()
     assert {"labs.cli", "labs.runner.in_processes", "labs.processes.forkserver"} <= set(imported)
     assert not [name for name in imported if name.startswith("labs.sandbox")]
+
+
+def test_a_new_server_closes_its_files_without_pythons_closerange():
+    """With conda's Python, that function takes a second for each server."""
+    program = (
+        "import os; from labs.sandbox import confine; os.dup2(1, 900); del os.closerange\n"
+        "confine._close_descriptors(); print(os.path.exists('/proc/self/fd/900'))"
+    )
+    assert subprocess.check_output([sys.executable, "-c", program]) == b"False\n"
