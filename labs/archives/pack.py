@@ -27,6 +27,8 @@ from labs.support.text import readable
 from labs.support.usage import FAILED, PASSED, BadUsage
 
 GUIDE: Final = "docs/students/hand-in.md"
+_MAKES_PATH: Final = re.compile(r"""__file__|__import__|import_module|\bpath\.|Path\(|joinpath|/ *["']""")
+"""Matches a line in which a word in quotes may name a file. In other lines, "backup" is just a word."""
 
 
 class _Contents(NamedTuple):
@@ -54,14 +56,16 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
     with TemporaryDirectory() as scratch:
         unpacked = Path(scratch, "unpacked")
         contents = _make_archive(course, package, submission, out, unpacked)
-        fingerprint = unpacking.fingerprint(unpacked)
+        print(f"Wrote {out} ({out.stat().st_size:,} bytes, files {unpacking.fingerprint(unpacked)})")
         warnings += contents.warnings
         if contents.can_run:
             warnings += map(str, checks.check(course, suites, submission, unpacked))
     for warning in warnings:
         print(f"Warning: {warning}")
-    print(f"Wrote {out} ({out.stat().st_size:,} bytes, files {fingerprint}). Only lab test shows your points.")
-    print(f"Check the warnings before you hand it in. {GUIDE} explains them." if warnings else "Hand in this file.")
+    if warnings:
+        print(f"Check the warnings before you hand in {out}. {GUIDE} explains them.")
+    else:
+        print(f"Only lab test shows your points. Hand in this file: {out}")
     return FAILED if warnings else PASSED
 
 
@@ -165,9 +169,9 @@ def _names_used_by(file: Path) -> Iterator[str]:
     """Yield the modules that a file imports, and the files and folders that it names in quotes."""
     for node in ast.walk(parse(file)):
         yield from (name.partition(".")[0] for name in imported_names(node))
-    looks_for_files = re.search(rb"__file__|__import__|import_module", file.read_bytes())
-    for _, path in quoted_paths(file):
-        if not path.endswith(".log") and (looks_for_files or "." in path):  # elsewhere, "backup" is just a word
+    lines = file.read_text(errors="replace").split("\n")
+    for number, path in quoted_paths(file):
+        if not path.endswith(".log") and ("." in path or _MAKES_PATH.search(lines[number - 1])):
             yield from path.split("/")
 
 

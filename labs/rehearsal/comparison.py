@@ -41,6 +41,8 @@ SECONDS_FOR_PROGRAMS: Final = 12.0
 """Some languages start slowly, and a server has ten seconds for that."""
 MARGIN: Final = 0.5
 """A failed test is repeated for this many seconds longer than it had run."""
+_BETTER: Final = {"failed": ("passed", "stopped"), "hung": ("passed",)}
+"""For each status in grading, the statuses at home that show a difference."""
 
 
 class RehearsalFailed(Exception):
@@ -154,7 +156,7 @@ def _compare(ready: Ready, grader: _Worker, home: _Worker, seconds: float, has_s
     results = grader.play(dict.fromkeys(ready.tests, seconds))
     if results and all(played.status == "inconclusive" for played in results):
         raise RehearsalFailed(_last_line(results[0].message))
-    failures = [played for played in results if played.status == "failed"]
+    failures = [played for played in results if played.status in ("failed", "hung")]
     confirmed = only_as_graded(failures, grader.play, home.play)
     by_place = {place_in_log(played.message): played for played in reversed(confirmed)}
     return Rehearsal(
@@ -162,7 +164,7 @@ def _compare(ready: Ready, grader: _Worker, home: _Worker, seconds: float, has_s
         differences=[_describe(played) for played in by_place.values()],
         roles={role for played in results for role in played.roles},
         hanging={role for played in results for role in played.starting},
-        failing=[played.test for played in failures if played not in confirmed],
+        failing=[played.test for played in failures if played.status == "failed" and played not in confirmed],
     )
 
 
@@ -172,15 +174,19 @@ def only_as_graded(
     """Return those of the failures in grading that do not happen at home."""
     if explained := [played for played in failures if MARK in _last_line(played.message)]:
         return explained
-    suspects = {
-        played.test: played.seconds + MARGIN for played in failures if "NotImplementedError" not in played.message
-    }
+    suspects = [played for played in failures if "NotImplementedError" not in played.message]
     for number in range(ROUNDS):
-        if number > 0:
-            longer = {test: seconds + SECONDS_FOR_PYTHON for test, seconds in suspects.items()}  # a failure ends it
-            suspects = {each.test: suspects[each.test] for each in as_graded(longer) if each.status == "failed"}
-        suspects = {each.test: suspects[each.test] for each in at_home(suspects) if not each.message}
-    return [played for played in failures if played.test in suspects]
+        if number > 0:  # the grader's side gets more time, so that a slow run is not taken for a hang
+            again = _statuses(as_graded, suspects, MARGIN + SECONDS_FOR_PYTHON)
+            suspects = [played for played in suspects if again.get(played.test) == played.status]
+        home = _statuses(at_home, suspects, MARGIN)
+        suspects = [played for played in suspects if home.get(played.test) in _BETTER[played.status]]
+    return suspects
+
+
+def _statuses(play: Callable[[Round], list[Played]], earlier: list[Played], margin: float) -> dict[str, str]:
+    """Play tests again, for `margin` seconds longer. Return the status of each."""
+    return {played.test: played.status for played in play({each.test: each.seconds + margin for each in earlier})}
 
 
 def _describe(played: Played) -> Discrepancy:

@@ -14,10 +14,10 @@ from labs.sandbox.imitation import NO_PROCESS
 _REFUSED: Final = {
     r"\bexec\.Command": f"{NO_PROCESS}.",
     r"\b(os|syscall)\.Getpid\(": f"{SAME_PID}.",
-    r"\b(os|ioutil)\.(Create|OpenFile|WriteFile|Mkdir|MkdirAll)\((?!.*(TempDir|DevNull|O_RDONLY))": (
-        "in grading, a server can write only in os.TempDir(). Use log.Printf instead."
-    ),
 }
+_WRITES: Final = re.compile(
+    r'\b(os|ioutil)\.((Create|Mkdir)(Temp|All)?|OpenFile|WriteFile|TempFile)\((?!""|.*(DevNull|O_RDONLY))'
+)
 _STRING_OR_COMMENT: Final = re.compile(r"""("(?:\\.|[^"\\\n])*"|'\\?.'|`[^`]*`)|//[^\n]*|/\*.*?\*/""", re.DOTALL)
 
 
@@ -36,7 +36,10 @@ def differences(folder: Path, installed: GoInstallation) -> Iterator[Discrepancy
         source = _STRING_OR_COMMENT.sub(_without_comment, source)
         imported = {name: minor for (path, name), minor in added.items() if f'"{path}"' in source}
         for number, line in enumerate(source.split("\n"), 1):
-            yield from (Discrepancy(f"{file.relative_to(folder)}:{number}", text) for text in _problems(line, imported))
+            place = f"{file.relative_to(folder)}:{number}"
+            yield from (Discrepancy(place, text) for text in _problems(line, imported))
+            if _WRITES.search(line) and "os.TempDir()" not in source:
+                yield Discrepancy(place, "in grading, a server can write only in os.TempDir(). Use log.Printf instead.")
 
 
 def _without_comment(match: re.Match[str]) -> str:

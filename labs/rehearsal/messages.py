@@ -32,7 +32,8 @@ class Played(msgspec.Struct):
     """The result of one test of a `Round`."""
 
     test: str
-    status: Literal["passed", "failed", "inconclusive", "stopped"] = "stopped"
+    status: Literal["passed", "failed", "inconclusive", "stopped", "hung"] = "stopped"
+    """A test has hung if it was stopped while a clerk had long been waiting."""
     message: str = ""
     seconds: float = 0.0
     roles: set[str] = set()

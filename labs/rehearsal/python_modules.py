@@ -5,6 +5,7 @@ import warnings
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import cached_property
 from pathlib import Path
 from typing import Final
 
@@ -31,7 +32,8 @@ def imported_names(node: ast.AST) -> list[str]:
 class SourceModule:
     """One parsed file."""
 
-    def __init__(self, file: Path) -> None:
+    def __init__(self, file: Path, constants: dict[str, list[ast.expr]] | None = None) -> None:
+        """The modules of a solution share `constants`: the values that they assign to names in capitals."""
         self.file = file
         self.tree = parse(file)
         self._imports: dict[str, str] = {}
@@ -45,8 +47,15 @@ class SourceModule:
             elif isinstance(node, ast.Assign | ast.AnnAssign) and node.value:
                 for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
                     self._values[self.full_name(target)].append(node.value)
-        self.nodes = list(self._reachable(self.tree))
+        self._constants = {} if constants is None else constants
+        for name, values in self._values.items():
+            if name.isupper():
+                self._constants.setdefault(name, []).extend(values)
+
+    @cached_property
+    def nodes(self) -> list[ast.AST]:
         """The code that may run in grading, without that which is prepared for a missing module or file."""
+        return list(self._reachable(self.tree))
 
     def full_name(self, node: ast.AST) -> str:
         """Return "os.getpid" for `getpid` after `from os import getpid`. Return "" if the node is no dotted name."""
@@ -57,9 +66,9 @@ class SourceModule:
         return ""
 
     def value_of(self, node: ast.expr) -> ast.expr:
-        """If `node` is a variable that this module assigns once, return the assigned expression. Otherwise `node`."""
+        """If `node` is a variable that is assigned once, return the assigned expression. Otherwise `node`."""
         name = self.full_name(node)
-        values = self._values.get(name, [])
+        values = self._values.get(name) or self._constants.get(name.rpartition(".")[2], [])
         return values[0] if name and len(values) == 1 else node
 
     def _reachable(self, node: ast.AST) -> Iterator[ast.AST]:
@@ -80,7 +89,7 @@ class SourceModule:
     def _is_off(self, condition: ast.expr) -> bool:
         """Whether a condition is false in grading, such as `DEBUG` after `DEBUG = False`."""
         name = self.full_name(condition)
-        if name.isupper():
+        if name.rpartition(".")[2].isupper():
             condition = self.value_of(condition)
         match condition:
             case ast.Constant(value):
@@ -95,7 +104,9 @@ class SourceModule:
 
 
 def _expects_errors(node: ast.Try | ast.With) -> bool:
-    """Whether a statement handles a missing module or file. An `except Exception` around much code does not."""
+    """Whether a statement handles a missing module or file. A handler around the server's real work does not."""
+    if any(isinstance(each, ast.Await) for each in ast.walk(node)):
+        return False
     if isinstance(node, ast.With):
         clauses = [item.context_expr for item in node.items]  # as in `with suppress(OSError)`
     else:
@@ -107,10 +118,11 @@ def _expects_errors(node: ast.Try | ast.With) -> bool:
 def used_modules(folder: Path, package: str) -> list[SourceModule]:
     """Return a lab's `roles.py` and all modules that it imports. So a student's own tests and scripts are left out."""
     modules = []
+    constants: dict[str, list[ast.expr]] = {}
     files = [folder / package / "__init__.py", folder / package / "roles.py"]
     for file in files:  # the list grows
         with suppress(OSError, SyntaxError, ValueError, RecursionError):  # `pack` reports such a file
-            module = SourceModule(file)
+            module = SourceModule(file, constants)
             modules.append(module)
             for node in ast.walk(module.tree):
                 for name in imported_names(node):

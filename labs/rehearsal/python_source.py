@@ -9,15 +9,16 @@ from typing import Final
 
 from labs.rehearsal import SAME_PID, Discrepancy, python_versions
 from labs.rehearsal.python_modules import READS_VARIABLE, SourceModule, imported_names, used_modules
-from labs.sandbox.imitation import NO_CALL, NO_LIBRARY, NO_PROCESS, NO_READING, NO_WRITING
+from labs.sandbox.imitation import NO_CALL, NO_PROCESS, NO_READING, NO_WRITING, REFUSED_CALLS
 from labs.sandbox.plan import SYSTEM, harmless
 
 _REFUSED: Final = {
     NO_PROCESS: (
-        *("subprocess.", "multiprocessing.Pool", "multiprocessing.Process", "os.fork", "os.popen"),
+        *("subprocess.", "os.fork", "os.popen"),
         *("asyncio.create_subprocess_", "concurrent.futures.ProcessPoolExecutor"),
     ),
-    NO_CALL: ("fcntl.flock", "fcntl.lockf", "os.chmod", "os.link", "os.symlink", "os.utime"),
+    NO_CALL: (*REFUSED_CALLS, "shutil.rmtree", "tempfile.TemporaryDirectory"),
+    "in grading, a server has no processes and no locks between them. Use asyncio": ("multiprocessing.",),
     SAME_PID: ("os.getpid",),
     "in grading, the user of a server has no name": ("getpass.getuser", "os.getlogin", "pwd.getpwuid"),
     "in grading, a server has no network except its Host": (
@@ -48,7 +49,7 @@ def _problem(module: SourceModule, node: ast.AST, available: Collection[str]) ->
     for name in imported_names(node):
         top = name.partition(".")[0]
         if top not in available:
-            return f"remove the import of {top}: {NO_LIBRARY}."
+            return f"the grader has no module {top}. It has Python's library, requirements.txt and your archive."
     match node:
         case ast.Subscript(mapping, key, ast.Load()) if module.full_name(mapping) == "os.environ":
             return missing_variable(_beginning(module, key))

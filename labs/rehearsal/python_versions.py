@@ -1,6 +1,7 @@
 """Find code that works with this Python, but not with each version that a grader may have."""
 
 import ast
+import builtins
 import sys
 import tokenize
 from collections.abc import Collection, Iterator
@@ -83,7 +84,7 @@ def forward_references(module: SourceModule) -> Iterator[tuple[int, str]]:
     """Find annotations that use a name before it exists. Only Python 3.14 and newer evaluate them later (PEP 649)."""
     if any("__future__.annotations" in imported_names(statement) for statement in module.tree.body):
         return
-    undefined = {statement.name for statement in module.tree.body if isinstance(statement, ast.ClassDef)}
+    undefined = {name for statement in module.tree.body for name in _defined_by(statement)} - vars(builtins).keys()
     for statement in module.tree.body:
         if isinstance(statement, ast.If) and module.full_name(statement.test) == "typing.TYPE_CHECKING":
             undefined |= {node.asname or node.name for node in ast.walk(statement) if isinstance(node, ast.alias)}
@@ -92,8 +93,16 @@ def forward_references(module: SourceModule) -> Iterator[tuple[int, str]]:
                 if isinstance(node, ast.Name) and node.id in undefined:
                     text = f"{node.id} is not defined yet. That needs Python 3.14, {_TOO_OLD}"
                     yield node.lineno, f"{text}. Put the annotation in quotes."
-        if isinstance(statement, ast.ClassDef):
-            undefined.discard(statement.name)
+        undefined -= _defined_by(statement)
+
+
+def _defined_by(statement: ast.stmt) -> set[str]:
+    match statement:
+        case ast.ClassDef(name) | ast.Assign([ast.Name(name)]) | ast.AnnAssign(ast.Name(name)):
+            return {name}
+        case ast.Import(aliases) | ast.ImportFrom(_, aliases):
+            return {alias.asname or alias.name for alias in aliases}
+    return set()
 
 
 def _annotations(statement: ast.stmt) -> Iterator[ast.expr]:

@@ -42,6 +42,8 @@ from labs.support.runfolders import Run
 MAX_OTHER_TESTS: Final = 4
 TICK: Final = 0.05
 """Seconds between two checks whether a server has stopped."""
+HUNG_AFTER: Final = 1.0
+"""Seconds that a clerk must have waited for a test to count as hung."""
 FREE_START: Final = 1.0
 """The first seconds of a server's start do not count. So a test gets as far on a slow machine as on a quick one."""
 
@@ -116,6 +118,9 @@ async def _play_for(seconds: float, item: GradedItem, cluster: ProcessCluster, p
         test.result()
         judge(cluster)
         played.status = "passed"
+    elif any(each.return_ is None and cluster.now() - each.call > HUNG_AFTER for each in cluster.history):
+        played.status = "hung"
+        played.message = "a clerk gets no answer. Does your code catch an error, and try again forever?"
 
 
 def main() -> None:

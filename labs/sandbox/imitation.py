@@ -13,20 +13,19 @@ from importlib.machinery import PathFinder
 from typing import Any, Final
 
 MARK: Final = "in grading,"
-"""Each error of this module contains these words."""
-NO_LIBRARY: Final = f"{MARK} there are only Python's library, the course's requirements.txt and your archive"
+"""Each `OSError` of this module contains these words."""
 NO_WRITING: Final = f"{MARK} a server can write only in its current folder"
 NO_READING: Final = f"{MARK} a server has none of your files outside of the archive"
 NO_PROCESS: Final = f"{MARK} a server cannot start processes"
-NO_CALL: Final = f"{MARK} a server cannot lock or link files, or change their modes and times"
+NO_CALL: Final = f"{MARK} a server cannot delete folders, lock or link files, or change their modes and times"
 
 _WRITE_FLAGS: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 _SYSTEM: Final = ("/dev", "/proc", "/System")
 # These are names of audit events: https://docs.python.org/3/library/audit_events.html
-_WRITES: Final = ("os.mkdir", "os.remove", "os.rename", "os.rmdir", "sqlite3.connect")
-_READS: Final = ("open", "os.chdir", "os.scandir")
+_WRITES: Final = ("os.mkdir", "os.remove", "os.rename", "sqlite3.connect")
+_READS: Final = ("open", "os.chdir", "os.listdir", "os.scandir")
 _STARTS: Final = ("os.fork", "os.posix_spawn", "subprocess.Popen")
-_UNKNOWN_CALLS: Final = ("fcntl.flock", "fcntl.lockf", "os.chmod", "os.link", "os.symlink", "os.utime")
+REFUSED_CALLS: Final = ("fcntl.flock", "fcntl.lockf", "os.chmod", "os.link", "os.rmdir", "os.symlink", "os.utime")
 
 
 def restrict(libraries: Collection[str], readable: Iterable[str]) -> None:
@@ -34,22 +33,25 @@ def restrict(libraries: Collection[str], readable: Iterable[str]) -> None:
 
     Modules in folders that are added to `sys.path` later can be imported, too.
     """
-    sys.meta_path.insert(0, _ImportFilter(libraries))
+    sys.meta_path[:] = [_FilteredFinder(finder, libraries) for finder in sys.meta_path]
     sys.addaudithook(_AuditHook(readable))
 
 
-class _ImportFilter:
-    """A finder for `sys.meta_path` that hides the modules which the grader lacks."""
+class _FilteredFinder:
+    """Wraps a finder of `sys.meta_path`, and hides the modules that the grader lacks."""
 
-    def __init__(self, libraries: Collection[str]) -> None:
+    def __init__(self, finder: Any, libraries: Collection[str]) -> None:
+        self._finder = finder
         self._allowed = {*libraries, *sys.stdlib_module_names}
         self._hidden_folders = set(sys.path) - {sysconfig.get_path("stdlib")}
 
-    def find_spec(self, name: str, _path: object = None, _target: object = None) -> None:
+    def find_spec(self, name: str, path: object = None, target: object = None) -> Any:
         if "." in name or name in self._allowed:
-            return
-        if PathFinder.find_spec(name, [folder for folder in sys.path if folder not in self._hidden_folders]) is None:
-            raise ModuleNotFoundError(f"No module named {name!r}: {NO_LIBRARY}", name=name)
+            return self._finder.find_spec(name, path, target)
+        return PathFinder.find_spec(name, [folder for folder in sys.path if folder not in self._hidden_folders])
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._finder, name)
 
 
 class _AuditHook:
@@ -62,7 +64,7 @@ class _AuditHook:
     def __call__(self, event: str, arguments: tuple[Any, ...]) -> None:
         if event in _STARTS:
             raise PermissionError(errno.EPERM, NO_PROCESS)
-        if event in _UNKNOWN_CALLS:
+        if event in REFUSED_CALLS:
             raise OSError(errno.ENOSYS, NO_CALL)
         if event not in (*_WRITES, *_READS) or not isinstance(arguments[0], str | bytes | os.PathLike):
             return
@@ -70,8 +72,12 @@ class _AuditHook:
         if event in _WRITES or (event == "open" and arguments[2] & _WRITE_FLAGS):
             if not _prefix(path).startswith(self._writable):
                 raise PermissionError(errno.EACCES, NO_WRITING, path)
-        elif not _prefix(path).startswith(self._readable):
+        elif not self._is_visible(_prefix(path)) and os.path.exists(path):
             raise FileNotFoundError(errno.ENOENT, NO_READING, path)
+
+    def _is_visible(self, prefix: str) -> bool:
+        """Whether a path is readable, or is a folder above a readable one."""
+        return prefix.startswith(self._readable) or any(each.startswith(prefix) for each in self._readable)
 
 
 def _prefix(path: str) -> str:

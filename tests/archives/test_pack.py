@@ -57,7 +57,7 @@ def test_imported_helpers_are_packed_and_other_files_are_named(capsys):
 
 def test_files_that_the_code_names_are_packed_and_the_printed_digest_is_the_graders(capsys):
     (LAB1 / "settings.py").write_text("Path(__file__).parents[1] / 'times.json'; import_module('plugin'); 'a.log'")
-    (LAB1 / "words.py").write_text("role = 'backup'")
+    (LAB1 / "words.py").write_text("print(__file__)\nrole = 'backup'")
     for name in ("times.json", "plugin.py", "a.log", "backup"):
         (MINE / name).touch()
     assert lab("pack lab1 --submission mine") == 0

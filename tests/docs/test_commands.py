@@ -25,7 +25,8 @@ PAGES = {"checkout": (*GUIDES, "lab?_*/*.md"), "python": (*GUIDES, "mine/*/*.md"
 CODE = re.compile(r"(?ms)^ *```(\w*)[^\n]*\n(.*?)^ *```$|`([^`]+)`")
 COMMAND = re.compile(r"(\w+=\S+ )*(\./lab|\.venv/bin/(?!python$)|(lab|cd|git|go|mypy|node|pip|pytest|python3?)\s)")
 SAVED_FILE = re.compile(r"(?s)Save this[^`]* as `(\S+)`.*?```python\n(.*?)```")
-SKIPPED = re.compile(r"lab check( --full)?$|lab manual$|pip install |pip wheel ")
+SKIPPED = re.compile(r"lab check( --full)?$|lab manual$|pip install |pip wheel |^go (test|env -w|1\.\d+)$")
+"""Commands that take too long, and words of Go that a page only mentions."""
 
 FAILURE = "example/pbservice/test_old_primary_serves_no_gets/1"
 BLANKS = {

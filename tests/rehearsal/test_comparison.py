@@ -43,6 +43,11 @@ def test_a_failure_counts_if_it_always_comes_in_grading_and_never_at_home(as_gra
     assert bool(only_as_graded([Played("a", "failed", "wrong")], playing(*as_graded), playing(*at_home))) == counts
 
 
+@pytest.mark.parametrize(("at_home", "counts"), [("passed", True), ("stopped", False), ("hung", False)])
+def test_a_hang_counts_only_if_the_test_passes_at_home(at_home, counts):
+    assert bool(only_as_graded([Played("a", "hung")], playing("hung"), playing(at_home))) == counts
+
+
 @pytest.fixture
 def pack_with(tmp_path):
     """Return a function that adds code to the tutorial's solution, packs it, and returns the output."""
@@ -81,13 +86,16 @@ def test_habits_that_work_in_grading_get_no_warning(pack_with, tmp_path, machine
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine/settings.json").touch()
     code = "import rich.pretty, uuid; open('a.log', 'w'); tempfile.mkstemp(); open(HERE.parent / 'settings.json')"
+    (tmp_path / "mine/runs").mkdir()
+    (tmp_path / "mine/runs/helper.py").touch()
+    code += "\nimport importlib.util, runs.helper; assert not importlib.util.find_spec('icecream')"
     output = pack_with(code, 0, **machine)
     assert ": clerk, server\n" in output
     assert ("Not checked, because the sandbox does not work here" in output) == bool(machine)
 
 
 def test_a_mistake_that_lab_test_shows_is_no_warning(pack_with):
-    assert "Checked only up to a failure" in pack_with("undefined_name", 0)
+    assert "Checked only up to a failure" in pack_with("import server  # it is counter.server", 0)
 
 
 @pytest.mark.parametrize(

@@ -28,17 +28,18 @@ def written(files):
 
 
 def in_python(code):
-    files = {"kv/roles.py": "from .parts import server", "kv/parts/server.py": code, "kv/plot.py": "import matplotlib"}
+    roles = "from .parts import server\nHERE = Path(__file__).parent\nDUMP = HERE / 'a'"
+    files = {"kv/roles.py": roles, "kv/parts/server.py": code, "kv/plot.py": "import matplotlib"}
     return [str(each) for each in python_source.differences(written(files), "kv", {"msgspec"})]
 
 
 @pytest.mark.parametrize(
     ("code", "words"),
     [
-        ("def rare():\n from icecream import ic", "remove the import of icecream"),
-        ("\nfrom labs.testing import token", "remove the import of labs"),
-        ("try:\n import snoop; run()\nexcept Exception: pass", "remove the import of snoop"),
-        ("DEBUG = True\nif DEBUG: import snoop", "remove the import of snoop"),
+        ("def rare():\n from icecream import ic", "has no module icecream"),
+        ("\nfrom labs.testing import token", "has no module labs"),
+        ("try:\n import snoop; run()\nexcept Exception: pass", "has no module snoop"),
+        ("DEBUG = True\nif DEBUG: import snoop", "has no module snoop"),
         ("\nopen(f'/tmp/{name}.log', mode='a')", "writes to /tmp/"),
         ("LOGS = Path(__file__).resolve().parent / 'logs'\n(LOGS / 'a').write_text('')", "writes beside your code"),
         ("\nlogging.basicConfig(filename=os.path.join(os.path.dirname(__file__), 'a'))", "writes beside your code"),
@@ -48,7 +49,11 @@ def in_python(code):
         ("from os import getpid\nid = getpid()", "process id 1"),
         ("\ngetpass.getuser()", "has no name"),
         ("\nsocket.gethostbyname(name)", "no network"),
-        ("\nfcntl.flock(file, 2)", "cannot lock"),
+        ("\nfcntl.flock(file, 2)", "lock or link"),
+        ("\ntempfile.TemporaryDirectory()", "cannot delete folders"),
+        ("from multiprocessing import Lock\nLock()", "Use asyncio"),
+        ("from kv.roles import DUMP\nopen(DUMP, 'a')", "writes beside your code"),
+        ("try:\n open('/tmp/a', 'a'); await call()\nexcept (CallFailed, OSError): pass", "writes to /tmp/a"),
         ("\nos.environ.get('MY_TIMEOUT', 1)", "MY_TIMEOUT is set here"),
         ("\nos.environ['MY_TIMEOUT']", "MY_TIMEOUT is set here"),
         ("\nfrom typing import override", "needs Python 3.12"),
@@ -85,9 +90,11 @@ def test_code_that_works_in_grading_gets_no_warning(code):
     assert in_python(code) == []
 
 
-@pytest.mark.parametrize(("first", "lines"), [("", [3]), ("from __future__ import annotations", [])])
+@pytest.mark.parametrize(("first", "lines"), [("", [3, 5]), ("from __future__ import annotations", [])])
 def test_only_the_newest_pythons_allow_an_annotation_before_its_class(first, lines):
-    written({"a.py": f"{first}\nclass A:\n def f(self) -> A: ...\n def g(self, a: 'A'): ...\ndef h(a: A): ..."})
+    written(
+        {"a.py": f"{first}\nclass A:\n def f(self) -> A: ...\n def g(self, a: 'A'): ...\ndef h(a: A, b: B): ...\nB=int"}
+    )
     assert [line for line, _ in python_versions.forward_references(SourceModule(Path("a.py")))] == lines
 
 
@@ -123,6 +130,7 @@ def in_go(code, go_mod="go 1.19"):
     ("code", "words"),
     [
         ('os.Create("debug.log")', "can write only"),
+        ('os.CreateTemp("/tmp", "a")', "can write only"),
         ("id := os.Getpid()", "process id 1"),
         ('exec.Command("uuidgen")', "cannot start processes"),
         ('os.Getenv("MY_TIMEOUT")', "MY_TIMEOUT is set here"),
@@ -142,5 +150,5 @@ def test_a_file_for_macos_is_not_built_in_grading():
 
 def test_go_needs_a_go_mod_and_may_use_all_that_its_version_has():
     assert "no go.mod" in in_go("", go_mod="")[0]
-    assert in_go('rand.Seed(1); os.Create(os.TempDir() + "/a")') == []
+    assert in_go('rand.Seed(1); path := os.TempDir() + "/a"\nos.Create(path)') == []
     assert in_go("slices.Sort(keys)", "go 1.21") == []

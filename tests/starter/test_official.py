@@ -45,5 +45,5 @@ def test_lab_test_warns_in_one_line_and_lab_pack_starts_servers_with_the_officia
     packed = lab_of(repository, "pack", "counter")
     assert packed.returncode == 1
     assert warning in packed.stdout
-    assert "remove the import of yaml" in packed.stdout
+    assert "has no module yaml" in packed.stdout
     assert "cannot import name 'RETRIES'" in packed.stdout
