@@ -176,7 +176,9 @@ def only_as_graded(
         return explained
     suspects = [played for played in failures if "NotImplementedError" not in played.message]
     for number in range(ROUNDS):
-        if number > 0:  # the grader's side gets more time, so that a slow run is not taken for a hang
+        if number > 0 and suspects:
+            print(f"A test has failed only as graded. Repeating it to be sure ({number} of {ROUNDS - 1})", flush=True)
+            # The grader's side gets more time, so that a slow run is not taken for a hang.
             again = _statuses(as_graded, suspects, MARGIN + SECONDS_FOR_PYTHON)
             suspects = [played for played in suspects if again.get(played.test) == played.status]
         home = _statuses(at_home, suspects, MARGIN)
