@@ -12,15 +12,14 @@ from functools import lru_cache
 from typing import Final
 
 from common.tcp import Channel
+from labs.support.garbage import reuse_large_buffers
 
 PIECE: Final = 4096
 """A connection handles this many bytes in one turn."""
 LARGE_PIECE: Final = 16 * PIECE
 """In the middle of a long message, one turn may handle up to this many bytes, because they only have to be copied."""
 BUDGET: Final = 0.01
-"""Seconds of processor time for all connections together, in one iteration of the event loop."""
-LARGE_BLOCK: Final = 31 * 2**20
-"""The size of the block for `_reuse_large_buffers`. glibc adapts only to blocks of up to 32 MiB."""
+"""When all connections together have worked for this many seconds, they wait for the event loop's next iteration."""
 
 
 class PacedChannel(Channel):
@@ -54,9 +53,8 @@ class _Pacer:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._waiting: deque[PacedChannel] = deque()
-        self._budget_left: float | None = None
-        """The seconds that are left of `BUDGET`, or None if no connection has had a turn in this iteration."""
-        _reuse_large_buffers()
+        self._budget_left = BUDGET
+        reuse_large_buffers()
 
     def add(self, channel: PacedChannel) -> None:
         """Give a connection turns until it has handled its bytes."""
@@ -64,29 +62,18 @@ class _Pacer:
         self._work()
 
     def _work(self) -> None:
-        if self._budget_left is None:
-            self._budget_left = BUDGET
-            self._loop.call_soon(self._next_iteration)
         while self._waiting and self._budget_left > 0:
             channel = self._waiting.popleft()
-            began = time.thread_time()
+            began = time.monotonic()
             if channel.take_turn():
                 self._waiting.append(channel)
-            self._budget_left -= time.thread_time() - began
+            self._budget_left -= time.monotonic() - began
+            if self._budget_left <= 0:
+                self._loop.call_soon(self._next_iteration)
 
     def _next_iteration(self) -> None:
-        self._budget_left = None
-        if self._waiting:
-            self._work()
-
-
-def _reuse_large_buffers() -> None:
-    """Make the C library keep the memory of long messages for the next ones. This halves the time to relay them.
-
-    At first, glibc returns each large buffer to the system, and then pays a page fault for every 4 KiB of the next one.
-    Once it has freed a block of some size, it keeps up to twice as much. See M_MMAP_THRESHOLD in mallopt(3).
-    """
-    bytes(LARGE_BLOCK)  # allocates a block and frees it at once; it is never touched, so it uses no memory
+        self._budget_left = BUDGET
+        self._work()
 
 
 _pacer = lru_cache(maxsize=1)(_Pacer)
