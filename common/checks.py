@@ -8,7 +8,7 @@ import re
 import sys
 from collections.abc import Callable, Iterator
 from functools import cache
-from inspect import iscoroutine, signature
+from inspect import iscoroutine, isfunction, ismethod, signature
 from typing import Any, Final, get_args
 
 import msgspec
@@ -55,6 +55,8 @@ def check_handler(request: type[msgspec.Struct], handler: Any) -> None:
         raise TypeError(
             f"the handler of {request.__name__} is {handler!r:.200}, expected a function: write it without ()"
         )
+    if _has_one_parameter(handler):
+        return
     try:
         signature(handler).bind(None)
     except TypeError:
@@ -64,6 +66,16 @@ def check_handler(request: type[msgspec.Struct], handler: Any) -> None:
         pass
 
 
+def _has_one_parameter(handler: Any) -> bool:
+    """Whether this is a plain function or method with one parameter. This is much faster than `inspect.signature`."""
+    function, parameters = (handler.__func__, 2) if ismethod(handler) else (handler, 1)
+    if not isfunction(function):
+        return False
+    code = function.__code__
+    return code.co_argcount == parameters and not code.co_kwonlyargcount
+
+
+@cache
 def check_message(message: type[msgspec.Struct], outer: tuple[type, ...] = ()) -> None:
     """Raise `TypeError` if a field of this message cannot be sent. Messages inside this one are checked, too.
 
@@ -92,7 +104,7 @@ def why_not(type_: Any) -> str:
                 return "use numbers, texts, lists, dicts or a Record of your own instead"
             return f"write `class {part.__name__}(Record):`"
     try:
-        msgspec.msgpack.Decoder(type_)
+        _decoder(type_)
     except TypeError as error:
         messages = [part.__name__ for part in parts(type_) if is_message(part)]
         if len(messages) < 2:
@@ -105,10 +117,15 @@ def why_not(type_: Any) -> str:
     return ""
 
 
+@cache
+def _decoder(type_: Any) -> "msgspec.msgpack.Decoder[Any]":
+    return msgspec.msgpack.Decoder(type_)
+
+
 def fits(value: Any, type_: Any) -> bool:
     """Whether a value can be sent, and decoded as this type."""
     try:
-        msgspec.msgpack.decode(msgspec.msgpack.encode(value), type=type_)
+        _decoder(type_).decode(msgspec.msgpack.encode(value))
     except (TypeError, ValueError, OverflowError, RecursionError, msgspec.MsgspecError):
         return False
     return True

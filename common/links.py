@@ -44,11 +44,13 @@ def check_name(name: str) -> str:
 
 def publish(net: Path, src: str, dst: str, endpoint: Endpoint) -> None:
     """Write the socket file `net/src/dst` in one step, so that nobody can read a half-written file."""
-    column = net / check_name(src)
-    column.mkdir(parents=True, exist_ok=True)
-    draft = column / f".{check_name(dst)}.{os.getpid()}"
-    draft.write_text(text(endpoint))
-    draft.rename(column / dst)
+    column = f"{net}/{check_name(src)}"
+    if not os.path.isdir(column):
+        os.makedirs(column, exist_ok=True)
+    draft = f"{column}/.{check_name(dst)}.{os.getpid()}"
+    with open(draft, "wb") as file:
+        file.write(text(endpoint).encode())
+    os.rename(draft, f"{column}/{dst}")
 
 
 def live(net: Path, name: str) -> int:
@@ -78,7 +80,8 @@ def look(path: str | Path) -> Identity | None:
 def read(path: str | Path) -> Endpoint | None:
     """Return the address in the link at `path`, or None if there is no link. Raises `ValueError` if it is invalid."""
     try:
-        return parse(Path(path).read_text(), path)
+        with open(path, "rb", buffering=0) as file:
+            return parse(file.read().decode(), path)
     except FileNotFoundError:
         return None
 

@@ -7,6 +7,7 @@ awaited does nothing at all.
 import asyncio
 import faulthandler
 import os
+import re
 import resource
 import signal
 import sys
@@ -50,6 +51,9 @@ BLOCKED: Final = (
 USE_SLEEP: Final = "time.sleep blocks the whole server: use await host.sleep(seconds)"
 USE_SPAWN: Final = "a server has no threads: use host.spawn(coroutine)"
 NO_PROMPT: Final = "breakpoint() has no prompt in this run"
+
+_NEVER_AWAITED: Final = re.compile("coroutine .* was never awaited", re.IGNORECASE)
+"""Python's warning. It is compiled before the fork, so that `warnings` finds it in the cache of `re` in each server."""
 
 _stop: Callable[[BaseException], None] | None = None
 """The function to call with each mistake. None if this process is not a server."""
@@ -172,7 +176,7 @@ def noticed(received: Callable[[], int], stop: Callable[[BaseException], None]) 
     if not os.isatty(0):
         sys.breakpointhook = lambda *_arguments, **_options: stop(mistake(NO_PROMPT, sys._getframe(1)))
     os.register_at_fork(after_in_child=_forget)
-    warnings.filterwarnings("error", "coroutine .* was never awaited", RuntimeWarning)
+    warnings.filterwarnings("error", _NEVER_AWAITED.pattern, RuntimeWarning)
     sys.unraisablehook = unraisable
     sys.set_coroutine_origin_tracking_depth(1)
     loop.call_later(NOTE_ORIGINS, sys.set_coroutine_origin_tracking_depth, 0)

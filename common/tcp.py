@@ -80,6 +80,7 @@ class Channel(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)  # uvloop's class is not declared as a subclass
+        self._one_by_one = True  # most connections begin like this
         self.transport.set_write_buffer_limits(high=WRITE_AT_ONCE)
         platforms.set_congestion_control(transport.get_extra_info("socket"), UNPACED)
         if self._unsent:

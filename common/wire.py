@@ -12,6 +12,7 @@ a list of four billion elements, but the server uses no memory for elements that
 """
 
 from collections.abc import Mapping
+from functools import cached_property
 from typing import Annotated, Any, Final, Generic, TypeVar, get_args
 
 import msgpack
@@ -275,12 +276,15 @@ class FrameReader:
 
     def __init__(self, max_frame: int = MAX_FRAME) -> None:
         self._max_frame = max_frame
-        # Without `read_size`, the unpacker would reserve 1 MiB at once, even for a connection that sends nothing.
-        self._unpacker = msgpack.Unpacker(read_size=min(4096, max_frame), max_buffer_size=2 * max_frame)
         self._kept = bytearray()  # the bytes of a frame whose end has not arrived
         self._start = 0  # the number of bytes that arrived on this connection before those in `_kept`
         self.longest = 0
         """The most bytes that an incomplete frame has had. The unpacker never frees its buffer for them."""
+
+    @cached_property
+    def _unpacker(self) -> msgpack.Unpacker:
+        """An unpacker takes 40 KiB, and 1 MiB more without `read_size`. Most connections never need one."""
+        return msgpack.Unpacker(read_size=min(4096, self._max_frame), max_buffer_size=2 * self._max_frame)
 
     @property
     def is_between_frames(self) -> bool:

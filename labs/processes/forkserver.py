@@ -43,6 +43,8 @@ import msgspec
 
 from common import main as common_main
 from common import platforms
+from common.checks import check_request
+from common.wire import Request, reply_type
 from labs.course import inherited_course
 from labs.course.submission import WITHHELD
 from labs.course.tracebacks import own_traceback
@@ -97,6 +99,7 @@ class ForkServer:
         `shapes` describes the messages of the package, if this process has imported it.
         """
         try:
+            _check_requests()
             gc.collect()
             gc.freeze()  # otherwise, garbage collection in a server would copy the memory that it shares with us
             self.send(ready=True, shapes=msgspec.to_builtins(shapes))
@@ -251,6 +254,13 @@ class ForkServer:
         for pid, status, usage in ended:
             code = os.waitstatus_to_exitcode(status)
             self.send(ended=pid, code=code, read=BLOCK * usage.ru_inblock, written=BLOCK * usage.ru_oublock)
+
+
+def _check_requests() -> None:
+    """Check the types of all imported requests. The results are cached, so no server has to repeat this work."""
+    for request in Request.__subclasses__():
+        with contextlib.suppress(Exception):  # if a server uses this request, it reports the error
+            check_request(request, reply_type(request))
 
 
 def execute(argv: list[str], folder: str) -> NoReturn:

@@ -38,6 +38,7 @@ PRELOADED: Final = (
     "operator",
     "random",
     "typing",
+    "common.calls",
     "common.clerk",
     "common.protocol",
     "common.workload",
