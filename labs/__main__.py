@@ -18,11 +18,13 @@ def main() -> None:
     handler_outside_command = signal.SIG_DFL if callable(handler_in_command) else handler_in_command
     signal.signal(signal.SIGINT, handler_outside_command)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})  # ./lab blocks it while Python starts
+    from labs.support.garbage import long_lived
     from labs.support.usage import BAD_USAGE, INTERRUPTED
 
     sys.unraisablehook = _unraisable
     try:
-        from labs import cli
+        with long_lived():
+            from labs import cli
 
         try:
             signal.signal(signal.SIGINT, handler_in_command)

@@ -13,6 +13,7 @@ from labs.course import Course, choose
 from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, TestOptions, with_options
 from labs.subcommands import LabCommand, chosen_course, course_options
 from labs.support import paths
+from labs.support.garbage import long_lived
 from labs.support.usage import BAD_USAGE, INTERRUPTED, PASSED, BadUsage, discard
 
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -129,11 +130,12 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
 
         return watching.watch(TestOptions(**options))
     chosen = TestOptions(**options)
-    if chosen.world == "sim" and not seconds:
-        from labs.simulation import workers
+    with long_lived():
+        if chosen.world == "sim" and not seconds:
+            from labs.simulation import workers
 
-        workers.start_early()
-    from labs.runner import searching, suites_run
+            workers.start_early()
+        from labs.runner import searching, suites_run
 
     def simplify_failure(*arguments: Any) -> Any:
         """Look for a simpler run with the same failure. The runner calls this with the arguments of `simplify`."""

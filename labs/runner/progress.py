@@ -17,7 +17,7 @@ class _ProgressFile:
         self._file = file
         self._total = total
         self._done = 0
-        self._written_at = 0.0
+        self._written_at = time.monotonic()
 
     def note(self, failed: int) -> None:
         """Count one more run. `failed` is the number of failures so far."""

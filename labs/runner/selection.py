@@ -97,11 +97,14 @@ def titles(options: TestOptions) -> list[str]:
 def are_whole_labs(course: Course, items: Sequence[GradedItem]) -> bool:
     """Whether these are exactly the tests that the course has for their labs."""
     labs = {item.suite.lab for item in items}
+    ids = {item.id for item in items}
     all_ids: set[str] = set()
     for suite in course.suites:
         if suite.lab in labs:
             all_ids |= {item.id for item in graded_items(course, suite).values() if is_in_course(course, item)}
-    return {item.id for item in items} == all_ids
+            if not all_ids <= ids:  # the other suites need not be imported
+                return False
+    return ids == all_ids
 
 
 def select_one(course: Course, target: str) -> GradedItem:

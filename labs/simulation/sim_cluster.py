@@ -8,6 +8,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Callable, Coroutine, Mapping
 from contextvars import Context, copy_context
+from functools import lru_cache
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, Final, Literal, TypeVar
@@ -37,6 +38,8 @@ DISK_ACCESS: Final = 0.0001
 """Seconds that an access to a disk takes. A sync takes longer."""
 AFTERWARDS: Final = 10.0
 """After a run, the harness may ask the servers for their state. This is the time limit in virtual seconds."""
+
+_signature = lru_cache(inspect.signature)
 
 
 class SimCluster(Cluster):
@@ -137,7 +140,7 @@ class SimCluster(Cluster):
         if role not in self._roles:
             raise ServerStopped(f"{name}: {self.package} has no role {role!r}. Choose one of {', '.join(self._roles)}.")
         try:
-            inspect.signature(self._roles[role]).bind(None, **arguments)
+            _signature(self._roles[role]).bind(None, **arguments)
         except TypeError as error:
             raise ServerStopped(f"{name}: role {role} of {self.package}: {error}") from None
 
