@@ -8,7 +8,7 @@ There are two kinds of measurements. Both print a table and can write a page (`l
 * `load`: Measures a key/value service under load, and compares it with other systems. `pbservice`, `kvpaxos` and
   `shardkv` use it.
 * `figures`: For measurements whose results are single numbers, such as the time of a restart. `start`, `sim`,
-  `checker`, `suites`, `overload`, `disk` and `grading` use it.
+  `checker`, `suites`, `overload`, `disk`, `grading` and `capacity` use it. `timing` measures a whole command.
 
 The other systems, etcd and Redis, are in `peers.py`. They are optional: a system that is not installed is left out.
 
@@ -29,4 +29,5 @@ MEASUREMENTS: Final = (
     "overload",
     "suites",
     "grading",
+    "capacity",
 )

@@ -1,22 +1,17 @@
 """Measure `lab grade --dry-run` on Canvas downloads of 300 and 3,000 students. Each has handed in lab 1."""
 
 import io
-import os
-import subprocess
-import sys
 import tempfile
-import time
 import zipfile
 from pathlib import Path
 from typing import Final
 
 from labs.benchmark.figures import BenchmarkOptions, Figure, command
+from labs.benchmark.timing import timed
 from labs.support.paths import root
 
 SECONDS_PER_STUDENT: Final = 0.1
 """The target: half a minute for 300 students."""
-MAXRSS_PER_MIB: Final = 2**20 if sys.platform == "darwin" else 2**10
-"""macOS counts `ru_maxrss` in bytes, and Linux in KiB."""
 
 
 def measure(options: BenchmarkOptions) -> list[Figure]:
@@ -27,9 +22,11 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
         options.say(f"{size} students")
         with tempfile.TemporaryDirectory(prefix="lab-grading-") as folder:
             _make_class(Path(folder), size)
-            runs = [_dry_run(Path(folder)) for _ in range(options.rounds)]
-        seconds = [duration for duration, _ in runs]
-        memory = [peak for _, peak in runs]
+            words = ["grade", f"{folder}/download.zip", "--lab", "lab1", "--dry-run"]
+            words += ["--roster", f"{folder}/class.csv", "--out", f"{folder}/out"]
+            runs = [timed(words) for _ in range(options.rounds)]
+        seconds = [run.seconds for run in runs]
+        memory = [run.peak_mib for run in runs]
         figures.append(Figure(f"dry run for {size:,} students", "s", seconds, at_most=size * SECONDS_PER_STUDENT))
         figures.append(Figure(f"  memory for {size:,} students", "MiB", memory))
     return figures
@@ -48,18 +45,6 @@ def _make_class(folder: Path, size: int) -> None:
             download.writestr(f"student_{number}_9{number}_lab1.zip", submission.getvalue())
             rows.append(f"Student {number},{number},A,")
     (folder / "class.csv").write_text("\n".join(rows))
-
-
-def _dry_run(folder: Path) -> tuple[float, float]:
-    """Run `lab grade --dry-run`. Return its seconds, and the peak memory of its largest process in MiB."""
-    words = [sys.executable, "-m", "labs", "grade", f"{folder}/download.zip", "--lab", "lab1", "--dry-run"]
-    words += ["--roster", f"{folder}/class.csv", "--out", f"{folder}/out"]
-    began = time.perf_counter()
-    with subprocess.Popen(words, stdout=subprocess.DEVNULL) as process:
-        _, status, usage = os.wait4(process.pid, 0)
-    if status:
-        raise subprocess.CalledProcessError(os.waitstatus_to_exitcode(status), words)
-    return time.perf_counter() - began, usage.ru_maxrss / MAXRSS_PER_MIB
 
 
 main = command("grading", __doc__ or "", measure, rounds=1)

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.benchmark.figures import BenchmarkOptions, Figure, command
+from labs.benchmark.timing import CommandCost, timed
 from labs.course import mistakes, read_course
 from labs.support import paths
 
@@ -37,16 +38,18 @@ TEXTBOOK_RUNS: Final = {
 def measure(options: BenchmarkOptions) -> list[Figure]:
     """Run all suites in both worlds, in each round."""
     selection = ["viewservice", "-k", "first"] if options.small else []
-    times: dict[str, list[float]] = {"process": [], "sim": []}
+    costs: dict[str, list[CommandCost]] = {"process": [], "sim": []}
     failures: dict[str, list[int]] = {"process": [], "sim": []}
     for number in range(options.rounds):
         for world, words in (("process", []), ("sim", ["--seeds", "1"])):
             options.say(f"round {number + 1} of {options.rounds}: {world}")
-            seconds, failed = _run([*selection, "--world", world, *words])
-            times[world].append(seconds)
+            cost, failed = _run([*selection, "--world", world, *words])
+            costs[world].append(cost)
             failures[world].append(failed)
+    times = {world: [cost.seconds for cost in runs] for world, runs in costs.items()}
     return [
         Figure("all graded suites, in processes", "s", times["process"], at_most=PROCESS_SECONDS),
+        Figure("  their processor time", "s", [cost.processor_seconds for cost in costs["process"]]),
         Figure("  of their tests failed", "tests", failures["process"], at_most=0),
         Figure("one seed of all graded tests, simulated", "s", times["sim"], at_most=SIM_SECONDS),
         Figure("  of these failed", "tests", failures["sim"], at_most=0),
@@ -69,8 +72,8 @@ def _start(options: BenchmarkOptions) -> Figure:
                 [sys.executable, "-m", "pytest"], cwd=folder, env=environment, capture_output=True, check=True
             )
             pytest_seconds = time.perf_counter() - began
-            lab_seconds, _failed = _run(["viewservice::test_first_primary", "--world", "sim", "--seed", "1"])
-            ratios.append(lab_seconds / pytest_seconds)
+            cost, _failed = _run(["viewservice::test_first_primary", "--world", "sim", "--seed", "1"])
+            ratios.append(cost.seconds / pytest_seconds)
     return Figure("one simulated test, compared with an empty test in pytest", "times", ratios, at_most=START_RATIO)
 
 
@@ -109,19 +112,16 @@ def _textbook(options: BenchmarkOptions) -> Iterator[Figure]:
 def _run_rounds(words: list[str], rounds: int) -> tuple[list[float], list[int]]:
     """Run `lab test` once in each round. Return how long each run took, and how many tests did not pass in each."""
     runs = [_run(words) for _ in range(rounds)]
-    return [seconds for seconds, _ in runs], [failed for _, failed in runs]
+    return [cost.seconds for cost, _ in runs], [failed for _, failed in runs]
 
 
-def _run(words: list[str]) -> tuple[float, int]:
-    """Run `lab test`. Return how many seconds it took, and how many tests did not pass."""
+def _run(words: list[str]) -> tuple[CommandCost, int]:
+    """Run `lab test`. Return how long it took, and how many tests did not pass."""
     with tempfile.TemporaryDirectory(prefix="lab-suites-") as folder:
         result = Path(folder) / "result.json"
-        command_line = [sys.executable, "-m", "labs", "test", *words, "--json", str(result), "--out", f"{folder}/out"]
-        began = time.perf_counter()
-        subprocess.run(command_line, stdout=subprocess.DEVNULL, check=False)
-        seconds = time.perf_counter() - began
+        cost = timed(["test", *words, "--json", str(result), "--out", f"{folder}/out"])
         tests = json.loads(result.read_text())["tests"]
-    return seconds, sum(test["status"] not in ("passed", "skipped") for test in tests)
+    return cost, sum(test["status"] not in ("passed", "skipped") for test in tests)
 
 
 main = command("suites", __doc__ or "", measure, rounds=1)

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from labs.benchmark import MEASUREMENTS
+from labs.benchmark.capacity import GradingCost
 from labs.benchmark.everything import run
 from labs.benchmark.figures import Figure
 from labs.benchmark.loadpage import apart, page
@@ -26,7 +27,8 @@ def measured(name: str, folder: Path, *options: str) -> dict[str, Any]:
     return report
 
 
-@pytest.mark.parametrize("name", ["start", "sim", "checker", "disk", "overload", "suites", "grading"])
+@pytest.mark.parametrize("name", ["start", "sim", "checker", "disk", "overload", "suites", "grading", "capacity"])
+@pytest.mark.slow
 def test_each_benchmark_writes_figures_and_a_page(name: str, tmp_path: Path) -> None:
     report = measured(name, tmp_path, "--small", "--html", str(tmp_path / "a.html"))
     assert report["service"] == name
@@ -37,14 +39,23 @@ def test_each_benchmark_writes_figures_and_a_page(name: str, tmp_path: Path) -> 
     if name == "suites":
         assert [each["least"] > 0 for what, each in figures.items() if "failed because" in what] == [True, True]
         assert not [what for what, each in figures.items() if "tests failed" in what and each["most"]]
+    if name == "capacity":
+        assert figures["  points lost in lab1"]["most"] == 0
+        assert figures["  computed: 100 of lab1 on 2 cores"]["least"] > 0
     text = (tmp_path / "a.html").read_text()
     assert text == page(report)
     assert "://" not in text
 
 
+@pytest.mark.slow
 def test_lab_bench_checks_its_options() -> None:
     done = lab("bench", "--peers", "--rounds", 0, status=2)
     assert "Invalid value for '--rounds': 0 is not in the range" in done.stderr
+
+
+def test_a_class_is_limited_by_the_processors_or_by_waiting():
+    assert GradingCost(70, processor_seconds=120, test_seconds=360, lost_points=0).class_minutes(2) == 100
+    assert GradingCost(70, processor_seconds=12, test_seconds=360, lost_points=0).class_minutes(10) == 10
 
 
 def test_a_target_shows_whether_it_is_reached() -> None:

@@ -1,0 +1,34 @@
+"""Measure the time and the memory of a `lab` command."""
+
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+import click
+
+from labs.support.usage import FAILED, INCONCLUSIVE, PASSED
+
+MAXRSS_PER_MIB: Final = 2**20 if sys.platform == "darwin" else 2**10
+"""macOS counts `ru_maxrss` in bytes, and Linux in KiB."""
+
+
+class CommandCost(NamedTuple):
+    """What a command has used, together with the processes that it has started."""
+
+    seconds: float
+    processor_seconds: float
+    peak_mib: float
+    """The most memory that any one of the processes has had."""
+
+
+def timed(words: Sequence[str]) -> CommandCost:
+    """Run `lab` with these arguments, and discard its output. End the benchmark if the command gives no results."""
+    began = time.perf_counter()
+    with subprocess.Popen([sys.executable, "-m", "labs", *words], stdout=subprocess.DEVNULL) as process:
+        _, status, usage = os.wait4(process.pid, 0)
+    if os.waitstatus_to_exitcode(status) not in (PASSED, FAILED, INCONCLUSIVE):
+        raise click.ClickException(f"cannot measure `lab {words[0]}`, because it ended without results (see above)")
+    return CommandCost(time.perf_counter() - began, usage.ru_utime + usage.ru_stime, usage.ru_maxrss / MAXRSS_PER_MIB)
