@@ -6,9 +6,10 @@ tests that belongs to no lab, such as a hidden test.
 """
 
 import ast
+import glob
 import sys
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from importlib.machinery import ModuleSpec
 from importlib.util import spec_from_file_location
 from pathlib import Path
@@ -19,7 +20,8 @@ from labs.support.paths import lab_folders
 
 def suite_files(folder: Path, suite: str) -> tuple[Path, ...]:
     """Return the files of a suite's tests. The first one may be missing."""
-    return (folder / f"test_{suite}.py", *sorted(folder.glob(f"test_{suite}_*.py")))
+    topics = glob.glob(f"test_{suite}_*.py", root_dir=folder)  # much faster than `Path.glob`
+    return tuple(folder / name for name in (f"test_{suite}.py", *sorted(topics)))
 
 
 def find(name: str, folders: Sequence[Path]) -> Path | None:
@@ -50,16 +52,25 @@ def needed_by(files: Iterable[Path], folders: Sequence[Path]) -> list[Path]:
 
 def imported_by(file: Path, folders: Sequence[Path]) -> Iterator[Path]:
     """Yield the helpers that a file imports, and the files of each suite that it passes to `reuse`."""
-    for node in ast.walk(ast.parse(file.read_bytes(), file)):
-        names: list[str] = []
+    for node in ast.walk(_parse_imports(file)):
         match node:
             case ast.Import():
-                names = [alias.name for alias in node.names]
+                yield from files_of([alias.name for alias in node.names], folders)
             case ast.ImportFrom(module=str(module), level=0):
-                names = [module, *(f"{module}.{alias.name}" for alias in node.names)]
+                yield from files_of([module, *(f"{module}.{alias.name}" for alias in node.names)], folders)
             case ast.Call(func=ast.Name("reuse") | ast.Attribute(attr="reuse"), args=[ast.Constant(str(suite)), *_]):
                 yield from reused_files(suite, folders)
-        yield from files_of(names, folders)
+
+
+def _parse_imports(file: Path) -> ast.Module:
+    """Parse a file at least up to its last `import` or `reuse`. To parse all files of a course would take seconds."""
+    source = file.read_bytes()
+    last_mention = max(source.rfind(b"import"), source.rfind(b"reuse"), 0)
+    empty_line = source.find(b"\n\n", last_mention)
+    if empty_line >= 0:
+        with suppress(SyntaxError):  # the empty line may be inside a statement
+            return ast.parse(source[:empty_line], file)
+    return ast.parse(source, file)
 
 
 def files_of(modules: Iterable[str], folders: Sequence[Path]) -> Iterator[Path]:

@@ -12,11 +12,10 @@ from labs.support.paths import LABS, lab_folders, packages_folder
 def version(course: Course) -> str:
     """Return a hash of all code that decides about points. It is the same in a checkout, a wheel and their handouts."""
     parts = ("grade", "handout", "mistakes", "benchmark", "checking.py", "graded", "runner/pytest_entry")
-    left_out = [LABS / name for name in parts]
-    left_out += lab_folders()
+    left_out = {*(LABS / name for name in parts), *lab_folders()}
     files = {}
     for file in (*all_files(packages_folder() / "common"), *all_files(LABS)):
-        if file.suffix in (".py", ".go") and not any(file.is_relative_to(path) for path in left_out):
+        if file.suffix in (".py", ".go") and left_out.isdisjoint([file, *file.parents]):
             files[str(file.relative_to(packages_folder()))] = file
     for lab in course.for_students().labs:
         code = [file for suite in lab.suites for file in suite.files]

@@ -2,8 +2,8 @@
 
 import ast
 import os
+import re
 import sys
-from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import cache
@@ -40,7 +40,7 @@ def read_tests(course: Course, file: Path) -> GradedFile:
     """Import a file of graded tests, once. Raises `BadUsage` if that fails, or if the file names a wrong suite."""
     file = Path(os.path.abspath(file))
     course.load_modules()
-    if file.is_file() and _owner(course, file) is None and b"SUITE" not in file.read_bytes():
+    if file.is_file() and b"SUITE" not in file.read_bytes() and _owner(course, file) is None:
         raise _no_suite(course, file)  # do not import the file: it may be a part of a submission
     try:
         module = load_tests(file)
@@ -85,7 +85,7 @@ def replacements(course: Course, suite: Suite, file: Path) -> dict[str, GradedIt
     Each of them replaces the test of the same name in `file`, if there is one.
     The result is empty unless `file` is one of the lab's own files.
     """
-    if file.parent.resolve() != suite.folder:
+    if not suite.edition or file.parent.resolve() != suite.folder:
         return {}
     items: dict[str, GradedItem] = {}
     for edition_file in suite.files_of_edition:
@@ -181,7 +181,7 @@ def _owner(course: Course, file: Path) -> Suite | None:
     for lab in course.known.values():
         if folder in (lab.tests, lab.edition):
             for suite in lab.suites:
-                if folder / file.name in suite.files:
+                if suite.name in file.name and folder / file.name in suite.files:
                     return suite
     return None
 
@@ -218,13 +218,18 @@ def _check_names(course: Course, files: list[GradedFile]) -> None:
     for file in files:
         owner = _owner(course, file.path)
         # If a file defines a name twice, the imported module has only the later function. So look at the source.
-        body = ast.parse(file.path.read_bytes()).body
-        defined = Counter(node.name for node in body if isinstance(node, ast.AsyncFunctionDef))
+        source = file.path.read_bytes()
         for name in file.items:
             first = seen.setdefault((owner, name), file.path)
-            if first != file.path or defined[name] > 1:
+            if first != file.path or _is_defined_twice(name, source):
                 where = str(first) if first == file.path else f"{first} and {file.path}"
                 raise BadUsage(f"two tests in {where} are called {name}: rename one of them")
+
+
+def _is_defined_twice(name: str, source: bytes) -> bool:
+    if len(re.findall(re.escape(name.encode()) + rb"(?!\w)", source)) < 2:  # then the source need not be parsed
+        return False
+    return sum(isinstance(node, ast.AsyncFunctionDef) and node.name == name for node in ast.parse(source).body) > 1
 
 
 @cache

@@ -264,9 +264,10 @@ def _check_no_solution(lab: Lab, files: Iterable[Path]) -> None:
     solution = lab.solution / lab.package
     not_given = set(matching(solution).values()) - set(given(lab).values())
     secret = {file.resolve() for file in not_given}
-    code = {file.read_bytes() for file in secret if has_code(file)}
+    by_content = {file.read_bytes(): file for file in secret if file.suffix == ".py"}
     for file in files:
-        if file.resolve() in secret or file.read_bytes() in code:
+        original = by_content.get(file.read_bytes())
+        if file.resolve() in secret or (original and has_code(original)):
             raise BadUsage(
                 f"{file} is the same as in the solution, so nothing was written. Remove the solution from it. If "
                 f"students should get it, name it under `given` in {lab.folder / MANIFEST}"

@@ -1,6 +1,7 @@
 """List, copy and delete files."""
 
 import contextlib
+import os
 import re
 import shutil
 import subprocess
@@ -98,8 +99,11 @@ def remove_tree(folder: Path) -> None:
 
 def all_files(folder: Path) -> list[Path]:
     """Return all files in a folder, except system files and those that Python creates when it runs."""
-    files = (file for file in folder.rglob("*") if file.is_file() and "__pycache__" not in file.parts)
-    return sorted(file for file in files if not is_system_file(file.relative_to(folder)))
+    paths = []
+    for parent, folders, names in os.walk(folder):
+        folders[:] = [name for name in folders if name != "__pycache__" and not SYSTEM_FILE.fullmatch(name)]
+        paths += [Path(parent, name) for name in names if not SYSTEM_FILE.fullmatch(name)]
+    return sorted(path for path in paths if path.is_file())
 
 
 def copy(source: Path, target: Path) -> None:
