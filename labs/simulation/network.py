@@ -658,6 +658,9 @@ class SimHost:
             del process.waiting[call]
             if call.timer is not None:
                 call.timer.cancel()
+            # A failed call refers to its exception, and that to this frame. No garbage is collected during a run, so
+            # this cycle would keep each retry in memory, with its request.
+            del call
 
     def log(self, text: str) -> None:
         self._process.write(encodable(f"{text}\n"))
