@@ -91,6 +91,8 @@ class Groups(StoreStage):
             await service.put(stage.writer, key, str(number) * 130_000)
         # The messages of the first moves must not be learned as steps of the action. An episode can bear them.
         await service.give_time(SOON if cluster.episode else MOVED_WITHIN)
+        if not cluster.episode:
+            await cluster.sleep(2 * POLL)  # a server that was in a pause when the move ended may still ask once more
         return stage
 
     @property
