@@ -8,6 +8,7 @@ name is enough to play the episode again.
 import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping
+from functools import lru_cache
 from hashlib import sha256
 from typing import Final, NamedTuple
 
@@ -29,6 +30,7 @@ _NAME: Final = re.compile(r"([^:]+):([^:]+):([^:]+):(request|reply):([1-9]\d{0,5
 """The name of an episode: caller, callee, method, direction, number, trap and meanwhile."""
 
 
+@lru_cache(maxsize=256)  # a sweep asks for the same few words with each message
 def word(text: str) -> str:
     """Turn the name of a role or a request into a word that needs no quotes in a shell."""
     return re.sub(r"[^A-Za-z0-9.-]", "_", text[:LONGEST_WORD]) or "_"

@@ -66,6 +66,15 @@ class ClusterLogs:
         if self._cluster.recorder is not None:
             self._cluster.recorder.flush(began)
 
+    async def shorten_all(self, max_bytes: int) -> None:
+        """Wait for all changes to the logs, and then shorten those that have more than `max_bytes`."""
+
+        def shorten(files: list[Path]) -> None:
+            for file in files:
+                logs.shorten(file, max_bytes)
+
+        await asyncio.get_running_loop().run_in_executor(self._writer, shorten, list(self.files.values()))
+
     def most_written(self) -> int:
         """Return the greatest number of bytes that one server has written to its log."""
         return max((self.left_out[name] + logs.size_of(file) for name, file in self.files.items()), default=0)

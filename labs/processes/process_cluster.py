@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import copy
 import math
+import os
 import shutil
 import signal
 import tempfile
@@ -196,9 +197,7 @@ class ProcessCluster(Cluster):
                 self.remark = (
                     f"a server printed more than {logs.MAX_OUTPUT // 2**20} MiB, which fails a test in grading"
                 )
-            most = logs.MOST_BYTES if self._is_trusted else logs.MOST_KEPT
-            for name in self._servers:
-                await self._logs.change(name, partial(logs.shorten, most=most))
+            await self._logs.shorten_all(logs.MOST_BYTES if self._is_trusted else logs.MOST_KEPT)
             for tap in self._tapped.values():
                 await tap.close()
             for server in self._servers.values():
@@ -592,13 +591,16 @@ class ProcessCluster(Cluster):
 
     def _write_link(self, src: str, dst: str) -> None:
         """Create, replace or delete the file `net/src/dst`, so that it contains the address from `_target`."""
-        path, target = self.net / src / dst, self._target(src, dst)
+        # A cluster has hundreds of links. With `Path`, their names would take longer to build than their files.
+        path, socket_file = f"{self.net}/{src}/{dst}", f"{self.net}/{dst}/{dst}"
+        target = self._target(src, dst)
         if target is None:
-            path.unlink(missing_ok=True)
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(path)
         elif self._by_tap(src, dst):
             _hard_link(self._tapped[src, dst].file, path)
-        elif src != dst and (self.net / dst / dst).exists():
-            _hard_link(self.net / dst / dst, path)
+        elif src != dst and os.path.exists(socket_file):
+            _hard_link(socket_file, path)
         elif links.look(path) is None:
             links.publish(self.net, src, dst, target)
 
@@ -620,10 +622,18 @@ class ProcessCluster(Cluster):
         return tap
 
 
-def _hard_link(source: Path, target: Path) -> None:
+def _hard_link(source: Path | str, target: Path | str) -> None:
     """Make `target` a hard link to `source`. An old `target` is replaced in one step, so that it is never missing."""
     if links.look(source) == links.look(target):
         return
+    try:
+        os.link(source, target)
+    except OSError:
+        _replace_link(Path(source), Path(target))
+
+
+def _replace_link(source: Path, target: Path) -> None:
+    """Like `_hard_link`, even if `target` exists, its folder is missing, or the file system has no hard links."""
     target.parent.mkdir(exist_ok=True)
     draft = target.parent / f".{target.name}.link"
     draft.unlink(missing_ok=True)

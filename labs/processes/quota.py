@@ -11,7 +11,7 @@ from common import platforms
 
 CONTROL_GROUPS: Final = Path("/sys/fs/cgroup")
 
-TESTS_PER_CORE: Final = 4
+TESTS_PER_CORE: Final = 6
 """Run this many tests with real processes on each core. Such tests mostly wait, so a core can run several."""
 TEST_MEMORY: Final = 250 * 2**20
 """Memory for one running test with its servers, in bytes. Most tests need half of it."""

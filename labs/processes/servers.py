@@ -446,7 +446,8 @@ class Keepers:
             self._keepers[key] = self._starter(package, self.run, absolute_folders, command=command)
         return self._keepers[key]
 
-    def close(self) -> None:
-        """End all keepers."""
+    def close(self, besides: ServerStarter | None = None) -> None:
+        """End all keepers, or all but one. A keeper starts again when it is needed."""
         for keeper in self._keepers.values():
-            keeper.close()
+            if keeper is not besides:
+                keeper.close()

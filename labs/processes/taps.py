@@ -10,7 +10,7 @@ import itertools
 import socket
 import sys
 from collections.abc import Callable
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 from random import Random
 from typing import Final, Literal, cast
@@ -90,8 +90,7 @@ class Tap:
         """Returns the time for a recorded event, in seconds."""
         self.on_reply: Callable[[str | None, msgspec.Raw], None] = lambda error, result: None
         """Called with the error and the result of each reply."""
-        self.file = net / FOLDER / src / dst
-        """This tap's own socket file, which contains its address."""
+        self._folder = net / FOLDER
         self.random = random
         self.callers: set[CallerConnection] = set()
         self.waiting = 0
@@ -106,11 +105,16 @@ class Tap:
         """The test's catchers, such as traps. They are offered each counted request and its reply, and may take it."""
         listener = socket.create_server(("127.0.0.1", 0), backlog=BACKLOG)
         self.endpoint = links.Endpoint(*listener.getsockname())
-        links.publish(net / FOLDER, src, dst, self.endpoint)
         self._loop = asyncio.get_running_loop()
         self._listening = self._loop.create_task(
             self._loop.create_server(lambda: CallerConnection(self), sock=listener)
         )
+
+    @cached_property
+    def file(self) -> Path:
+        """This tap's own socket file, which contains its address. It is written when a link first needs it."""
+        links.publish(self._folder, self._src, self._dst, self.endpoint)
+        return self._folder.joinpath(self._src, self._dst)
 
     def arrived(self, caller: "CallerConnection", frame: RequestFrame) -> None:
         """Handle a request or notification from src."""

@@ -1,5 +1,6 @@
 """Run a graded test in real processes. Repeat it if a busy machine may have made it fail."""
 
+import gc
 import os
 import shutil
 import time
@@ -8,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from common import platforms
 from common.main import STAMP_OUTPUT
 from labs.cluster import playlist
 from labs.course.go.words import in_words_of
@@ -84,6 +86,8 @@ class ProcessRunner:
         program = self._programs.get(item.suite.package, "process")
         run_once = self._sweep if item.grade.episodes else self._conclusively
         report = run_once(item, seed, folder)
+        gc.collect()  # the cluster may hold long messages, and is full of reference cycles
+        platforms.return_freed_memory()
         if report.failure and program.warning and self.options.sandbox:
             report.failure.message = f"{program.warning}\n{report.failure.message}"
         if not self.options.until_confident:
@@ -221,6 +225,7 @@ class ProcessRunner:
         keeper = self._launcher.keepers.get(
             package, module_path(self.options.course, self.options.submission, package), program.command
         )
+        self._launcher.keepers.close(besides=keeper)  # the next tests are probably of this lab, too
         header = header_of(item, "process", seed, failure.replay, tap_all, program.language)
         recorder = Recorder(header, folder / events.FILE)
         # Create the trace's file now. During the test, another submission could keep the file's folder locked.

@@ -205,7 +205,7 @@ def pytest_start_long_tests_first(config: pytest.Config, items: list[pytest.Item
     if hasattr(config, "workerinput") and not config.getoption("maxfail"):
         items.sort(key=lambda item: not _is_marked(item, "essential"))
         items[:] = long_first(
-            items, lambda item: _is_marked(item, "essential", "long"), config.workerinput["workercount"]
+            items, lambda item: _is_marked(item, "essential", "long", "episodes"), config.workerinput["workercount"]
         )
 
 
@@ -295,7 +295,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     config = pyfuncitem.config
     options = config.stash[TEST_OPTIONS]
     run = config.stash[RUN]
-    variant = _variant(pyfuncitem)
+    variant = variant_of(pyfuncitem)
     run.make_folder()
     if (sandbox := config.stash[SANDBOX]) is not None:
         sandbox.note(run.folder)
@@ -331,7 +331,8 @@ def _fill_in(attempt: Attempt, report: WorldReport, seconds: float) -> None:
     attempt.missed_episodes = len(report.tally.missed)
 
 
-def _variant(item: pytest.Function) -> RunVariant:
+def variant_of(item: pytest.Function) -> RunVariant:
+    """Return the world and the repeat in which this item runs its graded test."""
     if hasattr(item, "callspec"):  # the test has several variants, see `pytest_generate_tests`
         return cast(RunVariant, item.callspec.params["cluster"])
     return RunVariant(item.config.stash[TEST_OPTIONS].worlds[0])

@@ -11,6 +11,7 @@ from labs.story.lines import Line, rows_of
 from labs.story.narrator import ROOMY, TIGHT, Narrator
 from labs.story.rules import RULES, Part, Rule
 from labs.story.slicing import Slice
+from labs.support.garbage import no_collection
 from labs.support.text import shown, visible
 from labs.traces.events import HARNESS, Event, Header, Subject
 from labs.traces.naming import named_run
@@ -69,6 +70,7 @@ def name_of_subject(subject: Subject) -> str:
     return ""
 
 
+@no_collection()  # a long trace becomes millions of objects, and the collector would visit them again and again
 def story_of(header: Header, events: Sequence[Event], course: Course | None = None) -> Story:
     """Return the story of a failed run. It has no lines if there is nothing to tell."""
     if not events or events[-1].kind != "verdict" or not events[-1].text:

@@ -9,6 +9,8 @@ from typing import Any, Final, Literal, TypeVar
 
 import msgspec
 
+from labs.support.garbage import no_collection
+
 T = TypeVar("T")
 
 VERSION: Final = 1
@@ -181,6 +183,7 @@ def append(path: Path, event: Event) -> None:
         file.write(msgspec.json.encode(event) + b"\n")
 
 
+@no_collection()
 def read(path: Path) -> tuple[Header, list[Event]]:
     """Return a saved trace. Raises `Unreadable` and `OSError`."""
     lines = path.read_bytes().splitlines()

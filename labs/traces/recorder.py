@@ -9,6 +9,7 @@ from bisect import bisect_right
 from collections import deque
 from collections.abc import Callable
 from itertools import count
+from operator import attrgetter
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
@@ -35,9 +36,7 @@ MANY: Final = 10_000
 LEFT_OUT: Final = "events were left out here"
 """A long trace has a note with this text in the place of the events that are missing."""
 
-
-def _time(event: Event) -> float:
-    return event.t
+_time = attrgetter("t")
 
 
 class Recorder:
@@ -52,7 +51,7 @@ class Recorder:
         self._pending: list[Event] = []
         self._start_limit = start
         self._end_limit = end
-        self._start = Limit(0, 0)
+        self._start_events = self._start_bytes = 0
         """The size of the beginning that is written so far."""
         self._end: deque[bytes] = deque()
         """The latest lines that did not fit into the beginning. `close` writes them."""
@@ -106,10 +105,10 @@ class Recorder:
         lines are kept in memory, because they may belong to the end.
         """
         assert self._out is not None
-        events = self._start.events + 1
-        size = self._start.bytes + len(line)
+        events = self._start_events + 1
+        size = self._start_bytes + len(line)
         if not self._end and events <= self._start_limit.events and size <= self._start_limit.bytes:
-            self._start = Limit(events, size)
+            self._start_events, self._start_bytes = events, size
             self._out.write(line)
             return
         self._end.append(line)

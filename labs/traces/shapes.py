@@ -58,7 +58,12 @@ def shapes_of_solution(roles: ModuleType) -> list[Shape]:
 def loaded_shapes() -> list[Shape]:
     """Describe all requests that this process has imported."""
     names = sorted({request.__module__ for request in Request.__subclasses__()})
-    return shapes_in(sys.modules[name] for name in names if name in sys.modules)
+    return _shapes_of_modules(*(sys.modules[name] for name in names if name in sys.modules))
+
+
+@lru_cache(maxsize=1)
+def _shapes_of_modules(*modules: ModuleType) -> list[Shape]:
+    return shapes_in(modules)
 
 
 def checked(description: Any) -> list[Shape]:

@@ -69,12 +69,14 @@ def test_options_can_be_turned_back_into_arguments(words: str) -> None:
 # --- which tests -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_run_that_the_sandbox_refuses_is_bad_usage_and_has_no_results(tmp_path: Path) -> None:
     words = "test", "test_first_primary", "--sandbox", "--limits", "foo=1"
     assert "'foo=1' is not a limit" in refused(*words, folder=tmp_path)
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.slow
 def test_a_folder_given_as_a_suite_leads_to_a_hint_about_submission(lab: Lab, broken: Path) -> None:
     done = lab("test", broken, status=2)
     assert f"test lab1 --submission {broken}" in done.stderr
@@ -85,6 +87,7 @@ def test_a_folder_given_as_a_suite_leads_to_a_hint_about_submission(lab: Lab, br
 
 @pytest.mark.parametrize(("world", "workers"), [("both", 2), ("process", 0), ("sim", 0)])
 @pytest.mark.command("test")
+@pytest.mark.sampled
 def test_a_run_that_passes(lab: Lab, tmp_path: Path, world: str, workers: int) -> None:
     seeds = [] if world == "process" else ["--seeds", "3"]
     words = ["-k", "first_primary or first_backup", "--world", world, *seeds, "-n", workers]
@@ -94,6 +97,7 @@ def test_a_run_that_passes(lab: Lab, tmp_path: Path, world: str, workers: int) -
     assert "left behind" not in done.stdout
 
 
+@pytest.mark.slow
 def test_json_has_one_entry_per_test(lab: Lab, tmp_path: Path) -> None:
     file = tmp_path / "results.json"
     words = ["-k", "first_primary", "--world", "both", "--seeds", "3", "--repeat", "2", "-n0", "--json", file]
@@ -125,6 +129,7 @@ def test_json_has_one_entry_per_test(lab: Lab, tmp_path: Path) -> None:
     assert json.loads((tmp_path / "run" / "result.json").read_text())["points"] == 2
 
 
+@pytest.mark.slow
 def test_the_options_of_pytest_work_without_the_command(tmp_path: Path) -> None:
     words = ["-q", "-k", "first_primary", "--world=both", "--seeds=2", "-n2", f"--out={tmp_path / 'run'}"]
     done = commands.python("-m", "pytest", "tests/graded/lab1/test_viewservice.py", *words)
@@ -133,6 +138,7 @@ def test_the_options_of_pytest_work_without_the_command(tmp_path: Path) -> None:
     assert "left behind" not in done.stdout
 
 
+@pytest.mark.slow
 def test_a_run_has_a_folder_with_logs_and_history(lab: Lab, tmp_path: Path) -> None:
     lab("test", "pbservice", "-k", "single_primary", "-n0", "--out", tmp_path / "run", status=0)
     (folder,) = (tmp_path / "run" / "pbservice").iterdir()
@@ -147,9 +153,9 @@ def test_a_run_has_a_folder_with_logs_and_history(lab: Lab, tmp_path: Path) -> N
         ("sim", None, 1, (0, 8)),
         ("sim", 3, 60, (0, 3)),
         ("sim", 0, 60, (0, 1)),
-        ("process", None, 60, (32, 1)),
+        ("process", None, 60, (48, 1)),
         ("process", None, 1, (0, 1)),
-        ("both", None, 60, (32, 1)),
+        ("both", None, 60, (48, 1)),
         ("both", None, 2, (2, 4)),
         ("both", 0, 60, (0, 8)),
     ],
@@ -164,6 +170,7 @@ def test_the_number_of_worker_processes(
     )
 
 
+@pytest.mark.slow
 def test_seeds_of_one_test_run_in_parallel_and_their_rate_is_shown(lab: Lab, tmp_path: Path) -> None:
     words = ["-k", "first_primary", "--world", "sim", "--seeds", "60", "-n", "2", "--json", tmp_path / "x.json"]
     done = lab("test", "viewservice", *words, "--out", tmp_path / "run", status=0)
@@ -179,6 +186,7 @@ def test_seeds_of_one_test_run_in_parallel_and_their_rate_is_shown(lab: Lab, tmp
 
 
 @pytest.mark.parametrize("words", [["--world", "sim", "--seeds", "1", "-n", "0"], ["-n", "2"]])
+@pytest.mark.slow
 def test_a_run_can_stop_after_the_first_failure(lab: Lab, tmp_path: Path, broken: Path, words: list[str]) -> None:
     if "sim" not in words:
         with (broken / "lab1_pbservice" / "roles.py").open("a") as roles:
@@ -188,6 +196,7 @@ def test_a_run_can_stop_after_the_first_failure(lab: Lab, tmp_path: Path, broken
 
 
 @pytest.mark.parametrize("world", ["process", "sim"])
+@pytest.mark.slow
 def test_a_failure_is_shown_with_a_command_that_repeats_it(lab: Lab, tmp_path: Path, broken: Path, world: str) -> None:
     junit, results = tmp_path / "junit.xml", tmp_path / "results.json"
     seeds = [] if world == "process" else ["--seeds", "5"]
@@ -220,6 +229,7 @@ def test_a_failure_is_shown_with_a_command_that_repeats_it(lab: Lab, tmp_path: P
         assert retested["message"] == test["message"]
 
 
+@pytest.mark.slow
 def test_a_server_that_crashes_is_shown_with_its_traceback(lab: Lab, tmp_path: Path, broken: Path) -> None:
     server = broken / "lab1_pbservice" / "viewservice" / "server.py"
     text = server.read_text()
@@ -235,6 +245,7 @@ def test_a_server_that_crashes_is_shown_with_its_traceback(lab: Lab, tmp_path: P
         assert "viewservice/server.py" in done.stdout.replace(" │\n│ ", "")
 
 
+@pytest.mark.slow
 def test_a_package_that_cannot_be_imported_fails_every_test(lab: Lab, tmp_path: Path, broken: Path) -> None:
     (broken / "lab1_pbservice" / "roles.py").write_text("import nothing_of_that_name\n")
     words = ["-k", "first_primary", "--world", "both", "--seeds", "2", "-n0"]
@@ -246,6 +257,7 @@ def test_a_package_that_cannot_be_imported_fails_every_test(lab: Lab, tmp_path: 
 # --- many runs -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_until_confident_repeats_a_test_until_it_is_known_to_be_reliable(lab: Lab, tmp_path: Path) -> None:
     file = tmp_path / "results.json"
     words = ["-k", "test_restarted_backup_is_announced", "--until-confident", "-n0", "--json", file]
@@ -271,6 +283,7 @@ async def test_wrong(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize("world", ["process", "sim"])
+@pytest.mark.slow
 def test_the_replay_command_of_a_users_own_test_has_the_same_options(lab: Lab, tmp_path: Path, world: str) -> None:
     file = tmp_path / "test my own.py"
     file.write_text(OWN)
@@ -285,12 +298,14 @@ def test_the_replay_command_of_a_users_own_test_has_the_same_options(lab: Lab, t
     assert replay in again.stdout
 
 
+@pytest.mark.slow
 def test_stopping_after_a_failure_prints_no_traceback_while_a_worker_ends(lab: Lab, tmp_path: Path) -> None:
     slow = "import gc, time\n    gc.callbacks.append(lambda _, info: info['generation'] == 2 and time.sleep(0.1))"
     (tmp_path / "test_own.py").write_text(OWN.replace("assert", f"{slow}\n    assert"))  # pytest collects at its end
     assert not lab("test", tmp_path / "test_own.py", "-x", "-n2", "--no-trace", "--out", tmp_path / "run").stderr
 
 
+@pytest.mark.slow
 def test_an_interrupted_run_is_reported_as_interrupted(lab: Lab, tmp_path: Path) -> None:
     first = OWN.partition("@")[1] + OWN.partition("@")[2].replace("test_wrong", "test_first")
     first = first.replace("assert cluster.now() < 0", "raise KeyboardInterrupt  # as with Ctrl-C")
@@ -302,6 +317,7 @@ def test_an_interrupted_run_is_reported_as_interrupted(lab: Lab, tmp_path: Path)
 
 
 @pytest.mark.parametrize("policy", ["weighted", "majority", "best"])
+@pytest.mark.slow
 def test_a_wrong_solution_gets_no_points_under_any_policy(lab: Lab, tmp_path: Path, broken: Path, policy: str) -> None:
     with (broken / "lab1_pbservice" / "roles.py").open("a") as roles:
         roles.write(CRASH)
@@ -351,6 +367,7 @@ def test_a_wrong_solution_gets_no_points_under_any_policy(lab: Lab, tmp_path: Pa
         (["test", str(ROOT / "tests/graded/lab1/test_viewservice.py::test_nothing")], "test_nothing"),
     ],
 )
+@pytest.mark.slow
 def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str) -> None:
     (tmp_path / "full").mkdir()
     (tmp_path / "full" / "file").touch()
@@ -358,12 +375,14 @@ def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str
 
 
 @pytest.mark.parametrize("words", [[], ["--help"], ["test", "--help"], ["check", "--help"], ["doctor"], ["--version"]])
+@pytest.mark.slow
 def test_help_is_printed(lab: Lab, words: list[str]) -> None:
     done = lab(*words, status=0)
     assert done.stdout
     assert not done.stderr
 
 
+@pytest.mark.slow
 def test_help_lists_each_command_once_with_its_full_summary(lab: Lab) -> None:
     listed = re.findall(r"^  ([a-z][a-z-]+) +([A-Z].+)$", lab("--help").stdout, re.MULTILINE)
     assert sorted(name for name, _ in listed) == sorted(
@@ -373,6 +392,7 @@ def test_help_lists_each_command_once_with_its_full_summary(lab: Lab) -> None:
         assert summary.endswith((".", "?")), f"the summary of {name} does not fit on one line: {summary}"
 
 
+@pytest.mark.slow
 def test_a_failure_in_the_simulation_is_told_by_its_simplest_run(lab: Lab, tmp_path: Path, broken: Path) -> None:
     done = lab(
         *("test", "viewservice", "-k", "waits_for_ack", "--world=sim", "--seeds=3"),
@@ -389,6 +409,7 @@ def test_a_failure_in_the_simulation_is_told_by_its_simplest_run(lab: Lab, tmp_p
     assert "This test catches:" in (tmp_path / files / "trace.html").read_text()
 
 
+@pytest.mark.slow
 def test_one_failure_is_shown_in_full_and_the_others_in_one_line_each(lab: Lab, tmp_path: Path, broken: Path) -> None:
     server = broken / "lab1_pbservice" / "viewservice" / "server.py"
     text = server.read_text()
@@ -407,6 +428,7 @@ def test_one_failure_is_shown_in_full_and_the_others_in_one_line_each(lab: Lab, 
 
 
 @pytest.mark.parametrize("world", ["process", "sim"])
+@pytest.mark.slow
 def test_a_syntax_error_is_shown_with_its_line(lab: Lab, tmp_path: Path, broken: Path, world: str) -> None:
     server = broken / "lab1_pbservice" / "viewservice" / "server.py"
     server.write_text(server.read_text().replace("class ViewServer:", "class ViewServer"))
