@@ -54,6 +54,7 @@ def test_our_go_skeleton_is_not_offered_for_another_design(tmp_path):
         starter.new(edition("eecs491"), "lab3", tmp_path, "go")
 
 
+@pytest.mark.slow
 def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_path):
     handout(edition("eecs491"), tmp_path)
     assert "There are always 16 shards." in (tmp_path / "mine/lab3_shardkv/README.md").read_text()
@@ -64,6 +65,7 @@ def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_pa
 
 
 @pytest.mark.parametrize("name", ["eecs491", "mit2015"])
+@pytest.mark.slow
 def test_the_reference_passes_the_own_tests_of_an_edition(name, tmp_path):
     """The next two tests run all of lab 3 of EECS 491, so this one leaves it out."""
     files = set(ROOT.glob(f"tests/graded/{name}/test_*.py"))
@@ -73,15 +75,18 @@ def test_the_reference_passes_the_own_tests_of_an_edition(name, tmp_path):
     lab("test", *sorted(files), *options, status=0)
 
 
+@pytest.mark.slow
 def test_the_masters_that_push_get_full_points(tmp_path):
-    options = "--edition", "eecs491", "--out", tmp_path / "run", "--world", "sim", "--seed", 1
+    options = "--edition", "eecs491", "--out", tmp_path / "run", "--world", "sim", "--seeds", 3
     assert "100/100" in lab("test", "lab3", *options, status=0).stdout
 
 
+@pytest.mark.slow
 def test_the_masters_that_push_pass_in_real_processes(tmp_path):
     lab("test", "lab3", "--edition", "eecs491", "--out", tmp_path / "run", status=0)
 
 
+@pytest.mark.slow
 def test_a_group_of_eecs491_reports_its_shards():
     """This solution has the same package name as ours, so it needs a Python of its own."""
     code = """

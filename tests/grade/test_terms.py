@@ -27,7 +27,7 @@ from tests.grade import platforms
 from tests.grade.office import DUE, LONG, NAMES, OUT, Code, Office, read, write
 
 STUDENTS = ("ann", "bob", "cem", "dan")
-TERMS = 20
+TERMS = 36
 """The number of terms of each kind in the full check."""
 QUICK_TERMS = 4
 GRADEBOOK = "Student,ID,Section,team,viewservice (1),Lab 1 (2)\nPoints Possible,,,,20,100\n"

@@ -79,7 +79,7 @@ def outcome_with(change, test, **fields):
         return change(await peek(self, address, request, timeout))
 
     with patch.object(SimCluster, "peek", changed):
-        return run(item.function, item.suite.package, rules=COURSE.rules(item.suite.package), **fields)
+        return run(item.function, item.suite.package, rules=COURSE.rules(item.suite.package), digests=False, **fields)
 
 
 def liar(random):
@@ -106,7 +106,7 @@ def test_senseless_replies_crash_no_test(suite, effort, monkeypatch):
     items = [item for item in select(COURSE, [suite.name]) if item.suite == suite]
     crashes, statuses = [], set()
     for item in items if effort > 1 or suite.lab not in SLOW else items[::4]:
-        for number in range(effort):
+        for number in range(2 * effort - 1):
             outcome = outcome_with(
                 liar(Random(f"{item.key} {number}")), item.key, limit=item.grade.within, patience=0.2
             )
