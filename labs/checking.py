@@ -8,23 +8,32 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Final
+from xml.etree import ElementTree
 
 from rich.console import Console
 from rich.text import Text
 
 from labs.course import built_in
+from labs.processes import quota
 from labs.report.showing import open_in_browser
 from labs.support.paths import root, short
 from labs.support.usage import FAILED, PASSED, BadUsage
 
+RESULTS: Final = "build/tests.xml"
+"""The result and the duration of each test in the latest check, as JUnit XML."""
 
-def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
+
+def steps(workers: int | None, seeds: int, quick: bool) -> dict[str, list[str]]:
     """Return the command of each step of `lab check`, by the step's name.
 
     The tests come last, because pytest's summary is the most interesting line of the output.
     """
-    tests = f"pytest -q -rfEs -n {workers} --dist worksteal --world both --seeds {seeds} tests"
-    examples = [str(lab.tests) for lab in built_in() if lab.optional and lab.tests.is_relative_to(root() / "examples")]
+    if workers is None:  # quick tests compute all the time, but tests with real servers also wait
+        workers = round(quota.cores()) + (1 if quick else 3)
+    tests = f"pytest -q -rfEs --durations 20 --junit-xml {RESULTS} -n {workers} --dist worksteal"
+    tests += f" --world both --seeds {seeds} tests"
+    examples = [str(folder) for folder in _graded_folders() if folder.is_relative_to(root() / "examples")]
     commands = {"lint": ["ruff", "check", "."], "format": ["ruff", "format", "--check", "."], "types": ["mypy"]}
     # An example with the same package name as a reference solution needs its own run of mypy.
     for file in sorted([*root().glob("examples/*/mypy.ini"), *root().glob("tests/graded/*/solution/mypy.ini")]):
@@ -36,7 +45,24 @@ def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
     return commands
 
 
-def run(workers: int, seeds: int, quick: bool) -> int:
+def _graded_folders() -> list[Path]:
+    """Return the folders of graded tests that the check runs. The tutorial has its tests in `tests/examples`."""
+    return [lab.tests for lab in built_in() if lab.optional or lab.tests.is_relative_to(root() / "tests")]
+
+
+def dropped_folders(results: Path) -> list[str]:
+    """Return the folders of which pytest has selected no test, according to its JUnit file.
+
+    A wrong mark or a fault in our plugin can drop hundreds of tests, and pytest still passes. So this function finds
+    the folders without pytest.
+    """
+    folders = {*_graded_folders(), *(file.parent for file in root().glob("tests/*/test_*.py"))}
+    modules = {case.get("classname", "") for case in ElementTree.parse(results).iter("testcase")}
+    selected = {root().joinpath(*module.split(".")).parent for module in modules}
+    return sorted(str(folder.relative_to(root())) for folder in folders - selected)
+
+
+def run(workers: int | None, seeds: int, quick: bool) -> int:
     """Run all steps, even after one has failed. Return the exit status. Raises `BadUsage` outside of a checkout."""
     _prepare("check")
     console = Console(highlight=False)
@@ -57,6 +83,9 @@ def run(workers: int, seeds: int, quick: bool) -> int:
             else:
                 console.print(Text(f"{name} failed after {seconds:.1f} s\n", "red"))
                 failed.append(name)
+    if "tests" not in failed and (dropped := dropped_folders(root() / RESULTS)):
+        console.print(Text(f"pytest selected no test in {', '.join(dropped)}. Check their marks.", "red"))
+        failed.append("selection")
     if failed:
         console.print(Text(f"lab check: {', '.join(failed)} failed", "red"))
         return FAILED

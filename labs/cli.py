@@ -503,11 +503,11 @@ def debug(course: Course, **options: Any) -> int:
 
 
 @lab.command(has_course=False)
-@click.option("-n", "workers", type=click.IntRange(min=0), default=5, show_default=True, help="Tests to run at once.")
+@click.option("-n", "workers", type=click.IntRange(min=0), help="Tests to run at once.  [default: by the cores]")
 @click.option("--seeds", type=click.IntRange(min=1), default=1, show_default=True, help="Seeds for each graded test.")
 @click.option("--full", is_flag=True, help="Run all tests, as CI does.")
 @click.option("--quick", is_flag=True, hidden=True)  # the default
-def check(workers: int, seeds: int, full: bool, quick: bool) -> int:
+def check(workers: int | None, seeds: int, full: bool, quick: bool) -> int:
     """Check this project: lint, types and tests.
 
     Without --full, it leaves out the long studies. Of the tests that start commands, real servers or a browser, it runs

@@ -24,9 +24,14 @@ _ENVIRONMENT: Final = dict(os.environ)
 
 Done = subprocess.CompletedProcess[str]
 
+is_allowed = True
+"""Whether the current test may run commands. `conftest.py` sets this from the test's marks."""
+_UNMARKED: Final = "This test runs a command, which takes long. Mark it with @pytest.mark.slow."
+
 
 def python(*words: object, folder: Path = ROOT, typed: str = "", **environment: str) -> Done:
     """Run a new Python with these arguments in `folder`, with `typed` as its input, and wait until it has ended."""
+    assert is_allowed, _UNMARKED
     command, env = [sys.executable, *map(str, words)], os.environ | {"NO_COLOR": "1"} | environment
     return subprocess.run(command, cwd=folder, env=env, input=typed, capture_output=True, text=True, timeout=LIMIT)
 
@@ -54,6 +59,7 @@ def forked(
     project: Path, words: list[str], folder: Path, environment: dict[str, str], typed: str = "", until: str = ""
 ) -> Done:
     """Run a program, or the `lab` of a project whose harness never changes. Press Ctrl-C when it prints `until`."""
+    assert is_allowed, _UNMARKED
     parent = _preloaded(project)
     with TemporaryDirectory() as files:
         stdin, stdout, stderr = streams = [Path(files, name) for name in ("in", "out", "err")]

@@ -1,5 +1,6 @@
 """Settings and fixtures for all tests."""
 
+import gc
 import inspect
 import os
 import signal
@@ -13,8 +14,9 @@ import pytest
 from common.main import new_event_loop
 from labs.cluster.grading import grade_of
 from labs.runner.order import long_first
+from labs.runner.pytest_plugin import variant_of
+from tests import commands
 from tests.editing import edit as edit
-from tests.quick import quick_tests
 from tests.simulating import run
 
 pytest.register_assert_rewrite("tests.story.subjects")  # so that its failures show values, as those of a test do
@@ -22,15 +24,27 @@ pytest.register_assert_rewrite("tests.story.subjects")  # so that its failures s
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the option that `lab check` uses."""
-    parser.addoption("--quick", action="store_true", help="Run only the tests of `lab check` without --full.")
+    parser.addoption("--quick", action="store_true", help='Like -m "not slow", with fewer cases in random searches.')
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """With `--quick`, keep only the tests of the quick check."""
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
+    """Before `-m` selects tests, mark graded tests in real processes as slow, and later cases of `sampled` tests."""
+    sampled = set()
+    for item in items:
+        if item.function in sampled or (grade_of(item.function) and variant_of(item).world == "process"):
+            item.add_marker("slow")
+        if item.get_closest_marker("sampled") and not item.get_closest_marker("slow"):
+            sampled.add(item.function)
     if config.getoption("quick"):
-        kept = quick_tests(items)
-        config.hook.pytest_deselected(items=list(set(items) - set(kept)))
-        items[:] = kept
+        chosen = config.option.markexpr
+        config.option.markexpr = f"({chosen}) and not slow" if chosen else "not slow"
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Let only tests with a mark run commands, so that the quick check stays quick."""
+    commands.is_allowed = bool(item.get_closest_marker("slow") or item.get_closest_marker("command"))
 
 
 @pytest.hookimpl(specname="pytest_collection_modifyitems", wrapper=True)
@@ -54,6 +68,7 @@ def pytest_configure(config: pytest.Config) -> None:
     Some variables force colours even without a terminal. If pytest runs in the background or under nohup, it also
     ignores some signals that the tests need.
     """
+    gc.set_threshold(10_000)  # with the default of 700, tests that parse files spend much time in collections
     for name in ("FORCE_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE"):
         os.environ.pop(name, None)
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
@@ -71,7 +86,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "command(*names): the quick check's test of these commands, from end to end")
     config.addinivalue_line("markers", "long: takes a minute or more with `lab check --full`, so it starts first")
     config.addinivalue_line("markers", "sampled: only the first case runs without `lab check --full`")
-    config.addinivalue_line("markers", "slow: only runs with `lab check --full`")
+    config.addinivalue_line("markers", "slow: starts programs or takes long, so only `lab check --full` runs it")
     config.addinivalue_line(
         "markers", "simulated(package): run a coroutine test in the simulation, with servers of this package"
     )

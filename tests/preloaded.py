@@ -38,14 +38,15 @@ def become(words, folder, environment, streams):
 
 def wait(child, seconds, until, output):
     """Return the exit status of a child. Interrupt it when its output matches `until`. Kill it if it takes too long."""
-    deadline = time.monotonic() + seconds
-    while not (ended := os.waitpid(child, os.WNOHANG))[0]:
-        if time.monotonic() > deadline:
-            os.kill(child, signal.SIGKILL)
-        elif until and output.exists() and re.search(until, output.read_text(errors="replace")):
+    handler = signal.signal(signal.SIGALRM, lambda *_: os.kill(child, signal.SIGKILL))
+    signal.setitimer(signal.ITIMER_REAL, seconds)
+    while not (ended := os.waitpid(child, os.WNOHANG if until else 0))[0]:
+        if output.exists() and re.search(until, output.read_text(errors="replace")):
             os.kill(child, signal.SIGINT)
             until = ""
-        time.sleep(0.01)
+        time.sleep(0.05)
+    signal.setitimer(signal.ITIMER_REAL, 0)
+    signal.signal(signal.SIGALRM, handler)
     return os.waitstatus_to_exitcode(ended[1])
 
 
@@ -57,8 +58,8 @@ if __name__ == "__main__":
         import_module(f"labs.{name}")
     for name in ("pdb", "unittest"):  # pytest imports these when it starts
         import_module(name)
-    for name in ("report/page.html", "support/page.html"):  # each failed run writes a report
-        html._environment().get_template(name)
+    for template in html.LABS.rglob("*.html"):  # each failed run and each grading writes some pages
+        html._environment().get_template(str(template.relative_to(html.LABS)))
     gc.freeze()
     while line := sys.stdin.buffer.readline():
         seconds, until, *command, streams = json.loads(line)

@@ -50,6 +50,7 @@ def test_a_submission_can_be_measured(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("service", ["kvpaxos", "pbservice"])
+@pytest.mark.slow
 def test_a_small_measurement(service: str, tmp_path: Path) -> None:
     """The command starts the service and the load, and writes a table, the numbers as JSON, and a page."""
     options = ["--rounds=1", "--seconds=0.1", "--clerks=1", "--clerks=4", "--json=a.json", "--html=a.html"]
@@ -71,6 +72,7 @@ def test_a_small_measurement(service: str, tmp_path: Path) -> None:
     assert "://" not in text
 
 
+@pytest.mark.slow
 def test_if_the_peer_is_not_installed_the_others_are_measured(tmp_path: Path) -> None:
     ran = python("-m", "labs.benchmark.kvpaxos", "--peers", "--rounds=1", "--seconds=0.1", PATH=str(tmp_path))
     assert ran.returncode == 0, ran.stderr

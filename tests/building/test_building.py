@@ -66,6 +66,7 @@ def test_each_version_is_built_once_and_the_submission_stays_as_it_is():
     assert {file.name for file in Path("mine").iterdir()} == {"source", "lab.toml"}
 
 
+@pytest.mark.slow
 def test_old_builds_are_deleted_unless_a_command_uses_them(tmp_path, monkeypatch):
     monkeypatch.setattr(folders, "KEPT", 2)
     builds, command = tmp_path / "builds", submission(MAKES)
@@ -96,6 +97,7 @@ def test_an_interrupted_build_leaves_no_process(tmp_path):
             time.sleep(0.01)
 
 
+@pytest.mark.slow
 def test_servers_run_where_they_were_built(build):
     code = build(submission(f"{MAKES}; printenv PWD > place; echo done > /dev/stderr")).folder
     assert (code / "place").read_text() == f"{code}\n"
@@ -137,6 +139,7 @@ def test_the_grader_keeps_folders_and_sees_which_generated_file_is_old(archive):
 # --- failures --------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_an_error_among_pages_of_warnings_is_shown_with_the_students_path(build):
     need("cc")
     noise = [f"void f{number}(void) {{ int unused; }}\n" for number in range(400)]
@@ -173,6 +176,7 @@ def test_a_product_that_the_build_misses_is_explained():
 
 
 @pytest.mark.parametrize("shell", ["", "sh"])
+@pytest.mark.slow
 def test_windows_line_ends_are_named(build, shell):
     with pytest.raises(BuildFailed, match=r"build\.sh has Windows line ends"):
         build(submission("./build.sh", {"build.sh": f"#!/bin/sh\r\n{MAKES}\r\n"}, shell))
@@ -196,6 +200,7 @@ LAYERS = pytest.mark.parametrize("without", [(), ("processes", "network"), ("pro
 
 
 @LAYERS
+@pytest.mark.slow
 def test_of_a_home_folder_a_build_reads_only_its_toolchain(confined, monkeypatch, without):
     home = Path("home").absolute()
     private = dict.fromkeys(
@@ -213,6 +218,7 @@ def test_of_a_home_folder_a_build_reads_only_its_toolchain(confined, monkeypatch
     assert (code / "seen").read_text() == "made"
 
 
+@pytest.mark.slow
 def test_a_compiler_that_cannot_start_gives_no_verdict_until_staff_name_its_files(confined, monkeypatch):
     home = write("home", "", "", {"parts/main": f'test "$1" = --version || {{ {MAKES}; }}'}).absolute()
     (home / "oddc").write_text(f"#!/bin/sh\n. {home}/parts/main")
@@ -225,6 +231,7 @@ def test_a_compiler_that_cannot_start_gives_no_verdict_until_staff_name_its_file
 
 
 @LAYERS
+@pytest.mark.slow
 def test_a_build_reaches_no_other_program(confined, without):
     with socket.create_server(("127.0.0.1", 0)) as server, subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other:
         script = f"kill {other.pid}; echo > /dev/tcp/127.0.0.1/{server.getsockname()[1]} || {{ {MAKES}; }}"
@@ -232,6 +239,7 @@ def test_a_build_reaches_no_other_program(confined, without):
     assert other.returncode == 0
 
 
+@pytest.mark.slow
 def test_a_build_has_a_new_home_and_leaves_its_servers_nothing_to_write_to(confined):
     script = f'test ! -e "$HOME/cache" && touch "$HOME/cache" && mkfifo pipe && {MAKES} && chmod 777 .'
     folders = [confined()(submission(script)).folder for _ in range(2)]
@@ -241,6 +249,7 @@ def test_a_build_has_a_new_home_and_leaves_its_servers_nothing_to_write_to(confi
     assert not any(map(Path.exists, folders))
 
 
+@pytest.mark.slow
 def test_a_build_is_stopped_at_its_limits(confined):
     with pytest.raises(BuildFailed, match="The build was stopped: it had more than 5 processes"):
         confined(Limits(processes=5))(submission("sleep 60 | sleep 60 | sleep 60 | sleep 60"))

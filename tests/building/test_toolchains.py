@@ -37,6 +37,7 @@ def no_trial(monkeypatch):
 
 
 @pytest.mark.parametrize("tool", ["make", "cargo", "cmake", "javac"])
+@pytest.mark.slow
 def test_what_was_built_at_home_is_packed_without_products_and_gets_its_points(tool, no_trial):
     build, _, files = PROJECTS[tool]
     subprocess.run(build, shell=True, cwd=project("mine", tool), check=True, env=os.environ | {"LC_ALL": "C.UTF-8"})
@@ -56,6 +57,7 @@ def test_code_that_does_not_build_is_packed_with_a_warning(capsys):
     assert "would get no points" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_the_student_learns_at_home_that_a_sanitizer_cannot_be_graded():
     need("cc")
     write("mine", f"cc -fsanitize=address {COMPILES}", "./run", C | {"run": '#!/bin/sh\nexec ./server "$@"'})
@@ -73,6 +75,7 @@ def test_pack_finds_what_only_the_sandbox_refuses(capsys):
     assert "would fail in grading" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_a_missing_compiler_leaves_one_student_without_a_grade_until_it_is_installed():
     need("cc")
     for name, build in {"named": f"newcc {COMPILES}", "inside": f"sh -c 'newcc {COMPILES}'", "wrong": "false"}.items():
@@ -89,6 +92,7 @@ def test_a_missing_compiler_leaves_one_student_without_a_grade_until_it_is_insta
     assert grade("class", PATH=path)[0] == {"named": "2", "inside": "2", "wrong": "0"}
 
 
+@pytest.mark.slow
 def test_a_compiler_error_is_one_message():
     need("go")
     lab("new", "lab1", "mine", "--language", "go", folder=Path())
@@ -101,6 +105,7 @@ def test_a_compiler_error_is_one_message():
     assert {test["status"] for test in json.loads(Path("run/result.json").read_text())["tests"]} == {"failed"}
 
 
+@pytest.mark.slow
 def test_go_with_embedded_data_is_built_in_the_sandbox_for_all_workers():
     need("go")
     lab("new", "lab1", "mine", "--language", "go", folder=Path())

@@ -36,7 +36,7 @@ def sandbox(tmp_path_factory):
         yield launcher
 
 
-@pytest.fixture(params=["sim", "process", "sandbox"])
+@pytest.fixture(params=["sim", *(pytest.param(world, marks=pytest.mark.slow) for world in ("process", "sandbox"))])
 def play(request):
     """A function that runs a scenario in one world, with the servers of the package that the test file names `LAB`."""
     package = request.module.LAB

@@ -18,6 +18,9 @@ from common.protocol import GetView
 from common.tcp import ask_once
 from tests.common.real_server import RealServer
 
+pytestmark = pytest.mark.slow
+
+
 SLOW = settings(
     max_examples=60,
     deadline=None,

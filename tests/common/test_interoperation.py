@@ -10,6 +10,9 @@ import pytest
 
 from tests.common.real_server import RealServer
 
+pytestmark = pytest.mark.slow
+
+
 NEOVIM = """
 import sys
 from pynvim.msgpack_rpc import tcp_session

@@ -8,6 +8,8 @@ import pytest
 
 from tests.common.real_server import ROOT, command
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("words", "said"),

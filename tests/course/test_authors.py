@@ -41,6 +41,7 @@ def course_in(name):
     return read_course(str(Path(name).absolute()))
 
 
+@pytest.mark.slow
 def test_a_renamed_copy_of_lab_1_is_a_lab_of_its_own():
     shutil.copytree(ROOT / "tests/graded/lab1", "copy", ignore=shutil.ignore_patterns("__pycache__"))
     shutil.copytree(ROOT / "lab1_pbservice", "copy/solution/replicas", ignore=shutil.ignore_patterns("__pycache__"))
@@ -65,6 +66,7 @@ def test_a_renamed_copy_of_lab_1_is_a_lab_of_its_own():
     assert grade["points"] == grade["max_points"] > 0
 
 
+@pytest.mark.slow
 def test_a_handout_has_the_helpers_that_tests_import_and_no_other_files():
     new_lab(Path("lock"))
     write("lock/lock_helpers.py", "import lock_names\nfrom labs.services.viewservice import Players")
@@ -86,6 +88,7 @@ def test_a_handout_has_the_helpers_that_tests_import_and_no_other_files():
     assert version.__wrapped__(course_in("lock")) != before
 
 
+@pytest.mark.slow
 def test_two_labs_of_a_course_cannot_have_different_helpers_of_one_name():
     for name in ("one", "two"):
         new_lab(Path(name))
@@ -96,6 +99,7 @@ def test_two_labs_of_a_course_cannot_have_different_helpers_of_one_name():
     assert re.search(r"cannot import both .*one/shared.py and .*two/shared.py. Rename", done.stderr)
 
 
+@pytest.mark.slow
 def test_mistakes_are_planted_in_a_lab_of_ones_own():
     new_lab(Path("lock"))
     assert "into a file in lock/mistakes" in lab("mistakes", "--course", "lock", folder=Path.cwd(), status=2).stderr
@@ -106,6 +110,7 @@ def test_mistakes_are_planted_in_a_lab_of_ones_own():
     assert re.search(r"## The ticket machine\n.*always 1.*2 of 2", Path("table.md").read_text(), re.DOTALL)
 
 
+@pytest.mark.slow
 def test_a_suite_of_ours_tests_another_package():
     new_lab(Path("views"))
     write("views/test_views.py", 'from labs.testing import reuse\nSUITE = "views"\n')
@@ -132,12 +137,14 @@ def test_a_reused_test_keeps_its_points_but_not_the_rules_of_its_assignment():
         reuse("paxos".lower())
 
 
+@pytest.mark.slow
 def test_a_suite_cannot_reuse_itself():
     new_lab(Path("lock"))
     write("lock/test_lock_more.py", 'from labs.testing import reuse\nreuse("lock")')
     assert "another name than 'lock'" in lab("test", "--course", "lock", folder=Path.cwd(), status=2).stderr
 
 
+@pytest.mark.slow
 def test_a_simulated_server_cannot_import_a_helper():
     new_lab(Path("lock"))
     write("lock/lock_names.py", "NAME = 'machine'")

@@ -97,6 +97,7 @@ def test_without_the_skeleton_the_message_names_what_is_missing(tmp_path):
         packages(read_course(""), write(tmp_path, ["paxos/paxos_impl.go"], "own"))
 
 
+@pytest.mark.slow
 def test_grading_in_python_ignores_a_changed_given_file(tmp_path):
     starter.new(read_course(""), "lab1", tmp_path / "start")
     write(tmp_path, ["course.toml"], '[given.lab1]\nskeleton = "start"\neditable = ["viewservice/"]')

@@ -79,6 +79,7 @@ def test_the_masters_are_told_the_number_of_shards_exactly_if_the_course_sets_it
     assert chosen.known["lab3"].load("lab3_parameters.py").master_arguments(parameters, alone=False) == arguments
 
 
+@pytest.mark.slow
 def test_a_command_warns_once_and_goes_on(course, tmp_path):
     file = course("parameters.shard = 16").file
     done = lab("test", "viewservice::test_first_primary", "--course", file, "--world", "sim", "--seed", 1, status=0)
@@ -109,6 +110,7 @@ def test_a_condition_sees_rules_parameters_and_the_edition(course):
         holds('shards > "3"', chosen, lab3)
 
 
+@pytest.mark.slow
 def test_an_own_lab_can_drop_a_rule_that_only_a_parameter_names(tmp_path):
     """This uses the examples of docs/authors/assignment.md."""
     parameters, passages = re.findall(

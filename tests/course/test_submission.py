@@ -155,6 +155,7 @@ command = ["sh", "-c", "echo I am no server >&2; exit 3"]
     ],
     ids=" ".join,
 )
+@pytest.mark.slow
 def test_the_simulation_refuses_commands(write: Callable[[str, str], None], tmp_path: Path, words: list[str]) -> None:
     write("mine/lab.toml", FAILS)
     done = lab(*words, "--submission", "mine", folder=tmp_path, status=2)
@@ -165,6 +166,7 @@ def test_the_simulation_refuses_commands(write: Callable[[str, str], None], tmp_
     assert line.endswith("use --world process")
 
 
+@pytest.mark.slow
 def test_the_simulation_also_refuses_commands_under_pytest(write: Callable[[str, str], None], tmp_path: Path) -> None:
     """If pytest did not refuse them, it would test the reference solution instead, which passes."""
     write("mine/lab.toml", FAILS)
@@ -175,6 +177,7 @@ def test_the_simulation_also_refuses_commands_under_pytest(write: Callable[[str,
     assert "the simulation runs only Python and the Go kit" in done.stdout
 
 
+@pytest.mark.slow
 def test_the_output_of_a_command_that_ends_at_once_is_shown(write: Callable[[str, str], None], tmp_path: Path) -> None:
     write("mine/lab.toml", FAILS)
     words = ["-k", "first_primary", "-n0", "--out", "run"]
@@ -184,6 +187,7 @@ def test_the_output_of_a_command_that_ends_at_once_is_shown(write: Callable[[str
     assert "left behind" not in done.stdout
 
 
+@pytest.mark.slow
 def test_common_is_always_the_official_one(write: Callable[[str, str], None], tmp_path: Path) -> None:
     shutil.copytree(ROOT / "lab1_pbservice", tmp_path / "mine" / "lab1_pbservice")
     for name in ("__init__", "protocol", "clerk", "load", "wire"):
@@ -218,12 +222,14 @@ def start(tmp_path: Path) -> Iterator[Callable[..., None]]:
         keeper.close()
 
 
+@pytest.mark.slow
 def test_a_program_without_permission_to_run_is_reported(start: Callable[..., None], tmp_path: Path) -> None:
     (tmp_path / "server").write_text("it has no right to be run")
     with pytest.raises(ServerStopped, match=r"(?s)exit status 1\..*cannot run './server' in .*: Permission denied"):
         start("./server")
 
 
+@pytest.mark.slow
 def test_a_program_starts_although_somebody_opens_it_for_writing(start: Callable[..., None], tmp_path: Path) -> None:
     program = tmp_path / "server"
     program.write_text("#!/bin/sh\nexit 7\n")
@@ -245,6 +251,7 @@ def hurry(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str, int
     return hurry
 
 
+@pytest.mark.slow
 def test_there_is_a_time_limit_for_a_program_that_never_listens(
     start: Callable[..., None], hurry: Callable[[str, int], None]
 ) -> None:
@@ -253,12 +260,14 @@ def test_there_is_a_time_limit_for_a_program_that_never_listens(
         start("sh", "-c", "echo I think; exec sleep 60")
 
 
+@pytest.mark.slow
 def test_an_invalid_socket_file_is_shown(start: Callable[..., None], hurry: Callable[[str, int], None]) -> None:
     hurry("net/vs/vs", len("localhost:80\n"))
     with pytest.raises(NotInTime, match=r"to hold 'host port', got 'localhost:80"):
         start("sh", "-c", 'mkdir -p "$2/$1"; echo localhost:80 > "$2/$1/$1"; exec sleep 60')
 
 
+@pytest.mark.slow
 def test_only_the_end_of_an_endless_output_is_shown(
     start: Callable[..., None], hurry: Callable[[str, int], None]
 ) -> None:
@@ -272,6 +281,7 @@ def test_only_the_end_of_an_endless_output_is_shown(
     assert len(told) <= 6, told
 
 
+@pytest.mark.slow
 def test_a_program_is_not_sent_signals_that_ask_for_a_snapshot(start: Callable[..., None]) -> None:
     """SIGUSR1 starts the debugger of Node.js, and most programs die from SIGUSR1 and SIGUSR2."""
 
@@ -293,6 +303,7 @@ def test_a_program_is_not_sent_signals_that_ask_for_a_snapshot(start: Callable[.
     start(sys.executable, "-c", script, then=look)
 
 
+@pytest.mark.slow
 def test_a_program_in_python_finds_the_official_common(start: Callable[..., None]) -> None:
     async def ask(cluster: ProcessCluster) -> None:
         assert await cluster.call("vs", GetView()) == View(0, "", "")
@@ -300,6 +311,7 @@ def test_a_program_in_python_finds_the_official_common(start: Callable[..., None
     start("sh", "-c", f'exec {sys.executable} -m common.main lab1_pbservice "$0" "$1" "$2"', then=ask)
 
 
+@pytest.mark.slow
 def test_a_package_without_init_file_is_refused(write: Callable[[str, str], None], tmp_path: Path) -> None:
     """Without `__init__.py`, Python would import the reference solution, and the submission would get all points."""
     write("mine/lab1_pbservice/roles.py", "raise ZeroDivisionError")
@@ -327,6 +339,7 @@ def points(folder: Path, *words: object) -> tuple[float, str]:
 
 
 @pytest.mark.parametrize("world", ["process", "sim"])
+@pytest.mark.slow
 def test_lab_3_uses_the_paxos_of_the_submission_if_there_is_one(tmp_path: Path, world: str) -> None:
     seeds = ["--seeds", "1"] if world == "sim" else []
     words = ["shardmaster", "-k", "test_historical_queries", "--world", world, *seeds]

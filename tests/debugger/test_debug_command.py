@@ -32,6 +32,7 @@ def test_the_cause_of_a_failure_can_be_found_by_going_back(mine: Path) -> None:
     assert "in test_old_primary_serves_no_gets: await late_get(" in where
 
 
+@pytest.mark.slow
 def test_a_changed_run_can_be_saved_and_replayed_exactly(mine: Path, tmp_path: Path) -> None:
     file = tmp_path / "my run.json"
     first = "next 'ck-old > pb-1: Read'"
@@ -74,6 +75,7 @@ REFUSED: Final = (
 )
 
 
+@pytest.mark.slow
 def test_an_impossible_command_gets_an_error_message() -> None:
     done = lab("debug", "viewservice::test_first_primary", typed="\n".join(typed for typed, _ in REFUSED))
     said = done.stdout.split(" s> ")[1:]
@@ -83,6 +85,7 @@ def test_an_impossible_command_gets_an_error_message() -> None:
     assert done.returncode == 1
 
 
+@pytest.mark.slow
 def test_bad_usage_is_one_line(tmp_path: Path) -> None:
     (tmp_path / "bad.json").write_text("{")
     for words, message in [

@@ -200,6 +200,7 @@ def small(mine: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     raise AssertionError("none of the seeds fails")
 
 
+@pytest.mark.slow
 def test_an_interruption_saves_the_smallest_run_so_far(
     mine: Path, small: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -240,11 +241,13 @@ def test_a_shrunk_failure_is_small_and_replayed_exactly(mine: Path, small: Path,
     assert files[0].read_bytes() == files[1].read_bytes() != b""
 
 
+@pytest.mark.slow
 def test_a_correct_solution_passes_the_same_schedule(small: Path) -> None:
     done = lab("replay", small, status=0)
     assert "It passes. When it was saved, it failed:" in done.stdout
 
 
+@pytest.mark.slow
 def test_a_seed_that_passes_cannot_be_shrunk(tmp_path: Path) -> None:
     done = lab("shrink", "viewservice::test_first_primary", "--seed", 1, "--out", tmp_path / "x.json")
     assert (done.returncode, done.stderr) == (
@@ -291,6 +294,7 @@ def test_an_invalid_schedule_is_refused(content: str, message: str, tmp_path: Pa
         Schedule.read(tmp_path / "x.json").item(inherited_course())
 
 
+@pytest.mark.slow
 def test_bad_usage_is_one_line(tmp_path: Path) -> None:
     good = tmp_path / "good.json"
     good.write_text(json.dumps(GOOD))

@@ -8,9 +8,12 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
+import pytest
+
 from tests.commands import LIMIT, ROOT
 
 
+@pytest.mark.slow
 def test_the_commands_print_what_their_comments_say(tmp_path):
     script = "".join(re.findall(r"(?ms)^```sh\n(.*?)^```$", (ROOT / "docs/anyone/by-hand.md").read_text()))
     expected = re.findall(r"(?m)# (\[.*\])$", script)

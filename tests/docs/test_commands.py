@@ -20,6 +20,9 @@ from labs.handout import handout
 from labs.handout.new_lab import new_lab
 from tests.commands import ROOT, forked, planted
 
+pytestmark = pytest.mark.slow
+
+
 GUIDES = ("README.md", "examples/*/README.md", "docs/students/*.md")
 PAGES = {"checkout": (*GUIDES, "lab?_*/*.md"), "python": (*GUIDES, "mine/*/*.md"), "go": ("README.md",)}
 CODE = re.compile(r"(?ms)^ *```(\w*)[^\n]*\n(.*?)^ *```$|`([^`]+)`")

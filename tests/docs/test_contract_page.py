@@ -144,6 +144,7 @@ class Connection:
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("block", [block for block in blocks("frames", "refused") if block.role], ids=lambda b: b.role)
+@pytest.mark.slow
 async def test_a_real_server_answers_with_these_bytes(block: Block, keeper: ServerStarter, tmp_path: Path) -> None:
     async with ProcessCluster(keeper.package, keeper, folder=tmp_path) as cluster:
         connection = Connection(*await asyncio.open_connection(*await start(cluster, block.role)))

@@ -13,6 +13,7 @@ LABS = ("lab1", "lab2", "lab3")
 
 
 @pytest.mark.parametrize("lab", LABS)
+@pytest.mark.slow
 def test_the_commands_print_what_the_page_shows(lab: str, tmp_path: Path) -> None:
     desk = Desk(tmp_path)
     transcripts = [transcript for page in PAGES for transcript in read(page) if transcript.lab == lab]

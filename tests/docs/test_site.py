@@ -6,6 +6,9 @@ from labs.checking import build_site
 from tests.browser import browser, page
 from tests.commands import lab
 
+pytestmark = pytest.mark.slow
+
+
 __all__ = ["browser", "page"]
 
 
@@ -32,7 +35,6 @@ def test_the_site_is_built_and_can_be_searched_offline(tmp_path, page):
         pytest.param("", True, False, id="a page that is not listed"),
     ],
 )
-@pytest.mark.slow
 def test_a_broken_link_fails_the_build(tmp_path, text, other_page, is_built):
     (tmp_path / "docs").mkdir()
     (tmp_path / "README.md").write_text("# A project\n")

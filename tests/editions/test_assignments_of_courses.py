@@ -103,6 +103,7 @@ def test_a_course_without_essential_tests_does_not_threaten_with_them(tmp_path):
     assert not [name for name in LABS if "essential" in assignment(course, name, tmp_path / "mine")]
 
 
+@pytest.mark.slow
 def test_staff_learn_that_an_assignment_still_mentions_a_dropped_rule(tmp_path):
     course_of(tmp_path, 'without_rules = ["kvpaxos::B9"]')
     said = lab("new", "lab2", tmp_path / "mine", "--course", tmp_path, status=0).stderr
@@ -110,6 +111,7 @@ def test_staff_learn_that_an_assignment_still_mentions_a_dropped_rule(tmp_path):
     assert "**B9.**" not in (tmp_path / "mine/lab2_kvpaxos/README.md").read_text()
 
 
+@pytest.mark.slow
 def test_the_commands_of_an_assignment_name_the_edition_outside_of_a_handout(tmp_path):
     lab("new", "lab1", tmp_path, "--edition", "mit2015", status=0)
     text = (tmp_path / "lab1_pbservice/README.md").read_text()
@@ -118,6 +120,7 @@ def test_the_commands_of_an_assignment_name_the_edition_outside_of_a_handout(tmp
     assert all(words[1:3] == ["--edition", "mit2015"] for words in commands)
 
 
+@pytest.mark.slow
 def test_an_update_replaces_the_page_of_rules_that_differ(published, tmp_path):
     """A handout of 0.5.0 had our general assignment, with a link to RULES.md. Here the student has written into one."""
     _, new = published

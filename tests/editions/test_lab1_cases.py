@@ -7,6 +7,9 @@ from labs.course.freedoms import Freedom, load_all, merged, write_solution
 from labs.course.mistakes import Edit
 from tests.commands import lab
 
+pytestmark = pytest.mark.slow
+
+
 COURSE = inherited_course()
 ROWS = {each.name: each for each in load_all(COURSE)["lab1"]}
 BLOCKING_PRIMARY = ROWS["Pings wait for a call to the backup, which ends after a second"]

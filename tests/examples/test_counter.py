@@ -46,12 +46,14 @@ def solve(mine: Path) -> None:
 
 
 @pytest.mark.parametrize("world", ["process", "sim"])
+@pytest.mark.slow
 def test_the_solution_gets_all_points(lab: Lab, world: str) -> None:
     found = lab("counter", "--world", world, *(["--seeds", "10", "-n0"] if world == "sim" else ["-n2"]))
     assert (found.points, found.max_points) == (100, 100), found
     assert found.lab == "counter"
 
 
+@pytest.mark.slow
 def test_a_submission_with_the_tutorial_is_tested_without_naming_it(lab: Lab, mine: Path) -> None:
     solve(mine)
     found = lab("--submission", mine, "--world", "sim", "--seeds", "2", "-n0")
@@ -59,6 +61,7 @@ def test_a_submission_with_the_tutorial_is_tested_without_naming_it(lab: Lab, mi
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
+@pytest.mark.slow
 def test_at_the_start_every_test_says_what_is_still_to_be_written(lab: Lab, mine: Path, world: str) -> None:
     found = lab("counter", "--submission", mine, "--world", world, "-n0")
     assert [test.status for test in found.tests] == ["failed"] * 7
@@ -74,6 +77,7 @@ def test_the_text_contains_the_titles_of_all_tests() -> None:
     assert titles == named
 
 
+@pytest.mark.slow
 def test_the_steps_of_the_text_lead_to_a_correct_solution(lab: Lab, mine: Path) -> None:
     """Use the code from the text, and add the parts that the reader has to write."""
     blocks = re.findall(r"```python\n(.*?)```", TEXT, re.DOTALL)

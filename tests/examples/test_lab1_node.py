@@ -32,7 +32,11 @@ NODE: Final = ROOT / "examples" / "lab1-node"
 SOON: Final = 60.0
 """A time limit in seconds for things that normally take a moment."""
 
-pytestmark = [pytest.mark.anyio, pytest.mark.skipif(shutil.which("node") is None, reason="node is not installed")]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.anyio,
+    pytest.mark.skipif(shutil.which("node") is None, reason="node is not installed"),
+]
 
 
 # --- the codec -------------------------------------------------------------------------------------------------------

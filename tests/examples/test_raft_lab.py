@@ -49,6 +49,7 @@ def test_a_handout_has_its_tests_and_no_solution(tmp_path):
     assert not [*out.rglob("mistakes")]
 
 
+@pytest.mark.slow
 def test_an_own_lab_of_the_same_name_takes_its_place(tmp_path):
     lab("new-lab", "raft", folder=tmp_path)
     (own, _tutorial) = course_with(tmp_path, "labs = ['raft']").labs
@@ -57,6 +58,7 @@ def test_an_own_lab_of_the_same_name_takes_its_place(tmp_path):
     assert "4 passed" in done.stdout
 
 
+@pytest.mark.slow
 def test_figure_8_can_be_played(tmp_path):
     (experiment,) = COURSE.known["raft"].load("raft_layout.py").raft().experiments
     typed = "".join(f"{step.line}\n" for step in experiment.steps)
@@ -69,6 +71,7 @@ def test_figure_8_can_be_played(tmp_path):
     assert all("commit 2" in row for row in after[1:])
 
 
+@pytest.mark.slow
 def test_a_solution_of_another_design_gets_all_points(tmp_path):
     """A model wrote it from the assignment alone: no-op entries, one open call to each peer, and a journal."""
     shutil.copytree(

@@ -112,6 +112,7 @@ def test_the_parts_keep_their_points():
 
 
 @pytest.mark.parametrize("design", DESIGNS)
+@pytest.mark.slow
 def test_a_solution_of_another_design_gets_all_points(design, tmp_path):
     for package in ROOT / "lab2_kvpaxos", ROOT / "lab3_shardkv", LAB.solution / "transactions":
         shutil.copytree(package, tmp_path / package.name)

@@ -75,6 +75,7 @@ def test_the_sandbox_never_asks_in_the_submission(mine, shim, monkeypatch):
     assert not (mine / "asked").exists()
 
 
+@pytest.mark.slow
 def test_grading_without_the_sandbox_never_asks_in_the_submission(compiler, mine, shim, tmp_path):
     shim(f'[ -f go.mod ] && touch {tmp_path}/asked; exec {installation.find().root}/bin/go "$@"')
     (mine / "viewservice/more.go").write_text("package viewservice\n\nvar x = y\n")

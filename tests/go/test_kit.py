@@ -90,11 +90,13 @@ def run(folder, *words):
     return done.stdout
 
 
+@pytest.mark.slow
 def test_values_arrive_as_with_gob(mine):
     shutil.copy(HERE / "wire_test.go", mine / "kit/internal/wire")
     assert run(mine, "go", "test", "-vet=off", "./kit/internal/wire").startswith("ok")
 
 
+@pytest.mark.slow
 def test_the_stand_ins_behave_like_the_standard_packages(mine):
     shutil.copytree(Path(go.__file__).parent / "kit", mine / "kit", dirs_exist_ok=True)
     folder = shutil.copytree(HERE / "probes", mine / "kit/probes")
@@ -108,6 +110,7 @@ def test_the_stand_ins_behave_like_the_standard_packages(mine):
     assert run(folder, *words, "kit.go").splitlines() == expected
 
 
+@pytest.mark.slow
 def test_the_skeleton_is_an_ordinary_module(mine):
     assert not run(mine, "gofmt", "-l", ".", HERE, Path(go.__file__).parent, *(HERE.parent / "graded").glob("*/go"))
     run(mine, "go", "vet", "-tags=netgo", "./...")
@@ -120,6 +123,7 @@ def test_the_skeleton_is_an_ordinary_module(mine):
         ("lab3_shardkv", "shardkv", '{"gid": 1, "masters": [], "servers": ["a"]}', "shardkv/server.go"),
     ],
 )
+@pytest.mark.slow
 def test_the_skeleton_says_what_to_write(mine, tmp_path, package, role, arguments, todo):
     command = built(commands(COURSE, mine)[package], tmp_path / "builds")
     words = [*command.words, role, "a", tmp_path / "network", arguments]
@@ -133,6 +137,7 @@ def test_a_compiler_error_names_the_students_line(mine, tmp_path):
         built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
 
 
+@pytest.mark.slow
 def test_a_parameter_of_the_wrong_type_is_named(mine, tmp_path):
     file = mine / "pbservice/client.go"
     file.write_text(re.sub(r"func MakeClerk\((\w+) string", r"func MakeClerk(\1 string, n int", file.read_text()))
@@ -151,6 +156,7 @@ def test_a_missing_function_is_not_reported_as_an_error_in_our_files(mine, tmp_p
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_the_skeleton_of_2014_runs_without_append(tmp_path):
     command = commands(COURSE, HERE / "of_2014")[PACKAGE]
     assert "skeleton of 2014" in command.edition_hint(COURSE)
@@ -166,6 +172,7 @@ async def test_the_skeleton_of_2014_runs_without_append(tmp_path):
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_a_stuck_server_shows_its_goroutines_and_warnings_and_goes_on(toy, tmp_path):
     async with peers(toy, tmp_path) as cluster:
         await tell(cluster, "x")
@@ -186,6 +193,7 @@ async def test_a_stuck_server_shows_its_goroutines_and_warnings_and_goes_on(toy,
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_calls_follow_the_links(toy, tmp_path):
     async with peers(toy, tmp_path) as cluster:
         assert await tell(cluster, "é\0") == "told"
@@ -210,6 +218,7 @@ async def test_calls_follow_the_links(toy, tmp_path):
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_a_client_that_ends_its_input_gets_its_reply(toy, tmp_path):
     async with peers(toy, tmp_path) as cluster:
         reader, writer = await asyncio.open_connection(*(cluster.net / "a/a").read_text().split())
@@ -220,6 +229,7 @@ async def test_a_client_that_ends_its_input_gets_its_reply(toy, tmp_path):
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_an_idle_server_returns_freed_memory(toy, tmp_path):
     async with peers(toy, tmp_path) as cluster:
         before = cluster.memory("b")
@@ -229,6 +239,7 @@ async def test_an_idle_server_returns_freed_memory(toy, tmp_path):
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_a_panic_names_the_students_line(toy, tmp_path):
     line = (HERE / "toy/src/paxos/paxos.go").read_text().split("\n").index('\t\tpanic("as asked")') + 1
     async with peers(toy, tmp_path) as cluster:
@@ -237,6 +248,7 @@ async def test_a_panic_names_the_students_line(toy, tmp_path):
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_a_race_ends_the_server(tmp_path):
     command = built(commands(COURSE, HERE / "toy")[PACKAGE], tmp_path / "builds", race=True)
     async with peers(command, tmp_path) as cluster:
@@ -260,6 +272,7 @@ async def michigan(package, folder):
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_a_michigan_clerk_gets_a_new_name_at_each_start(tmp_path):
     async with michigan("lab1_pbservice", tmp_path) as cluster:
         await cluster.start("pbserver", "a", viewserver="vs")
@@ -271,6 +284,7 @@ async def test_a_michigan_clerk_gets_a_new_name_at_each_start(tmp_path):
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_michigan_gets_integers_and_distinct_operations(tmp_path):
     async with michigan(PACKAGE, tmp_path) as cluster:
         await cluster.start("paxos", "a", peers=["a"])
@@ -280,6 +294,7 @@ async def test_michigan_gets_integers_and_distinct_operations(tmp_path):
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_michigan_has_our_shards_and_masters_without_groups(tmp_path):
     async with michigan("lab3_shardkv", tmp_path) as cluster:
         await cluster.start("clerk", "ck", masters=[])

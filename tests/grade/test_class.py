@@ -98,6 +98,7 @@ def test_only_a_full_regrade_changes_the_maximum(today, capsys):
     assert results(OUT)["ann"]["before"] == 100
 
 
+@pytest.mark.slow
 def test_limits_and_seconds_are_each_remembered(monkeypatch):
     monkeypatch.setattr(grader.Grader, "_why_one_by_one", lambda _: "")  # it would prepare the sandbox
     monkeypatch.setattr(grader, "Running", running := Mock(wraps=grader.Running))

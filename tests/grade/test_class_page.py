@@ -15,6 +15,7 @@ def shown(page, heading):
     return [[text.strip() for text in row.locator("th, td").all_inner_texts()] for row in rows.all()]
 
 
+@pytest.mark.slow
 def test_a_team_is_named_and_its_submission_counts_once(page):
     failed = {"tests": [ran("failed", essential=True)], "digest": "x"}
     grades = [

@@ -113,6 +113,7 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
         cluster.stop()
 
 
+@pytest.mark.slow
 def test_grades_are_the_same_as_on_one_machine_even_if_a_worker_dies(tmp_path: Path, cluster: Cluster) -> None:
     for name in ("alice", "carol"):
         right(tmp_path / "class" / name)
@@ -139,6 +140,7 @@ def test_grades_are_the_same_as_on_one_machine_even_if_a_worker_dies(tmp_path: P
     assert sorted(tested) == [["alice"], ["bob"], ["carol"], ["dave"]]
 
 
+@pytest.mark.slow
 def test_workers_stop_when_the_grader_is_killed(tmp_path: Path, cluster: Cluster) -> None:
     right(tmp_path / "alice")
     out = tmp_path / "out"
@@ -202,6 +204,7 @@ def test_a_worker_gets_exactly_the_files_that_the_grader_has(tmp_path: Path) -> 
     assert unpacking.digest(tmp_path / "there") == unpacking.digest(files)
 
 
+@pytest.mark.slow
 def test_a_missing_cluster_is_an_error(tmp_path: Path) -> None:
     right(tmp_path / "alice")
     with socket.socket() as nobody:

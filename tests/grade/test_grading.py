@@ -66,6 +66,7 @@ def test_each_submission_gets_the_expected_points(graded: Path) -> None:
     assert all(each["max_points"] == 6 for each in results(graded).values())
 
 
+@pytest.mark.slow
 def test_failure_messages_contain_no_paths_of_this_machine(graded: Path) -> None:
     (failed,) = [test for test in results(graded)["bob"]["tests"] if test["status"] == "failed"]
     assert "expected View(viewnum=2" in failed["message"]
@@ -79,6 +80,7 @@ def test_failure_messages_contain_no_paths_of_this_machine(graded: Path) -> None
     assert str(graded) not in crashed["message"]
 
 
+@pytest.mark.slow
 def test_grades_csv_has_a_row_for_each_student_and_no_formulas(graded: Path) -> None:
     rows = list(csv.DictReader((graded / "grades.csv").read_text().splitlines()))
     assert [(row["id"], row["points"], row["percent"]) for row in rows[:2]] == [
@@ -90,11 +92,13 @@ def test_grades_csv_has_a_row_for_each_student_and_no_formulas(graded: Path) -> 
     assert "there is no lab in" in rows[3]["note"]
 
 
+@pytest.mark.slow
 def test_points_of_a_part_of_a_lab_do_not_get_into_the_column_of_the_lab(graded: Path) -> None:
     rows = csv.DictReader((graded / "import.csv").read_text(encoding="utf-8-sig").splitlines())
     assert [(row["Lab 1"], row["viewservice"]) for row in rows][:3] == [("", "6"), ("", "4"), ("", "0")]
 
 
+@pytest.mark.slow
 def test_junit_xml_has_a_suite_for_each_student(graded: Path) -> None:
     suites = {suite.get("name"): suite for suite in ElementTree.parse(graded / "junit.xml").iter("testsuite")}
     assert [suites["bob"].get(what) for what in ("tests", "failures", "errors", "skipped")] == ["3", "1", "0", "0"]
@@ -103,6 +107,7 @@ def test_junit_xml_has_a_suite_for_each_student(graded: Path) -> None:
     assert "expected View(viewnum=2" in (failure.text or "")
 
 
+@pytest.mark.slow
 def test_files_for_gradescope_have_its_format(graded: Path) -> None:
     for file in (graded / "gradescope").iterdir():
         check_gradescope(json.loads(file.read_text()))
@@ -132,6 +137,7 @@ class Page(HTMLParser):
         self.text += data
 
 
+@pytest.mark.slow
 def test_pages_show_names_as_text(graded: Path) -> None:
     text = (graded / "index.html").read_text()
     page = Page(text)
@@ -143,6 +149,7 @@ def test_pages_show_names_as_text(graded: Path) -> None:
     assert EVIL in student.text
 
 
+@pytest.mark.slow
 def test_a_students_page_explains_failures(graded: Path) -> None:
     page = Page((graded / "students" / "bob.html").read_text())
     assert "expected View(viewnum=2" in page.text
@@ -150,6 +157,7 @@ def test_a_students_page_explains_failures(graded: Path) -> None:
     assert str(graded) not in page.text
 
 
+@pytest.mark.slow
 def test_a_graded_submission_is_not_graded_again(graded: Path) -> None:
     before = {file: file.stat().st_mtime_ns for file in graded.rglob("*.*") if "runs" not in file.parts}
     done = lab("grade", "--roster", graded.parent / "class.csv", "--out", graded, *QUICK, status=0)
@@ -159,6 +167,7 @@ def test_a_graded_submission_is_not_graded_again(graded: Path) -> None:
     assert after == before
 
 
+@pytest.mark.slow
 def test_one_output_folder_cannot_mix_different_tests(graded: Path) -> None:
     done = lab("grade", graded.parent / "alice", "--out", graded, "--lab", "viewservice", "-k", "first_primary")
     assert done.returncode == 2
@@ -166,12 +175,14 @@ def test_one_output_folder_cannot_mix_different_tests(graded: Path) -> None:
     assert "another --out" in done.stderr
 
 
+@pytest.mark.slow
 def test_a_folder_with_other_files_is_refused_as_output(tmp_path: Path) -> None:
     (tmp_path / "thesis.txt").touch()
     done = lab("grade", tmp_path, "--out", tmp_path, status=2)
     assert "expected a new or empty folder for --out" in done.stderr
 
 
+@pytest.mark.slow
 def test_git_ignores_the_output_folder(tmp_path: Path) -> None:
     subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
     _make_folder(tmp_path / "grades", [])
@@ -180,6 +191,7 @@ def test_git_ignores_the_output_folder(tmp_path: Path) -> None:
     assert done.stdout == ""
 
 
+@pytest.mark.slow
 def test_only_a_changed_submission_is_graded_again(tmp_path: Path) -> None:
     quick = ("--lab", "viewservice", "-k", "first_primary")
     for name in ("alice", "bob"):
@@ -199,6 +211,7 @@ def test_only_a_changed_submission_is_graded_again(tmp_path: Path) -> None:
     assert "bob: hand-in 3 (class/bob) cannot be used. Hand-in 2 (class/bob) still counts" in done.stdout
 
 
+@pytest.mark.slow
 def test_late_work_that_is_named_by_another_column_of_the_roster_changes_no_other_grade(tmp_path: Path) -> None:
     (tmp_path / "class.csv").write_text("id,login\n101,alice\n104,eve\n")
     options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")
@@ -208,6 +221,7 @@ def test_late_work_that_is_named_by_another_column_of_the_roster_changes_no_othe
     assert (tmp_path / "out/import.csv").read_text().split()[1:] == ["101,alice,2", "104,eve,2"]
 
 
+@pytest.mark.slow
 def test_a_loose_file_among_the_submissions_is_not_run_with_the_hidden_tests(tmp_path: Path) -> None:
     (tmp_path / "hidden").mkdir()
     (tmp_path / "hidden/test_more.py").write_text(
@@ -222,6 +236,7 @@ def test_a_loose_file_among_the_submissions_is_not_run_with_the_hidden_tests(tmp
     assert not (tmp_path / "ran").exists()
 
 
+@pytest.mark.slow
 def test_late_work_in_a_folder_of_its_own_changes_no_other_grade_unnoticed(tmp_path: Path) -> None:
     (tmp_path / "class.csv").write_text("id\nalice\nbob\ncarol\n")
     options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")
@@ -249,6 +264,7 @@ def count_finished(out: Path) -> int:
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
+@pytest.mark.slow
 def test_an_interrupted_grader_continues_where_it_stopped(tmp_path: Path, number: int) -> None:
     for name in ("alice", "bob", "carol"):
         right(tmp_path / "class" / name)
@@ -280,6 +296,7 @@ def test_an_interrupted_grader_continues_where_it_stopped(tmp_path: Path, number
     assert len(after) == 12
 
 
+@pytest.mark.slow
 def test_two_graders_cannot_use_the_same_folder(tmp_path: Path) -> None:
     right(tmp_path / "alice")
     (tmp_path / "out").mkdir()
@@ -291,6 +308,7 @@ def test_two_graders_cannot_use_the_same_folder(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("sources", [["alice", "grades"], ["."]])
+@pytest.mark.slow
 def test_a_submission_cannot_pose_as_the_output_folder(tmp_path: Path, sources: list[str]) -> None:
     right(tmp_path / "alice")
     (tmp_path / "grades").mkdir()
@@ -299,6 +317,7 @@ def test_a_submission_cannot_pose_as_the_output_folder(tmp_path: Path, sources: 
     assert (done.returncode, "is among the submissions" in done.stderr) == (2, True), done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_a_damaged_file_with_the_name_of_another_student_is_named(tmp_path: Path) -> None:
     right(tmp_path / "class" / "ann_1_45678_lab1")
     (tmp_path / "class" / "bob_2_45679_lab1.zip").touch()
@@ -309,6 +328,7 @@ def test_a_damaged_file_with_the_name_of_another_student_is_named(tmp_path: Path
     assert "2 files have the name of this student: bob_2_45679_lab1.zip, bob_2_99999_x.zip" in note
 
 
+@pytest.mark.slow
 def test_a_submission_cannot_pose_as_an_option(tmp_path: Path) -> None:
     right(tmp_path / "alice")
     (tmp_path / "--no-sandbox").touch()
@@ -316,6 +336,7 @@ def test_a_submission_cannot_pose_as_an_option(tmp_path: Path) -> None:
     assert (done.returncode, "is both an option and a file" in done.stderr) == (2, True), done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_a_copy_that_is_not_installed_grades_with_its_own_harness(tmp_path: Path) -> None:
     """The installed harness would give the tests other ids, and so none of their results would count."""
     copy = shutil.copytree(ROOT, tmp_path / "copy", ignore=shutil.ignore_patterns(".*", "__pycache__", "runs", "mine"))

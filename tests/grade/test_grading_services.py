@@ -48,6 +48,7 @@ def run_setup(tmp_path, old, *others, language="python"):
     return run_script((autograders.HERE / "gradescope/setup.sh").read_text().replace("@LANGUAGE@", language), tmp_path)
 
 
+@pytest.mark.slow
 def test_setup_does_not_unpack_another_archive_than_nodes(tmp_path):
     (tmp_path / "node.tar.gz").write_text("damaged")
     done = run_setup(tmp_path, ["node"])
@@ -55,6 +56,7 @@ def test_setup_does_not_unpack_another_archive_than_nodes(tmp_path):
 
 
 @pytest.mark.parametrize("old", [(), ("python3",), ("node",)])
+@pytest.mark.slow
 def test_setup_installs_python_and_node_only_if_needed(tmp_path, old):
     done = run_setup(tmp_path, old, "sha256sum")
     assert done.stdout.endswith("lab doctor\n"), done.stderr
@@ -63,6 +65,7 @@ def test_setup_installs_python_and_node_only_if_needed(tmp_path, old):
     assert ("/bin/node" in done.stdout) == ("node" in old)
 
 
+@pytest.mark.slow
 def test_setup_installs_go_and_prepares_its_cache(tmp_path):
     program(tmp_path / "source/project/.venv/bin/python", 'echo python "$@"')
     done = run_setup(tmp_path, (), "sha256sum", "dpkg", "ln", language="go")
@@ -70,6 +73,7 @@ def test_setup_installs_go_and_prepares_its_cache(tmp_path):
     assert done.stdout.endswith("python -m labs.sandbox.toolchains\n")
 
 
+@pytest.mark.slow
 def test_names_and_hidden_tests_reach_the_grader_as_they_are(tmp_path):
     name = "week 1's $HOME @SECONDS@"
     (tmp_path / "course.toml").write_text(f'labs = ["lab1"]\ncheckpoints."{name}" = ["viewservice"]')
@@ -91,6 +95,7 @@ def test_the_time_limit_fits_into_the_longest_timeout(tmp_path, capsys):
     assert "at least 40 minutes" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_grader_that_hangs_is_stopped_and_its_results_count(tmp_path, monkeypatch):
     monkeypatch.setattr(autograders, "OVERTIME", 0)
     script = run_autograder(tmp_path, 1)
@@ -141,6 +146,7 @@ def test_there_is_no_result_elsewhere_or_if_the_harness_failed(tmp_path, monkeyp
 
 
 @pytest.mark.parametrize(("status", "expected"), [(0, 0), (3, 0), (2, 2)])
+@pytest.mark.slow
 def test_the_guides_autograder_fails_only_without_a_grade(tmp_path, status, expected):
     script = (ROOT / "docs/staff/autograders.md").read_text().split("```python")[1].split("```")[0]
     program(tmp_path / "lab", f"exit {status}")

@@ -69,6 +69,7 @@ def graded(autograder: Path) -> tuple[int, dict[str, object]]:
     return done.returncode, json.loads(file.read_text())
 
 
+@pytest.mark.slow
 def test_gradescope_runs_the_bundle(autograder: Path) -> None:
     wrong(autograder / "submission" / "my-repository")  # the archive of a repository has such a folder
     status, found = graded(autograder)
@@ -82,6 +83,7 @@ def test_gradescope_runs_the_bundle(autograder: Path) -> None:
     assert "expected View(viewnum=2" in failed["output"]
 
 
+@pytest.mark.slow
 def test_the_autograder_contains_no_solution(autograder: Path) -> None:
     there = {str(file.relative_to(autograder / "source" / "project")) for file in autograder.rglob("source/**/core.py")}
     assert there == set()
@@ -111,6 +113,7 @@ def test_the_autograder_can_contain_the_reference_of_an_earlier_lab(tmp_path: Pa
         (("--gradescope", "--lab", "lab1", "--reference", "lab9"), "no other lab builds on 'lab9'"),
     ],
 )
+@pytest.mark.slow
 def test_options_that_do_not_fit_together_are_refused(tmp_path: Path, words: tuple[str, ...], complaint: str) -> None:
     done = lab("handout", tmp_path / "out", *words, status=2)
     assert complaint in done.stderr
@@ -142,6 +145,7 @@ def test_the_workflow_is_in_the_students_repository(tmp_path: Path) -> None:
     assert [step["id"] for step in steps if "id" in step] == ["lab"]
 
 
+@pytest.mark.slow
 def test_a_step_of_the_workflow_reports_the_points(tmp_path: Path) -> None:
     wrong(tmp_path / "repository")
     (tmp_path / "repository" / "docs").mkdir()
@@ -160,6 +164,7 @@ def test_a_step_of_the_workflow_reports_the_points(tmp_path: Path) -> None:
     assert "| ✗ | viewservice: Viewserver waits for primary to ack view | 0/2 |" in summary.read_text()
 
 
+@pytest.mark.slow
 def test_a_correct_submission_passes(tmp_path: Path) -> None:
     right(tmp_path / "repository")
     output = tmp_path / "output"

@@ -18,6 +18,9 @@ from labs.scoring.results import ATTEMPTS, read_attempts
 from tests.commands import lab
 from tests.grade.classes import results, right
 
+pytestmark = pytest.mark.slow
+
+
 HIDDEN: Final = '''
 from common.protocol import View
 from labs.cluster import Cluster

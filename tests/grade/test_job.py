@@ -43,6 +43,7 @@ def without_failure_detection(folder: Path) -> Path:
     return folder
 
 
+@pytest.mark.slow
 def test_finished_tests_count_after_a_timeout(tmp_path: Path) -> None:
     waits = job(FIRST, attempt("test_backup_takes_over"), attempt("test_first_backup"), patience=1000.0)
     running = Running(inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1")
@@ -64,6 +65,7 @@ def test_finished_tests_count_after_a_timeout(tmp_path: Path) -> None:
     assert not runs_of(tmp_path)
 
 
+@pytest.mark.slow
 def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_path: Path) -> None:
     waits = job(attempt("test_backup_takes_over"), patience=1000.0)
     running = Running(inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1")
@@ -82,6 +84,7 @@ def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_pat
         keeper.resume()
 
 
+@pytest.mark.slow
 def test_a_repeated_test_gives_no_points_until_all_its_runs_are_over(tmp_path: Path) -> None:
     running = Running(inherited_course(), job(FIRST, repeat=1000), right(tmp_path / "alice"), tmp_path / "runs" / "1")
     try:
@@ -102,6 +105,7 @@ def earlier_run(folder: Path, status: Status, *tests: Attempt) -> Path:
     return folder
 
 
+@pytest.mark.slow
 def test_the_first_result_of_earlier_runs_is_kept(tmp_path: Path) -> None:
     earlier = [earlier_run(tmp_path / "1", "failed", FIRST), earlier_run(tmp_path / "2", "passed", FIRST)]
     came = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "3", earlier).wait()
@@ -109,6 +113,7 @@ def test_the_first_result_of_earlier_runs_is_kept(tmp_path: Path) -> None:
     assert not (tmp_path / "3").exists()
 
 
+@pytest.mark.slow
 def test_earlier_results_of_other_tests_are_ignored(tmp_path: Path) -> None:
     """If the grading was interrupted during the hidden tests, the job for the public tests finds their results."""
     earlier = [earlier_run(tmp_path / "1", "passed", FIRST, attempt("test_hidden"))]
@@ -116,12 +121,14 @@ def test_earlier_results_of_other_tests_are_ignored(tmp_path: Path) -> None:
     assert (came.outcome, came.points) == ("graded", 2)
 
 
+@pytest.mark.slow
 def test_a_repeated_test_runs_again_if_only_some_of_its_runs_are_known(tmp_path: Path) -> None:
     earlier = [earlier_run(tmp_path / "1", "failed", FIRST)]
     came = Running(inherited_course(), job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path / "2", earlier).wait()
     assert (came.tests[0].runs, came.tests[0].status) == (2, "passed")
 
 
+@pytest.mark.slow
 def test_a_missing_lab_is_named(tmp_path: Path) -> None:
     paxos = attempt("test_basic", "paxos", "lab2")
     came = Running(inherited_course(), job(FIRST, paxos), right(tmp_path / "alice"), tmp_path / "1").wait()
@@ -129,12 +136,14 @@ def test_a_missing_lab_is_named(tmp_path: Path) -> None:
     assert [(test.status, test.points, test.max_points) for test in came.tests] == [("passed", 2, 2), ("skipped", 0, 2)]
 
 
+@pytest.mark.slow
 def test_a_missing_optional_lab_is_no_failure_of_the_harness(tmp_path: Path) -> None:
     optional = attempt("test_basic_persistence", "durability", "durability")
     came = Running(inherited_course(), job(optional), right(tmp_path / "alice"), tmp_path / "runs" / "1").wait()
     assert (came.outcome, came.note) == ("graded", "lab2_kvpaxos is not in the submission")
 
 
+@pytest.mark.slow
 def test_an_invalid_lab_toml_is_refused(tmp_path: Path) -> None:
     (tmp_path / "lab.toml").write_text("[lab1_pbservice]\ncommand = 7\n")
     came = Running(inherited_course(), job(FIRST), tmp_path, tmp_path / "1").wait()
@@ -142,6 +151,7 @@ def test_an_invalid_lab_toml_is_refused(tmp_path: Path) -> None:
     assert came.note.startswith("lab.toml, [lab1_pbservice]: ")
 
 
+@pytest.mark.slow
 def test_a_run_whose_files_were_deleted_is_reported_as_broken(tmp_path: Path) -> None:
     running = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "runs" / "1")
     running.kill()
@@ -157,6 +167,7 @@ def test_damaged_results_are_ignored(tmp_path: Path) -> None:
         assert read_results(tmp_path) == []
 
 
+@pytest.mark.slow
 def test_a_run_that_is_killed_before_its_first_test_is_reported_as_broken(tmp_path: Path) -> None:
     running = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "1")
     running.kill()
@@ -167,6 +178,7 @@ def test_a_run_that_is_killed_before_its_first_test_is_reported_as_broken(tmp_pa
     assert came.tests[0].message == "it did not run"  # students see this, and the note may have hidden tests in it
 
 
+@pytest.mark.slow
 def test_a_test_during_which_the_harness_is_killed_has_no_verdict_and_the_others_go_on(tmp_path: Path) -> None:
     """If the test simply ran again, a server that uses up the machine's memory could get another try."""
     killed = msgspec.structs.replace(attempt("test_backup_takes_over"), policy="weighted")  # this policy counts runs
@@ -185,6 +197,7 @@ def test_a_test_during_which_the_harness_is_killed_has_no_verdict_and_the_others
     assert logs.size_of(log) < 2 * logs.MOST_KEPT
 
 
+@pytest.mark.slow
 def test_a_test_is_not_reported_before_all_its_repeats_are_over(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -197,6 +210,7 @@ def test_a_test_is_not_reported_before_all_its_repeats_are_over(
 
 
 @pytest.mark.parametrize("repeat", [None, 2])
+@pytest.mark.slow
 def test_a_crash_of_the_harness_gives_no_test_another_try(tmp_path: Path, repeat: int | None) -> None:
     waits = job(attempt("test_backup_takes_over"), attempt("test_dead_backup_is_removed"), repeat=repeat, patience=1e3)
     alice = without_failure_detection(tmp_path / "alice")
@@ -220,6 +234,7 @@ def test_a_crash_of_the_harness_gives_no_test_another_try(tmp_path: Path, repeat
     ).poll()  # a later run has nothing left to do
 
 
+@pytest.mark.slow
 def test_a_crash_during_a_hidden_test_counts_too(tmp_path: Path) -> None:
     (tmp_path / "test_secret.py").write_text(
         "import os, resource\nfrom labs.cluster.grading import graded\nSUITE = 'viewservice'\n"

@@ -14,6 +14,9 @@ import pytest
 from tests.commands import lab
 from tests.grade.classes import events, results, right, runs_of
 
+pytestmark = pytest.mark.slow
+
+
 ONE_TEST: Final = ("--lab", "viewservice", "-k", "first_primary")
 
 

@@ -65,6 +65,7 @@ def correct_bob(out: Path) -> None:
 
 
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.slow
 def test_a_folder_of_a_release_can_be_regraded(release, tmp_path):
     """The submission is the release's solution. One of the tests has moved to another file since d1997bd79."""
     out = unpack(release, tmp_path) / "grading"
@@ -77,6 +78,7 @@ def test_a_folder_of_a_release_can_be_regraded(release, tmp_path):
     assert (new["before"], new["points"]) == (old["points"], new["max_points"])
 
 
+@pytest.mark.slow
 def test_a_test_that_no_longer_exists_keeps_its_result(graded, tmp_path):
     file = graded / "journal.jsonl"
     file.write_text(file.read_text().replace("::test_first_primary", "::test_removed"))
@@ -97,6 +99,7 @@ def test_a_test_that_no_longer_exists_keeps_its_result(graded, tmp_path):
         ("lab.toml", "[renamed]", (), "this is not a lab package"),
     ],
 )
+@pytest.mark.slow
 def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, options, reason):
     correct_bob(graded)
     (graded / "submissions/alice" / file).write_text(text)
@@ -108,6 +111,7 @@ def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, op
     assert not Journal(inherited_course(), graded).begun, "the next regrade would take over the failures"
 
 
+@pytest.mark.slow
 def test_a_submission_that_never_loaded_does_not_stop_a_regrade(tmp_path):
     broken(tmp_path / "class" / "carol")
     lab("grade", tmp_path / "class", "--out", tmp_path / "out", *QUICK)
@@ -139,6 +143,7 @@ def test_some_tests_of_one_student_run_again(graded: Path) -> None:
     assert "before: 4 points" in json.loads((graded / "gradescope" / "bob.json").read_text())["output"]
 
 
+@pytest.mark.slow
 def test_a_dry_run_lists_the_grades_that_would_change(graded: Path) -> None:
     correct_bob(graded)
     before = {file: file.read_bytes() for file in graded.glob("*.*") if file.name != "journal.jsonl"}
@@ -153,6 +158,7 @@ def test_a_dry_run_lists_the_grades_that_would_change(graded: Path) -> None:
 
 
 @pytest.mark.parametrize("dry_run", [(), ("--dry-run",)])
+@pytest.mark.slow
 def test_an_interrupted_regrade_continues_where_it_stopped(graded: Path, dry_run: tuple[str, ...]) -> None:
     correct_bob(graded)
     before, ran = results(graded), len(finished_tests(graded))
@@ -177,6 +183,7 @@ def test_an_interrupted_regrade_continues_where_it_stopped(graded: Path, dry_run
     assert len(finished_tests(graded)) == 3 * ran, "after a regrade that has finished, all tests should run again"
 
 
+@pytest.mark.slow
 def test_a_grade_names_the_versions_of_its_tests(graded: Path) -> None:
     assert {each["version"] for each in results(graded).values()} == {version(inherited_course())}
     assert version(inherited_course()) in (graded / "students" / "bob.html").read_text()
@@ -187,6 +194,7 @@ def test_a_grade_names_the_versions_of_its_tests(graded: Path) -> None:
     assert {each["version"] for each in results(graded).values()} == {"before", f"before {version(inherited_course())}"}
 
 
+@pytest.mark.slow
 def test_a_correction_by_hand_stays_and_is_shown(graded: Path) -> None:
     lab("regrade", graded, "--student", "bob", "--add", "-1.5", "--reason", "two days <late>", status=0)
     assert (results(graded)["bob"]["points"], results(graded)["bob"]["before"]) == (2.5, 4)
@@ -202,6 +210,7 @@ def test_a_correction_by_hand_stays_and_is_shown(graded: Path) -> None:
     assert results(graded)["alice"]["corrections"] == []
 
 
+@pytest.mark.slow
 def test_a_correction_replaces_an_earlier_one_with_the_same_reason(graded: Path) -> None:
     words = ("regrade", graded, "--student", "bob", "--reason", "bonus", "--add")
     said = lab(*words, "3").stdout
@@ -251,6 +260,7 @@ def test_a_submission_that_is_not_in_the_class_list_takes_no_login(tmp_path: Pat
     assert Names(grades, tmp_path).ids(["eve", "x"]) == ("104", "x")
 
 
+@pytest.mark.slow
 def test_nothing_runs_if_no_test_matches(graded: Path) -> None:
     began = events(graded, "began")
     done = lab("regrade", graded, "--only", "inconclusive", status=0)
@@ -270,11 +280,13 @@ def test_nothing_runs_if_no_test_matches(graded: Path) -> None:
         (("--limits", "memory=1GiB", "--no-sandbox"), "leave out --no-sandbox"),
     ],
 )
+@pytest.mark.slow
 def test_options_that_do_not_fit_together_are_refused(graded: Path, words: tuple[str, ...], complaint: str) -> None:
     done = lab("regrade", graded, *words, status=2)
     assert complaint in done.stderr
 
 
+@pytest.mark.slow
 def test_a_folder_without_grades_is_refused(tmp_path: Path) -> None:
     done = lab("regrade", tmp_path, status=2)
     assert "expected the output folder of a lab grade" in done.stderr

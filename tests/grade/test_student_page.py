@@ -47,6 +47,7 @@ def failed(files, run, tests, cause=""):
     return jobs.Running(inherited_course(), job(*tests), files, run.with_name("2"), [run]).wait().tests
 
 
+@pytest.mark.slow
 def test_the_command_repeats_a_failure_that_needs_the_sandbox(tmp_path):
     with (right(tmp_path / "mine") / "lab1_pbservice/roles.py").open("a") as roles:
         roles.write("open(__file__ + '.notes', 'w').close()\n")
@@ -77,6 +78,7 @@ def test_the_command_has_the_options_of_the_grading(given, expected):
     assert {name: parsed[name] for name in expected} == expected
 
 
+@pytest.mark.slow
 def test_only_work_that_can_be_simulated_gets_the_second_command(tmp_path):
     python, other = right(tmp_path / "python"), tmp_path / "other"
     other.mkdir()
@@ -86,6 +88,7 @@ def test_only_work_that_can_be_simulated_gets_the_second_command(tmp_path):
     assert not failed(other, tmp_path / "c/1", [FIRST])[0].search
 
 
+@pytest.mark.slow
 def test_the_first_diagrams_are_drawn_without_the_files_of_the_run(tmp_path):
     many = [attempt(f"test_{number}") for number in range(jobs.MOST_DIAGRAMS + 1)]
     tests = failed(right(tmp_path / "ann"), tmp_path / "run/1", many)
@@ -107,6 +110,7 @@ def test_a_page_is_drawn_again_only_after_a_change(tmp_path):
         assert page.call_count == 3
 
 
+@pytest.mark.slow
 def test_only_staff_get_the_report_of_a_hidden_test(tmp_path):
     public, hidden = failed(right(tmp_path / "ann"), tmp_path / "runs/ann/1", [FIRST, replace(FIRST, test="/t.py::t")])
     assert hidden.report == "runs/ann/1/report.html"

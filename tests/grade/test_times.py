@@ -44,6 +44,7 @@ def commit(folder, time):
 
 
 @pytest.mark.parametrize("form", ["clone", "packed", "zip", "zip in Moodle", "path in the list"])
+@pytest.mark.slow
 def test_a_commit_after_the_due_date_needs_attention(office, form):
     write(Path("class/ann/mine"), GOOD)
     commit("class/ann", "2026-03-04T14:14Z")
@@ -64,6 +65,7 @@ def test_a_commit_after_the_due_date_needs_attention(office, form):
     assert column()[0] == "8"
 
 
+@pytest.mark.slow
 def test_a_commit_within_an_extension_proves_nothing(office):
     write(Path("class/ann"), GOOD)
     commit("class/ann", "2026-03-04T14:14Z")
@@ -71,6 +73,7 @@ def test_a_commit_within_an_extension_proves_nothing(office):
     assert ASSUMED in office.lab("regrade out --student ann --extension 2")
 
 
+@pytest.mark.slow
 def test_a_damaged_repository_needs_attention_and_its_settings_are_not_used(office):
     for name in ("ann", "bo", "cy"):
         write(Path("class", name), GOOD)

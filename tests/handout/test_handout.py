@@ -124,6 +124,7 @@ def test_a_repository_contains_no_file_of_the_solution(repository: Path) -> None
         assert not (repository / name).exists()
 
 
+@pytest.mark.slow
 def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_path: Path) -> None:
     """Students can install the package, and then begin with `lab new`."""
     source = shutil.copytree(repository, tmp_path / "course", ignore=shutil.ignore_patterns("__pycache__", "runs"))
@@ -142,6 +143,7 @@ def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_
     assert "still to be written" in ran.stdout, ran.stdout + ran.stderr
 
 
+@pytest.mark.slow
 def test_lab_3_can_use_a_lab_2_without_source_code(tmp_path: Path) -> None:
     handout(inherited_course(), tmp_path / "course", ["lab2"], compiled=True)
     check_no_solution(tmp_path / "course")
@@ -180,6 +182,7 @@ def test_the_textbook_solution_is_not_handed_out_with_the_reference(tmp_path: Pa
     check_no_textbook(tmp_path)
 
 
+@pytest.mark.slow
 def test_a_repository_contains_no_commands_for_staff(repository: Path) -> None:
     here, there = ({file.parent.name for file in root.glob("labs/*/__init__.py")} for root in (ROOT, repository))
     assert there == here - {"benchmark", "grade", "handout", "mistakes"}
@@ -267,6 +270,7 @@ def test_pip_finds_every_package_of_a_repository(repository: Path) -> None:
 @pytest.mark.parametrize(
     ("target", "world"), [*((lab, "sim") for lab in PACKAGES), ("viewservice", "process"), ("shardmaster", "process")]
 )
+@pytest.mark.slow
 def test_with_an_unchanged_handout_every_test_says_what_is_still_to_be_written(
     repository: Path, target: str, world: str, tmp_path: Path
 ) -> None:

@@ -93,6 +93,7 @@ def test_a_new_lab_needs_a_free_folder_and_name(folder, complaint):
         new_lab(Path(folder))
 
 
+@pytest.mark.slow
 def test_a_dask_worker_grades_with_its_own_copy_of_the_course(tmp_path, monkeypatch):
     identity = dask_cluster.identity(inherited_course())
     lab(ROOT, "test --course . -k numbered -n 0 --out run")
@@ -114,6 +115,7 @@ def lab(project, line):
     return done.stdout
 
 
+@pytest.mark.slow
 def test_a_lab_is_handed_out_and_graded_with_only_a_wheel(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     subprocess.run([sys.executable, "-m", "pip", "-q", "wheel", "--no-deps", "--no-build-isolation", ROOT], check=True)

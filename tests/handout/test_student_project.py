@@ -14,6 +14,9 @@ from labs.starter.update import BEFORE, write_list
 from tests.commands import ROOT, python
 from tests.lab2_kvpaxos.skeleton import skeleton_example
 
+pytestmark = pytest.mark.slow
+
+
 GUIDE = for_handout((ROOT / "docs/students/writing-tests.md").read_text())
 EXAMPLES = dict(re.findall(r"as `(mine/tests/\w+\.py)`.*?```python\n(.*?)```", GUIDE, re.DOTALL))
 
@@ -74,7 +77,6 @@ def test_mypy_accepts_the_skeletons_and_knows_their_types(repository):
     assert re.match(r'mine/wrong.py:2: .*expected "Host"', error)
 
 
-@pytest.mark.slow
 def test_an_update_adds_editor_settings_but_keeps_the_students_own(published, tmp_path):
     shutil.copytree(published, tmp_path, dirs_exist_ok=True)
     for file in (tmp_path / ".vscode").iterdir():

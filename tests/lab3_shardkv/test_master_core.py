@@ -233,6 +233,7 @@ def test_a_replica_that_starts_from_a_snapshot_reaches_the_same_state(history: l
     assert other.snapshot() == one.snapshot()
 
 
+@pytest.mark.slow
 def test_configurations_do_not_depend_on_the_hash_seed() -> None:
     """Three processes must compute the same configurations, although their sets have different orders."""
     script = """

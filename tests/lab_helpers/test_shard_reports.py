@@ -52,7 +52,9 @@ def renaming(old, new):
 
 
 def failed(names):
-    results = {name: run(TESTS[name].function, "lab3_shardkv", 1, TESTS[name].grade.within) for name in names}
+    results = {
+        name: run(TESTS[name].function, "lab3_shardkv", 1, TESTS[name].grade.within, digests=False) for name in names
+    }
     return {name for name, outcome in results.items() if outcome.status != "passed"}
 
 

@@ -161,6 +161,7 @@ def test_the_picture_does_not_replace_the_history(tmp_path: Path) -> None:
     assert file.read_text() == PUT
 
 
+@pytest.mark.slow
 def test_characters_that_the_terminal_cannot_show_are_escaped(tmp_path: Path) -> None:
     file = tmp_path / "history.jsonl"
     file.write_text(PUT.replace('"k"', '"é"') + "\n" + STALE.replace('"k"', '"é"'))
@@ -170,6 +171,7 @@ def test_characters_that_the_terminal_cannot_show_are_escaped(tmp_path: Path) ->
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="this system has no /dev/full")
 @pytest.mark.parametrize("unbuffered", ["", "1"])
+@pytest.mark.slow
 def test_a_full_disk_is_reported_in_one_line(tmp_path: Path, unbuffered: str) -> None:
     environment = {**os.environ, "PYTHONUNBUFFERED": unbuffered}
     (tmp_path / "history.jsonl").write_text(PUT)
@@ -189,6 +191,7 @@ def test_the_verdict_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> N
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux enforces this limit")
+@pytest.mark.slow
 def test_lack_of_memory_is_no_verdict_and_the_next_file_gets_one(tmp_path: Path) -> None:
     (tmp_path / "large").write_text(f"{PUT}\n" * 500_000)
     (tmp_path / "small").write_text(PUT)
@@ -199,6 +202,7 @@ def test_lack_of_memory_is_no_verdict_and_the_next_file_gets_one(tmp_path: Path)
     assert done.stdout.startswith("small: linearizable")
 
 
+@pytest.mark.slow
 def test_neither_a_crash_nor_a_closed_pipe_has_the_status_of_a_wrong_history(tmp_path: Path) -> None:
     (tmp_path / "history").write_text(PUT)
     crashing = "import labs.linearizability as it, labs.__main__; it.decide = None; labs.__main__.main()"

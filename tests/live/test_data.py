@@ -62,6 +62,7 @@ def running(tmp_path: Path, lab: str, stop: signal.Signals = signal.SIGKILL) -> 
         process.wait(LIMIT)
 
 
+@pytest.mark.slow
 def test_a_store_continues_after_everything_was_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The client's last Append begins while the store is dead. It is executed once, after the restart."""
     with running(tmp_path, "lab3") as folder:
@@ -87,6 +88,7 @@ def server_process(name: str) -> psutil.Process:
     return found
 
 
+@pytest.mark.slow
 def test_a_server_that_is_restarted_keeps_its_disk_and_counts_its_lives(tmp_path: Path) -> None:
     names = ("kv-0", "kv-1", "kv-2")
     with running(tmp_path, "lab2") as folder, Store(folder, timeout=60) as store:
@@ -100,6 +102,7 @@ def test_a_server_that_is_restarted_keeps_its_disk_and_counts_its_lives(tmp_path
         assert store.get("k") == "".join(names)
 
 
+@pytest.mark.slow
 def test_a_server_without_any_of_its_files_recovers_when_its_count_of_starts_is_replaced(tmp_path: Path) -> None:
     def up(run: str, status: int, *lines: str) -> str:
         words = ("lab2", "--data=data", "--out", run, *PATIENT)
@@ -116,6 +119,7 @@ def test_a_server_without_any_of_its_files_recovers_when_its_count_of_starts_is_
     assert "ended by itself" not in said
 
 
+@pytest.mark.slow
 def test_errors_are_reported(tmp_path: Path) -> None:
     """A client's errors, and finally damaged files, which must stay as they are."""
     with running(tmp_path, "lab2") as folder, Store(folder, timeout=LIMIT) as store:

@@ -17,6 +17,9 @@ from playwright.sync_api import Page, expect
 from labs.report.browser import until
 from tests.live.sessions import NOTHING_LEFT, PATIENT, SOON, UP, script
 
+pytestmark = pytest.mark.slow
+
+
 WITHIN: Final = 1000 * SOON
 """The time limit for every change of the page, in milliseconds. The machine may be slow."""
 

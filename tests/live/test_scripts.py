@@ -8,6 +8,9 @@ import pytest
 from tests.commands import ROOT, lab
 from tests.live.sessions import answers, script, up
 
+pytestmark = pytest.mark.slow
+
+
 SESSION = (
     "put a old",
     "stream log by ck-2",

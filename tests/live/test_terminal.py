@@ -49,6 +49,7 @@ def test_a_killed_primary_is_replaced(tmp_path: Path) -> None:
     assert {json.loads(line)["op"] for line in history} == {"append"}
 
 
+@pytest.mark.slow
 def test_replies_can_be_held(tmp_path: Path) -> None:
     lines = "hold-replies pb-1 pb-2", "append a x", "held", "status", "deliver pb-1 pb-2 1", "release pb-1 pb-2"
     said = answers(up(tmp_path, "lab1", *lines, "until answered", "expect a x"))
@@ -60,6 +61,7 @@ def test_replies_can_be_held(tmp_path: Path) -> None:
     assert said["expect a x"].startswith("as expected")
 
 
+@pytest.mark.slow
 def test_held_requests_can_be_delivered_one_by_one(tmp_path: Path) -> None:
     done = up(
         tmp_path,
@@ -90,6 +92,7 @@ def test_held_requests_can_be_delivered_one_by_one(tmp_path: Path) -> None:
     assert began["wait 0"] - began["append a x"] > 2.9, "it must wait for the time given by --patience"
 
 
+@pytest.mark.slow
 def test_a_minority_gets_no_answer_and_status_shows_the_cut_links(tmp_path: Path) -> None:
     done = up(
         tmp_path,
@@ -115,6 +118,7 @@ def test_a_minority_gets_no_answer_and_status_shows_the_cut_links(tmp_path: Path
     assert "MiB" in said["memory"]
 
 
+@pytest.mark.slow
 def test_shards_move_to_a_new_group(tmp_path: Path) -> None:
     done = up(tmp_path, "lab3", "put a 1", "join 101", "until settled", "shards", "move 0 101", "configurations")
     said = answers(done)
@@ -124,6 +128,7 @@ def test_shards_move_to_a_new_group(tmp_path: Path) -> None:
     assert said["configurations"].splitlines()[-1].startswith("configuration 3: group 101 has 0, 5-9")
 
 
+@pytest.mark.slow
 def test_the_end_of_a_server_is_reported_and_it_can_be_restarted(tmp_path: Path) -> None:
     package = tmp_path / "mine/lab1_pbservice"
     package.mkdir(parents=True)
@@ -153,6 +158,7 @@ def test_the_end_of_a_server_is_reported_and_it_can_be_restarted(tmp_path: Path)
     ("lab", "name"),
     [("lab1", "failover"), ("lab1", "late-message"), ("lab2", "minority"), ("lab3", "stopped-handover")],
 )
+@pytest.mark.slow
 def test_the_experiments_of_the_guide_succeed(tmp_path: Path, lab: str, name: str) -> None:
     (experiment,) = (each for each in shape(inherited_course(), lab).experiments if each.name == name)
     done = up(tmp_path, lab, *(step.line for step in experiment.steps), "check")
@@ -169,6 +175,7 @@ def test_the_experiments_of_the_guide_succeed(tmp_path: Path, lab: str, name: st
         (["viewservice", "--servers", "2"], "--servers does not work with viewservice"),
     ],
 )
+@pytest.mark.slow
 def test_bad_usage_is_one_line(words: list[str], said: str) -> None:
     done = subprocess.run([*UP, *words], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (2, "")
@@ -266,6 +273,7 @@ class Terminal:
         assert not list(self.run.rglob("net/*/*"))
 
 
+@pytest.mark.slow
 def test_the_prompt_completes_commands_and_keys(tmp_path: Path) -> None:
     with Terminal(tmp_path) as terminal:
         terminal.until("primary pb-1")
@@ -283,6 +291,7 @@ def test_the_prompt_completes_commands_and_keys(tmp_path: Path) -> None:
         assert terminal.process.returncode == 0
 
 
+@pytest.mark.slow
 def test_quit_in_a_script_ends_the_session_at_a_terminal(tmp_path: Path) -> None:
     with Terminal(tmp_path) as terminal:
         terminal.type("nonsense\r")
@@ -293,6 +302,7 @@ def test_quit_in_a_script_ends_the_session_at_a_terminal(tmp_path: Path) -> None
         assert terminal.process.returncode == 0, "at a terminal, a failed command does not change the status"
 
 
+@pytest.mark.slow
 def test_keys_typed_while_a_command_runs_are_kept_for_the_next_prompt(tmp_path: Path) -> None:
     with Terminal(tmp_path) as terminal:
         terminal.type("wait 1\r")
@@ -306,6 +316,7 @@ def test_keys_typed_while_a_command_runs_are_kept_for_the_next_prompt(tmp_path: 
 
 
 @pytest.mark.parametrize("how", ["ctrl-c", "ctrl-c at work", "sigterm", "closed"])
+@pytest.mark.slow
 def test_nothing_is_left_however_the_session_ends(tmp_path: Path, how: str) -> None:
     with Terminal(tmp_path) as terminal:
         if how == "ctrl-c at work":

@@ -31,6 +31,7 @@ def test_the_tests_of_2015_pass_the_mistake_and_ours_finds_it(checkout):
     assert "had been overwritten" in (checkout / "runs/latest/report.html").read_text()
 
 
+@pytest.mark.slow
 def test_the_demo_ignores_the_course_and_keeps_a_solution_that_was_changed(checkout):
     (checkout / "course.toml").write_text('edition = "eecs491"\nlabs = ["lab2"]')
     mended = checkout / "runs/demo/lab1_pbservice/roles.py"
@@ -43,6 +44,7 @@ def test_the_demo_ignores_the_course_and_keeps_a_solution_that_was_changed(check
     assert mended.read_text() == "# my own work"
 
 
+@pytest.mark.slow
 def test_the_demo_claims_nothing_if_the_tests_do_not_show_it(checkout):
     with (checkout / "lab1_pbservice/roles.py").open("a") as roles:
         roles.write("del ROLES['clerk']\n")

@@ -34,10 +34,12 @@ def test_the_documented_freedom_keeps_its_points(lock):
     assert "1 of 1 freedom kept all points." in lab("freedoms", "--course", lock, "-n", 1, status=0).stdout
 
 
+@pytest.mark.slow
 def test_freedoms_run_in_the_sandbox(lock):
     assert "1 of 1 freedom kept" in lab("freedoms", "--course", lock, "--sandbox", "-n", 2, status=0).stdout
 
 
+@pytest.mark.slow
 def test_a_freedom_that_loses_points_fails_the_command_with_a_replay_that_works(lock):
     (lock / "mistakes/table.py").write_text(DOCUMENTED + MORE)
     said = lab("freedoms", "--course", lock, status=1).stdout
@@ -61,6 +63,7 @@ def test_a_freedom_that_loses_points_fails_the_command_with_a_replay_that_works(
     ],
     ids=range(7),
 )
+@pytest.mark.slow
 def test_wrong_usage_is_explained(lock, table, words, message):
     (lock / "mistakes/table.py").write_text(table)
     assert message in refused("freedoms", "--course", lock, *words)

@@ -137,6 +137,7 @@ def test_a_mistake_that_is_noticed_is_reported_in_all_formats(tmp_path: Path) ->
     assert "* **VS14**, Pings are handled without a lock: nobody interrupts them." in markdown.read_text()
 
 
+@pytest.mark.slow
 def test_a_mistake_that_is_not_noticed_makes_the_command_fail(tmp_path: Path) -> None:
     status, said, found = measure(tmp_path, "--tables", tables(tmp_path, "GOOD", "HARMLESS"), "--seeds", "15")
     assert status == 1
@@ -177,6 +178,7 @@ def test_a_mistake_without_a_conclusive_run_is_reported_as_unknown(interrupted: 
     )
 
 
+@pytest.mark.slow
 def test_a_mistake_that_cannot_be_planted_does_not_stop_the_others(tmp_path: Path) -> None:
     status, said, found = measure(tmp_path, "--tables", tables(tmp_path, "OLD", "STRAY", "GOOD"), "--seeds", "10")
     assert status == 1
@@ -185,6 +187,7 @@ def test_a_mistake_that_cannot_be_planted_does_not_stop_the_others(tmp_path: Pat
     assert [mistake["caught"] for mistake in found["mistakes"]] == [False, False, True]
 
 
+@pytest.mark.slow
 def test_a_mistake_that_cannot_be_imported_does_not_count_as_noticed(tmp_path):
     status, said, found = measure(tmp_path, "--tables", tables(tmp_path, "BROKEN"), "--world", "process")
     assert status == 1
@@ -200,6 +203,7 @@ def test_a_broken_table_is_reported_before_anything_is_measured(tmp_path: Path, 
         planting.run(planting.MistakesOptions(inherited_course(), folder=there))
 
 
+@pytest.mark.slow
 def test_real_processes_and_all_tests(tmp_path: Path) -> None:
     words = ["--tables", tables(tmp_path, "GOOD"), "--world", "both", "--seeds", "3", "--all-tests"]
     status, said, found = measure(tmp_path, *words)
@@ -214,6 +218,7 @@ def test_real_processes_and_all_tests(tmp_path: Path) -> None:
         assert {test["suite"] for test in world["tests"]} == {"viewservice"}
 
 
+@pytest.mark.slow
 def test_the_sandbox_measures_the_points_that_a_grade_would_lose(tmp_path: Path) -> None:
     markdown = tmp_path / "page.md"
     words = ["--tables", tables(tmp_path, "GOOD", "HARMLESS"), "--sandbox", "--markdown", markdown]
@@ -230,6 +235,7 @@ def test_the_sandbox_measures_the_points_that_a_grade_would_lose(tmp_path: Path)
 
 
 @pytest.mark.parametrize(("world", "is_sure"), [("process", True), ("sandbox", False)])
+@pytest.mark.slow
 def test_in_the_sandbox_every_run_must_notice_a_mistake(world: str, is_sure: bool) -> None:
     mistake = Mistake("VS10", "dead late", "", (Edit("viewservice/core.py", "", ""),), ("test_x",))
     tally = NoticeCount("test_x", "viewservice", named=True, runs=3, caught=2)
@@ -237,6 +243,7 @@ def test_in_the_sandbox_every_run_must_notice_a_mistake(world: str, is_sure: boo
     assert matrix([subject], {}, False).is_good == is_sure
 
 
+@pytest.mark.slow
 def test_add_combines_the_results_with_earlier_ones(tmp_path: Path) -> None:
     there = tables(tmp_path, "GOOD", "OTHER", "HARMLESS")
     earlier, markdown = tmp_path / "earlier.json", tmp_path / "page.md"
@@ -262,6 +269,7 @@ def test_add_combines_the_results_with_earlier_ones(tmp_path: Path) -> None:
     assert "In real processes 1 of 2 mistakes were noticed. The reference failed in 0 of 2 runs" in page
 
 
+@pytest.mark.slow
 def test_a_later_measurement_replaces_the_earlier_one(tmp_path: Path) -> None:
     there, earlier = tables(tmp_path, "GOOD"), tmp_path / "earlier.json"
     measure(tmp_path, "--tables", there, "--seeds", "3")
@@ -272,6 +280,7 @@ def test_a_later_measurement_replaces_the_earlier_one(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.slow
 def test_an_interrupted_run_saves_its_results_and_leaves_no_processes(tmp_path: Path, number: signal.Signals) -> None:
     file = tmp_path / "mistakes.json"
     words = ["--tables", tables(tmp_path, "GOOD", "HARMLESS"), "--seeds", "100000", "--json", file]
@@ -308,6 +317,7 @@ def test_an_interrupted_run_saves_its_results_and_leaves_no_processes(tmp_path: 
         (["--add", "broken/lab1.py"], "what `lab mistakes --json` writes in broken/lab1.py: JSON is malformed"),
     ],
 )
+@pytest.mark.slow
 def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str) -> None:
     (tmp_path / "broken").mkdir()
     (tmp_path / "broken" / "lab1.py").write_text("MISTAKES = nothing\n")

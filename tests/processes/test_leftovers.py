@@ -92,6 +92,7 @@ def gone_soon(run: str, folder: Path) -> bool:
     return False
 
 
+@pytest.mark.slow
 def test_the_harness_has_processes_and_socket_files(start: Start, tmp_path: Path) -> None:
     """The other tests check that processes and socket files are removed, so there must be some."""
     harness = start(tmp_path, "wait")
@@ -102,18 +103,21 @@ def test_the_harness_has_processes_and_socket_files(start: Start, tmp_path: Path
     assert gone_soon(harness.id, tmp_path)
 
 
+@pytest.mark.slow
 def test_nothing_is_left_after_a_normal_end(start: Start, folder: Path) -> None:
     harness = start(folder, "end")
     assert harness.wait() == ""
     assert sweep(harness.id, folder).sentence() == "left behind: 0 processes, 0 socket files"
 
 
+@pytest.mark.slow
 def test_nothing_is_left_after_an_exception(start: Start, folder: Path) -> None:
     harness = start(folder, "raise")
     assert "a test that fails" in harness.wait()
     assert sweep(harness.id, folder) == Leftovers(0, 0)
 
 
+@pytest.mark.slow
 def test_nothing_is_left_after_an_interrupt(start: Start, folder: Path) -> None:
     harness = start(folder, "wait")
     os.killpg(harness.process.pid, signal.SIGINT)  # as for Ctrl-C in a terminal
@@ -122,6 +126,7 @@ def test_nothing_is_left_after_an_interrupt(start: Start, folder: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL, signal.SIGHUP, signal.SIGSEGV])
+@pytest.mark.slow
 def test_nothing_is_left_after_the_harness_was_killed(start: Start, folder: Path, number: signal.Signals) -> None:
     harness = start(folder, "wait")
     harness.process.send_signal(number)
@@ -130,6 +135,7 @@ def test_nothing_is_left_after_the_harness_was_killed(start: Start, folder: Path
     assert gone_soon(harness.id, folder)
 
 
+@pytest.mark.slow
 def test_nothing_is_left_after_the_keeper_was_asked_to_end(start: Start, folder: Path) -> None:
     harness = start(folder, "wait")
     keeper = psutil.Process(harness.process.pid).children()[0]
@@ -140,6 +146,7 @@ def test_nothing_is_left_after_the_keeper_was_asked_to_end(start: Start, folder:
     harness.wait()
 
 
+@pytest.mark.slow
 def test_nothing_is_left_after_keeper_and_harness_were_killed(start: Start, folder: Path) -> None:
     harness = start(folder, "wait")
     keeper = psutil.Process(harness.process.pid).children()[0]
@@ -157,6 +164,7 @@ def test_nothing_is_left_after_keeper_and_harness_were_killed(start: Start, fold
     assert sweep(harness.id, folder) == Leftovers(0, 0)
 
 
+@pytest.mark.slow
 def test_a_keeper_does_not_outlive_a_harness_that_dies_while_it_imports(tmp_path: Path) -> None:
     package = tmp_path / "endless_lab"
     package.mkdir()
@@ -214,6 +222,7 @@ def wait_until_it_belongs(run: str) -> None:
         time.sleep(0.001)
 
 
+@pytest.mark.slow
 def test_a_sweep_kills_a_process_that_has_the_pid_of_an_older_one(monkeypatch: pytest.MonkeyPatch) -> None:
     run = uuid.uuid4().hex
     straggler = subprocess.Popen(["sleep", "3600"], env=dict(os.environ, LAB_RUN=run))
@@ -239,6 +248,7 @@ def test_a_sweep_removes_the_copy_of_a_submission_whose_keeper_was_killed() -> N
     other.rmdir()
 
 
+@pytest.mark.slow
 def test_a_sweep_removes_the_leftovers_that_it_counts(tmp_path: Path) -> None:
     run = uuid.uuid4().hex
     straggler = subprocess.Popen(["sleep", "3600"], env=dict(os.environ, LAB_RUN=run))

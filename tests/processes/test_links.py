@@ -9,7 +9,7 @@ from common import links
 from labs.cluster.faults import NONE
 from labs.processes.process_cluster import ProcessCluster
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.slow, pytest.mark.anyio]
 
 SERVERS = ["a", "b", "c"]
 

@@ -59,6 +59,7 @@ def test_an_endless_line_does_not_stay_in_memory(tmp_path: Path) -> None:
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_an_endless_log_is_cut_but_keeps_its_last_lines(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -82,6 +83,7 @@ async def test_an_endless_log_is_cut_but_keeps_its_last_lines(
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_only_the_end_of_a_huge_log_is_read(cluster: ProcessCluster) -> None:
     """A server can make its log huge in a moment, without using any space. The harness must not read all of it."""
     (cluster.logs / "a.log").touch()
@@ -90,6 +92,7 @@ async def test_only_the_end_of_a_huge_log_is_read(cluster: ProcessCluster) -> No
 
 
 @pytest.mark.anyio
+@pytest.mark.slow
 async def test_the_event_loop_never_waits_for_a_log(cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """A server can lock its log for seconds, by writing to it from a mapped file that is not in memory."""
     changes: list[tuple[str, int]] = []
@@ -110,6 +113,7 @@ async def test_the_event_loop_never_waits_for_a_log(cluster: ProcessCluster, mon
 
 @pytest.mark.anyio
 @pytest.mark.parametrize(("lines", "is_too_much"), [(1, False), (1000, True)])
+@pytest.mark.slow
 async def test_more_output_than_the_grader_allows_gets_a_remark(cluster, monkeypatch, lines, is_too_much):
     monkeypatch.setattr(logs, "MAX_OUTPUT", 500_000)
     await cluster.start("adder", "a")

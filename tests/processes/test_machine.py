@@ -35,6 +35,7 @@ print(watch.complaint())
 """
 
 
+@pytest.mark.slow
 def test_a_pause_of_the_whole_harness_is_a_delay() -> None:
     with subprocess.Popen([sys.executable, "-c", WATCHING], stdin=PIPE, stdout=PIPE, text=True, cwd=ROOT) as harness:
         assert harness.stdout

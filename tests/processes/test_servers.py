@@ -32,6 +32,7 @@ SOON = 60.0
 """A time limit in seconds for things that normally take milliseconds. The machine may be slow."""
 
 
+@pytest.mark.slow
 async def test_a_server_answers_as_soon_as_it_has_started(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a", greeting="hello ")
     assert await cluster.call("a", Echo("world")) == "hello world"
@@ -39,6 +40,7 @@ async def test_a_server_answers_as_soon_as_it_has_started(cluster: ProcessCluste
     assert cluster.memory("a") > 100_000
 
 
+@pytest.mark.slow
 async def test_memory_in_use_counts_but_a_peak_does_not(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     before = await live_memory(cluster, ["a"])
@@ -49,6 +51,7 @@ async def test_memory_in_use_counts_but_a_peak_does_not(cluster: ProcessCluster)
         await until_freed(cluster, before, 10_000_000, "a leak", "")
 
 
+@pytest.mark.slow
 async def test_work_that_a_server_gives_the_harness_is_not_taken_for_a_busy_machine(cluster: ProcessCluster) -> None:
     def work() -> None:
         until = time.process_time() + 0.3
@@ -61,6 +64,7 @@ async def test_work_that_a_server_gives_the_harness_is_not_taken_for_a_busy_mach
     assert players.late <= cluster.now() - began - 0.3
 
 
+@pytest.mark.slow
 async def test_a_restarted_server_has_the_same_arguments_but_no_memory(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a", greeting="hello ")
     await cluster.call("a", Add(1))
@@ -82,6 +86,7 @@ async def test_a_restarted_server_has_the_same_arguments_but_no_memory(cluster: 
     ]
 
 
+@pytest.mark.slow
 async def test_no_file_of_a_server_survives_a_restart_except_the_number_of_its_lives(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     await cluster.start("adder", "b")
@@ -97,12 +102,14 @@ async def test_no_file_of_a_server_survives_a_restart_except_the_number_of_its_l
         assert (folder / ".lives").read_text() == f"{lives}\n"
 
 
+@pytest.mark.slow
 async def test_only_a_killed_server_can_be_restarted(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     with pytest.raises(ValueError, match="a is still running"):
         await cluster.restart("a")
 
 
+@pytest.mark.slow
 async def test_unanswered_calls_fail_when_the_server_is_killed(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     call = cluster.spawn(cluster.call("a", Echo("", seconds=1000), timeout=None))
@@ -112,6 +119,7 @@ async def test_unanswered_calls_fail_when_the_server_is_killed(cluster: ProcessC
         await asyncio.wait_for(call, SOON)
 
 
+@pytest.mark.slow
 async def test_cancelling_a_task_that_has_failed_raises_its_error(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     failed, waiting = (cluster.spawn(cluster.call("a", Echo("", seconds=1000), limit)) for limit in (0.01, None))
@@ -122,6 +130,7 @@ async def test_cancelling_a_task_that_has_failed_raises_its_error(cluster: Proce
     assert waiting.cancelled()
 
 
+@pytest.mark.slow
 async def test_a_paused_server_does_nothing_and_keeps_its_state(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     await cluster.call("a", Add(1))
@@ -134,6 +143,7 @@ async def test_a_paused_server_does_nothing_and_keeps_its_state(cluster: Process
     assert await cluster.call("a", Numbers()) == [1, 2, 4]
 
 
+@pytest.mark.slow
 async def test_a_paused_server_can_be_killed(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     cluster.pause("a")
@@ -142,6 +152,7 @@ async def test_a_paused_server_can_be_killed(cluster: ProcessCluster) -> None:
     assert await cluster.call("a", Echo("x")) == "x"
 
 
+@pytest.mark.slow
 async def test_killing_a_server_kills_its_daemons(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     await cluster.start("adder", "b")
@@ -155,6 +166,7 @@ async def test_killing_a_server_kills_its_daemons(cluster: ProcessCluster) -> No
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can start processes of another user")
+@pytest.mark.slow
 async def test_a_fork_bomb_does_not_outlive_its_server(cluster: ProcessCluster, run: str) -> None:
     with pytest.raises(ServerStopped, match="ended by itself: exit status 0"):
         await cluster.start("fork_bomb", "a")
@@ -162,6 +174,7 @@ async def test_a_fork_bomb_does_not_outlive_its_server(cluster: ProcessCluster, 
     assert not [process for process in belonging(run) if process.uids().real == BOMBER]
 
 
+@pytest.mark.slow
 async def test_an_exception_in_a_server_is_shown_with_its_traceback(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     with pytest.raises(ServerStopped, match=r"(?s)a \(adder\) ended by itself: exit status 1.*mistake in the handler"):
@@ -172,6 +185,7 @@ async def test_an_exception_in_a_server_is_shown_with_its_traceback(cluster: Pro
         await cluster.restart("a")
 
 
+@pytest.mark.slow
 async def test_a_server_can_end_by_a_signal_without_a_name(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     os.kill(cluster.pid("a"), signal.SIGRTMIN + 1)
@@ -179,6 +193,7 @@ async def test_a_server_can_end_by_a_signal_without_a_name(cluster: ProcessClust
         await cluster.until(lambda: False, SOON, "the end of a")
 
 
+@pytest.mark.slow
 async def test_the_end_of_a_server_is_noticed_even_if_nobody_calls_it(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     daemon = await cluster.call("a", Leave())
@@ -194,16 +209,19 @@ async def test_the_end_of_a_server_is_noticed_even_if_nobody_calls_it(cluster: P
             await cluster.sleep(0.01)
 
 
+@pytest.mark.slow
 async def test_a_server_that_fails_to_start_is_shown_with_its_traceback(cluster: ProcessCluster) -> None:
     with pytest.raises(ServerStopped, match=r"(?s)b \(broken\) ended by itself.*a mistake at the start"):
         await cluster.start("broken", "b")
 
 
+@pytest.mark.slow
 async def test_an_unknown_role_is_reported(cluster: ProcessCluster) -> None:
     with pytest.raises(ServerStopped, match="toy_lab has no role 'no-such-role'"):
         await cluster.start("no-such-role", "b")
 
 
+@pytest.mark.slow
 async def test_there_is_a_time_limit_for_a_server_that_never_listens(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -213,6 +231,7 @@ async def test_there_is_a_time_limit_for_a_server_that_never_listens(
         await cluster.start("silent", "s")
 
 
+@pytest.mark.slow
 async def test_a_server_can_be_killed_while_it_starts(cluster: ProcessCluster) -> None:
     starting = cluster.spawn(cluster.start("silent", "s"))
     await cluster.until(lambda: "feel like listening" in cluster.log("s"), SOON, "the first words of s")
@@ -222,6 +241,7 @@ async def test_a_server_can_be_killed_while_it_starts(cluster: ProcessCluster) -
     cluster.check()
 
 
+@pytest.mark.slow
 async def test_a_server_is_killed_if_its_start_is_cancelled(cluster: ProcessCluster, run: str) -> None:
     await cluster.start("adder", "a")
     before = len(list(belonging(run)))
@@ -236,6 +256,7 @@ async def test_a_server_is_killed_if_its_start_is_cancelled(cluster: ProcessClus
 
 
 @pytest.mark.parametrize("turns", [0, 1])
+@pytest.mark.slow
 async def test_a_server_whose_start_is_cancelled_does_not_run_on_unchecked(
     keeper: ServerStarter, tmp_path: Path, turns: int
 ) -> None:
@@ -256,6 +277,7 @@ async def test_a_server_whose_start_is_cancelled_does_not_run_on_unchecked(
         await keeper.end(net)
 
 
+@pytest.mark.slow
 async def test_no_server_starts_while_the_cluster_is_closed(cluster: ProcessCluster, run: str) -> None:
     """If a test fails, its background tasks may still start servers. Nobody would check or kill these."""
     await cluster.start("adder", "a")
@@ -271,6 +293,7 @@ async def test_no_server_starts_while_the_cluster_is_closed(cluster: ProcessClus
     assert len(list(belonging(run))) == before - 1
 
 
+@pytest.mark.slow
 async def test_the_end_of_a_server_is_noticed_even_right_after_its_start(keeper: ServerStarter, tmp_path: Path) -> None:
     await keeper.open()
     for _ in range(20):
@@ -282,6 +305,7 @@ async def test_the_end_of_a_server_is_noticed_even_right_after_its_start(keeper:
         assert process.how == "exit status 1"
 
 
+@pytest.mark.slow
 async def test_the_error_is_found_at_the_end_of_a_long_log(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     with (cluster.logs / "a.log").open("a") as log:
@@ -318,6 +342,7 @@ def write_lab(folder: Path, text: str) -> str:
     ],
     ids=["raises", "ends the process", "exits", "has no roles", "hangs", "starts a thread"],
 )
+@pytest.mark.slow
 async def test_a_lab_that_cannot_be_imported_is_shown_with_the_reason(
     text: str, complaint: str, run: str, tmp_path: Path
 ) -> None:
@@ -331,6 +356,7 @@ async def test_a_lab_that_cannot_be_imported_is_shown_with_the_reason(
     keeper.close()
 
 
+@pytest.mark.slow
 async def test_a_package_of_the_submission_is_preferred_to_an_installed_one(run: str, tmp_path: Path) -> None:
     package = tmp_path / "lab1_pbservice"  # the name of a package of the reference solution
     package.mkdir()
@@ -346,6 +372,7 @@ async def test_a_package_of_the_submission_is_preferred_to_an_installed_one(run:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems have only one loopback address")
+@pytest.mark.slow
 async def test_the_servers_of_two_runs_have_different_addresses(run: str, tmp_path: Path) -> None:
     """Otherwise, a call to a dead server could reach a server of another run that got its port."""
     hosts = set()
@@ -391,6 +418,7 @@ async def test_signals_for_a_snapshot_do_not_end_other_programs(run: str, tmp_pa
     keeper.close()
 
 
+@pytest.mark.slow
 async def test_many_servers_can_start_at_the_same_time(cluster: ProcessCluster) -> None:
     names = [f"s{number}" for number in range(12)]
     await cluster.gather(*(cluster.start("adder", name, greeting=name) for name in names))
@@ -398,6 +426,7 @@ async def test_many_servers_can_start_at_the_same_time(cluster: ProcessCluster) 
     assert all((cluster.net / src / dst).exists() for src in names for dst in names)
 
 
+@pytest.mark.slow
 def test_a_killed_keeper_takes_its_servers_with_it_and_is_replaced(run: str, tmp_path: Path) -> None:
     keeper = ServerStarter("toy_lab", run, [Path(__file__).parent])
 
@@ -422,6 +451,7 @@ def test_a_killed_keeper_takes_its_servers_with_it_and_is_replaced(run: str, tmp
     keeper.close()
 
 
+@pytest.mark.slow
 def test_a_keeper_can_be_used_by_several_event_loops_in_turn(keeper: ServerStarter, tmp_path: Path) -> None:
     async def scenario() -> None:
         async with ProcessCluster("toy_lab", keeper, folder=tmp_path) as cluster:
@@ -431,12 +461,14 @@ def test_a_keeper_can_be_used_by_several_event_loops_in_turn(keeper: ServerStart
         asyncio.run(scenario())
 
 
+@pytest.mark.slow
 async def test_commands_may_be_longer_than_the_buffer_of_the_keepers_socket(cluster: ProcessCluster) -> None:
     greetings = {name: name * 600_000 for name in "abc"}
     await asyncio.gather(*(cluster.start("adder", name, greeting=text) for name, text in greetings.items()))
     assert {name: await cluster.call(name, Echo("")) for name in greetings} == greetings
 
 
+@pytest.mark.slow
 async def test_the_elements_of_a_reply_count_towards_its_size(cluster):
     """A small number is one byte in a message, and needs many more when it is decoded."""
     await cluster.start("adder", "a")
@@ -447,6 +479,7 @@ async def test_the_elements_of_a_reply_count_towards_its_size(cluster):
         await cluster.call("a", Numbers(), SOON)
 
 
+@pytest.mark.slow
 async def test_a_storm_reports_a_crash_although_it_has_nobody_left_to_kill(cluster):
     for name in "abc":
         await cluster.start("adder", name)

@@ -15,7 +15,7 @@ from labs.processes import snapshots
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.slow, pytest.mark.anyio]
 
 SOON = 60.0
 """A time limit in seconds for things that normally take milliseconds. The machine may be slow."""

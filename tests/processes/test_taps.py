@@ -63,6 +63,7 @@ def failed(reason: str) -> str:
     return f"failed: {reason}"
 
 
+@pytest.mark.slow
 async def test_a_tap_without_faults_relays_and_counts(cluster: ProcessCluster) -> None:
     await start(cluster)
     assert cluster.calls("b") == 0
@@ -72,6 +73,7 @@ async def test_a_tap_without_faults_relays_and_counts(cluster: ProcessCluster) -
     assert cluster.calls("a") == 0
 
 
+@pytest.mark.slow
 async def test_the_count_is_kept_when_a_tap_is_removed(cluster: ProcessCluster) -> None:
     await start(cluster)
     await send(cluster, 1)
@@ -83,6 +85,7 @@ async def test_the_count_is_kept_when_a_tap_is_removed(cluster: ProcessCluster) 
     assert cluster.calls("b") == 2
 
 
+@pytest.mark.slow
 async def test_a_lost_request_never_arrives_and_its_call_fails_at_once(cluster: ProcessCluster) -> None:
     await start(cluster, Faults(request_lost=1.0))
     assert await send(cluster, 1, 2) == [failed(LOST)] * 2
@@ -90,6 +93,7 @@ async def test_a_lost_request_never_arrives_and_its_call_fails_at_once(cluster: 
     assert cluster.calls("b") == 2
 
 
+@pytest.mark.slow
 async def test_the_caller_cannot_tell_a_lost_reply_from_a_lost_request(cluster: ProcessCluster) -> None:
     await start(cluster, Faults(reply_lost=1.0))
     assert await send(cluster, 1, 2) == [failed(LOST)] * 2
@@ -99,6 +103,7 @@ async def test_the_caller_cannot_tell_a_lost_reply_from_a_lost_request(cluster: 
 @pytest.mark.parametrize(
     ("faults", "numbers"), [(Faults(request_lost=1.0, silent=True), []), (Faults(reply_lost=1.0, silent=True), [1])]
 )
+@pytest.mark.slow
 async def test_a_silent_loss_leaves_the_caller_waiting(
     cluster: ProcessCluster, faults: Faults, numbers: list[int]
 ) -> None:
@@ -109,6 +114,7 @@ async def test_a_silent_loss_leaves_the_caller_waiting(
     assert await arrived(cluster) == numbers
 
 
+@pytest.mark.slow
 async def test_the_memory_of_a_tap_is_limited(cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(taps, "MOST_WAITING", 10_000)
     await start(cluster)
@@ -124,6 +130,7 @@ async def test_the_memory_of_a_tap_is_limited(cluster: ProcessCluster, monkeypat
     a.close()
 
 
+@pytest.mark.slow
 async def test_the_number_of_connections_to_a_tap_is_limited(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -139,6 +146,7 @@ async def test_the_number_of_connections_to_a_tap_is_limited(
         client.close()
 
 
+@pytest.mark.slow
 async def test_a_delay_applies_to_every_request(cluster: ProcessCluster) -> None:
     await start(cluster, Faults(delay=0.3))
     before = time.monotonic()
@@ -146,6 +154,7 @@ async def test_a_delay_applies_to_every_request(cluster: ProcessCluster) -> None
     assert time.monotonic() - before >= 0.3 - 0.001  # uvloop rounds times to milliseconds
 
 
+@pytest.mark.slow
 async def test_a_duplicated_request_arrives_twice_and_is_answered_once(cluster: ProcessCluster) -> None:
     await start(cluster, Faults(duplicate=1.0))
     assert await send(cluster, 1) == ["1"]
@@ -154,6 +163,7 @@ async def test_a_duplicated_request_arrives_twice_and_is_answered_once(cluster: 
     assert cluster.calls("b") == 2
 
 
+@pytest.mark.slow
 async def test_reordered_requests_all_arrive_but_in_another_order(cluster: ProcessCluster) -> None:
     await start(cluster, Faults(reorder=1.0))
     numbers = list(range(40))
@@ -164,6 +174,7 @@ async def test_reordered_requests_all_arrive_but_in_another_order(cluster: Proce
     assert [outcomes[number] for number in came] == [str(sum(came[: n + 1])) for n in range(len(came))]
 
 
+@pytest.mark.slow
 async def test_a_held_request_arrives_when_it_is_released(cluster: ProcessCluster) -> None:
     await start(cluster)
     cluster.hold("a", "b")
@@ -175,6 +186,7 @@ async def test_a_held_request_arrives_when_it_is_released(cluster: ProcessCluste
     assert await arrived(cluster) == [1, 2, 3]
 
 
+@pytest.mark.slow
 async def test_listing_the_held_requests_decodes_none(cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """A server can choose parameters that are slow to decode. Many of them at once would block the event loop."""
     await start(cluster)
@@ -186,6 +198,7 @@ async def test_listing_the_held_requests_decodes_none(cluster: ProcessCluster, m
     cluster.cancel(sent)
 
 
+@pytest.mark.slow
 async def test_held_requests_are_delivered_and_dropped_one_by_one(cluster: ProcessCluster) -> None:
     await start(cluster)
     cluster.hold("a", "b")
@@ -204,6 +217,7 @@ async def test_held_requests_are_delivered_and_dropped_one_by_one(cluster: Proce
         cluster.drop("a", "b", 2)
 
 
+@pytest.mark.slow
 async def test_a_held_request_arrives_although_its_caller_died(cluster: ProcessCluster) -> None:
     await start(cluster)
     cluster.hold("a", "b")
@@ -216,6 +230,7 @@ async def test_a_held_request_arrives_although_its_caller_died(cluster: ProcessC
     await cluster.until(lambda: arrived(cluster), SOON, "the request at b")
 
 
+@pytest.mark.slow
 async def test_a_held_request_reaches_a_server_that_was_restarted_in_the_meantime(cluster: ProcessCluster) -> None:
     await start(cluster)
     assert await send(cluster, 100) == ["100"]
@@ -228,6 +243,7 @@ async def test_a_held_request_reaches_a_server_that_was_restarted_in_the_meantim
     assert await sent == ["1"]
 
 
+@pytest.mark.slow
 async def test_removing_a_tap_releases_its_held_requests(cluster: ProcessCluster) -> None:
     await start(cluster)
     cluster.hold("a", "b")
@@ -237,6 +253,7 @@ async def test_removing_a_tap_releases_its_held_requests(cluster: ProcessCluster
     assert await sent == ["1"]
 
 
+@pytest.mark.slow
 async def test_faults_of_a_tap_can_change_at_any_time(cluster: ProcessCluster) -> None:
     await start(cluster)
     assert await send(cluster, 1) == ["1"]
@@ -246,6 +263,7 @@ async def test_faults_of_a_tap_can_change_at_any_time(cluster: ProcessCluster) -
     assert await send(cluster, 3) == ["4"]
 
 
+@pytest.mark.slow
 async def test_a_tap_can_affect_only_some_callers(cluster: ProcessCluster) -> None:
     for name in "abc":
         await cluster.start("adder", name)
@@ -254,6 +272,7 @@ async def test_a_tap_can_affect_only_some_callers(cluster: ProcessCluster) -> No
     assert await cluster.call("c", Send("b", [1])) == [failed(LOST)]
 
 
+@pytest.mark.slow
 async def test_unanswered_calls_fail_at_once_when_the_server_dies(cluster: ProcessCluster) -> None:
     await start(cluster)
     assert await send(cluster, 1) == ["1"]
@@ -266,6 +285,7 @@ async def test_unanswered_calls_fail_at_once_when_the_server_dies(cluster: Proce
     assert await send(cluster, 3) == ["3"]
 
 
+@pytest.mark.slow
 async def test_the_same_seed_loses_the_same_messages(keeper: ServerStarter, tmp_path: Path) -> None:
     seen: list[list[str]] = []
     for _ in range(2):
@@ -276,6 +296,7 @@ async def test_the_same_seed_loses_the_same_messages(keeper: ServerStarter, tmp_
     assert 0 < seen[0].count(failed(LOST)) < 60
 
 
+@pytest.mark.slow
 async def test_replies_are_not_mixed_up_with_many_calls_and_all_faults(cluster: ProcessCluster) -> None:
     await start(cluster, EVIL)
     outcomes = await send(cluster, *[1] * 500)
@@ -294,6 +315,7 @@ async def connect(net: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWriter
     return await asyncio.open_connection(*endpoint)
 
 
+@pytest.mark.slow
 async def test_a_notification_is_relayed_and_counted(cluster: ProcessCluster) -> None:
     await start(cluster)
     _, writer = await connect(cluster.net)
@@ -310,6 +332,7 @@ async def test_a_notification_is_relayed_and_counted(cluster: ProcessCluster) ->
 
 
 @pytest.mark.parametrize("nonsense", [b"GET / HTTP/1.1\r\n\r\n", b"\xc1", b"\x94\x01\x00\xc0\xc0"])
+@pytest.mark.slow
 async def test_invalid_data_only_closes_its_own_connection(cluster: ProcessCluster, nonsense: bytes) -> None:
     await start(cluster)
     reader, writer = await connect(cluster.net)
@@ -332,6 +355,7 @@ async def answers(reader: asyncio.StreamReader, last: int) -> list[ResponseFrame
     return found
 
 
+@pytest.mark.slow
 async def test_a_caller_that_died_without_reading_its_replies_does_not_stop_others(cluster: ProcessCluster) -> None:
     await start(cluster)
     _, writer = await connect(cluster.net)
@@ -343,6 +367,7 @@ async def test_a_caller_that_died_without_reading_its_replies_does_not_stop_othe
     assert await send(cluster, 1) == ["1"]
 
 
+@pytest.mark.slow
 async def test_the_name_of_a_method_counts_as_memory_of_the_tap(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -355,6 +380,7 @@ async def test_the_name_of_a_method_counts_as_memory_of_the_tap(
     writer.close()
 
 
+@pytest.mark.slow
 async def test_only_the_first_reply_to_a_duplicated_request_is_relayed(cluster: ProcessCluster) -> None:
     await start(cluster, Faults(duplicate=1.0))
     reader, writer = await connect(cluster.net)
@@ -366,6 +392,7 @@ async def test_only_the_first_reply_to_a_duplicated_request_is_relayed(cluster: 
     writer.close()
 
 
+@pytest.mark.slow
 async def test_a_refusal_is_relayed_unchanged(cluster: ProcessCluster) -> None:
     await start(cluster)
     reader, writer = await connect(cluster.net)
@@ -377,6 +404,7 @@ async def test_a_refusal_is_relayed_unchanged(cluster: ProcessCluster) -> None:
 
 
 @pytest.mark.parametrize("relief", ["resume", "kill"])
+@pytest.mark.slow
 async def test_a_caller_has_to_wait_for_a_server_that_does_not_read(cluster: ProcessCluster, relief: str) -> None:
     await start(cluster)
     cluster.pause("b")
@@ -397,6 +425,7 @@ async def test_a_caller_has_to_wait_for_a_server_that_does_not_read(cluster: Pro
     writer.transport.abort()
 
 
+@pytest.mark.slow
 async def test_a_message_that_gets_too_long_in_the_tap_is_lost(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -408,6 +437,7 @@ async def test_a_message_that_gets_too_long_in_the_tap_is_lost(
     writer.close()
 
 
+@pytest.mark.slow
 async def test_a_reply_that_gets_too_long_in_the_tap_is_lost(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

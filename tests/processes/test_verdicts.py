@@ -190,6 +190,7 @@ def test_a_slow_check_of_the_sandbox_counts_only_on_a_calm_machine(bench: Bench,
         ("server", signal.SIGTERM, True, "failed"),
     ],
 )
+@pytest.mark.slow
 def test_a_killed_server_is_excused_if_the_machine_may_be_the_cause(
     bench: Bench, victim: str, number: int, busy: bool, status: str
 ) -> None:
@@ -477,6 +478,7 @@ def test_files_also_count_if_the_harness_fails_after_the_test(tmp_path: Path, mo
     assert [path.name for path in tmp_path.rglob("*") if path.is_file()] == ["deleted.txt"]
 
 
+@pytest.mark.slow
 def test_the_import_does_not_count_towards_the_time_of_the_first_test(tmp_path: Path) -> None:
     (tmp_path / "slow_lab").mkdir()
     (tmp_path / "slow_lab/__init__.py").touch()

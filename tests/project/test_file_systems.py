@@ -59,6 +59,7 @@ def test_a_new_lab_works_in_a_browsed_folder(tmp_path):
     assert not list(syntax_errors([folder]))
 
 
+@pytest.mark.slow
 def test_a_browsed_clone_makes_the_same_autograder(tmp_path):
     others = shutil.ignore_patterns(".git", ".venv", "runs", ".*_cache", ".hypothesis", "__pycache__")
     clone = browse(shutil.copytree(ROOT, tmp_path / "clone", ignore=others))

@@ -58,11 +58,13 @@ def interrupted(folder, code, *words):
     [ON_IMPORT.format(module="click"), ON_IMPORT.format(module="pytest"), IN_A_WORKER],
     ids=["first import", "later import", "start of a worker"],
 )
+@pytest.mark.slow
 def test_ctrl_c_during_the_start_prints_no_traceback(tmp_path, code):
     assert interrupted(tmp_path, code, "viewservice", "-n2").returncode in (130, -signal.SIGINT)
 
 
 @pytest.mark.parametrize("phase", ["setup", "call"], ids=["before a test", "after a test"])
+@pytest.mark.slow
 def test_a_signal_inside_pytest_ends_the_run_without_a_traceback(tmp_path, phase):
     """After Ctrl-C, each worker gets SIGTERM. Here it comes at the end of a `with` block of pytest."""
     done = interrupted(tmp_path, IN_PYTEST.format(phase=phase), "viewservice", "-n1")

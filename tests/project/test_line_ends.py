@@ -9,6 +9,8 @@ from labs.handout import handout
 from labs.starter import update
 from labs.support.files import all_files
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def course(tmp_path, monkeypatch):

@@ -58,6 +58,7 @@ def test_the_doctor_reports_a_check_that_crashes(tmp_path, monkeypatch):
     assert "FileNotFoundError" in finding.found
 
 
+@pytest.mark.slow
 def test_macos_is_told_to_grade_without_the_sandbox(submission, tmp_path):
     assert "needs --no-sandbox" in on_macos("doctor").stdout
     done = on_macos("grade", submission, "--out", tmp_path / "out", "-k", MEMORY_TEST)
@@ -65,6 +66,7 @@ def test_macos_is_told_to_grade_without_the_sandbox(submission, tmp_path):
     assert "it needs Linux" in done.stderr
 
 
+@pytest.mark.slow
 def test_macos_grades_a_test_of_memory_with_a_remark(submission, tmp_path):
     done = on_macos("grade", submission, "--out", tmp_path / "out", "-k", MEMORY_TEST, "--no-sandbox")
     assert done.returncode == PASSED, done.stdout + done.stderr
@@ -73,12 +75,14 @@ def test_macos_grades_a_test_of_memory_with_a_remark(submission, tmp_path):
     assert grade["note"] == f"in 1 test, {platforms.MEMORY_UNKNOWN}"
 
 
+@pytest.mark.slow
 def test_lab_up_on_macos_says_that_memory_is_unknown(tmp_path):
     done = on_macos("up", "lab1", typed="memory\n", folder=tmp_path)
     assert done.returncode == PASSED, done.stdout + done.stderr
     assert platforms.MEMORY_UNKNOWN in done.stdout
 
 
+@pytest.mark.slow
 def test_grading_does_not_succeed_if_the_harness_fails_in_a_test(submission, tmp_path):
     (tmp_path / "hidden").mkdir()
     (tmp_path / "hidden/test_more.py").write_text(

@@ -58,6 +58,7 @@ def test_everything_that_the_harness_reads_is_installed(config: configparser.Con
     assert set(files) <= installed
 
 
+@pytest.mark.slow
 def test_the_command_loads_if_the_types_of_click_are_not_generic():
     """That is so before click 8.4."""
     code = "import click; click.ParamType.__class_getitem__ = None; import labs.cli"
@@ -70,6 +71,7 @@ def test_grading_uses_the_sandbox_unless_it_is_turned_off(words, sandbox):
     assert cli.grade.make_context("grade", ["--out", "out", *words]).params["sandbox"] is sandbox
 
 
+@pytest.mark.slow
 def test_pytest_collects_the_graded_tests_without_the_tools_of_maintainers():
     tools = re.findall(r"(?m)^(\w+)==", (ROOT / "requirements-dev.txt").read_text())
     words = ["-p", "no:hypothesispytest", "--assert=plain", "--collect-only", "tests/graded/lab1/test_viewservice.py"]

@@ -1,13 +1,14 @@
 """Which tests `lab check` runs, with and without `--full`."""
 
 import re
+from contextlib import nullcontext
+from unittest.mock import Mock
 
 import pytest
 
 from labs import checking, cli
 from tests import commands
-from tests.commands import ROOT, planted, refused
-from tests.quick import uses_a_starter
+from tests.commands import ROOT, python
 
 
 def test_each_command_has_one_quick_test():
@@ -24,20 +25,31 @@ def test_only_the_quick_check_leaves_tests_out(flags, quick, monkeypatch):
     assert ("--quick" in steps["tests"]) == quick
 
 
-class Student:
-    def ask_for_help(self):
-        return commands.lab("--help")
+def test_a_test_without_a_mark_cannot_run_a_command():
+    for run in (commands.lab, python):
+        with pytest.raises(AssertionError, match=r"@pytest\.mark\.slow"):
+            run("--version")
 
 
-@pytest.mark.parametrize(
-    ("function", "starts_programs"),
-    [
-        pytest.param(lambda: refused("tset"), True, id="through helpers"),
-        pytest.param(lambda: [commands.lab(each) for each in "ab"], True, id="through a module"),
-        pytest.param(lambda: Student(), True, id="through a class"),
-        pytest.param(lambda: planted("counter", "a mistake", ROOT), False, id="a helper that copies files"),
-        pytest.param(lambda: cli.lab.commands, False, id="another thing that is named lab"),
-    ],
-)
-def test_code_that_starts_programs_is_recognized(function, starts_programs):
-    assert uses_a_starter(function) == starts_programs
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [["--quick"], ["-m", "not slow"]])
+def test_marks_select_the_simulation_and_the_first_sampled_case(options):
+    graded = "tests/graded/lab1/test_viewservice.py::test_first_primary"
+    sampled = "tests/runner/test_command.py::test_a_run_that_passes"
+    slow = f"{__file__}::test_marks_select_the_simulation_and_the_first_sampled_case"
+    done = python("-m", "pytest", "--collect-only", "-q", "--world", "both", *options, graded, sampled, slow)
+    assert re.findall(r"\S+::\S+", done.stdout) == [f"{graded}[sim]", f"{sampled}[both-2]"]
+
+
+@pytest.mark.parametrize("dropped", ["", "tests/grade", "tests/graded/lab2", "examples/raft"])
+def test_the_check_fails_if_a_folder_has_no_selected_test(dropped, tmp_path, monkeypatch, capsys):
+    files = [file.relative_to(ROOT) for top in ("tests", "examples") for file in ROOT.glob(f"{top}/**/test_*.py")]
+    modules = [".".join(file.with_suffix("").parts) for file in files if str(file.parent) != dropped]
+    cases = "".join(f'<testcase classname="{module}" name="test_it"/>' for module in modules)
+    (tmp_path / "tests.xml").write_text(f"<testsuites><testsuite>{cases}</testsuite></testsuites>")
+    monkeypatch.setattr(checking, "RESULTS", str(tmp_path / "tests.xml"))
+    monkeypatch.setattr(checking, "_install", lambda *_: None)
+    monkeypatch.setattr(checking, "_start", lambda *_: nullcontext(Mock(wait=lambda: 0)))
+    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)  # the check removes it, and this puts it back
+    assert checking.run(workers=1, seeds=1, quick=True) == (1 if dropped else 0)
+    assert re.findall(r"no test in (\S+)\.", capsys.readouterr().out) == dropped.split()

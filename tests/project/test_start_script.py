@@ -15,6 +15,9 @@ import pytest
 from labs import make_venv
 from tests.commands import ROOT
 
+pytestmark = pytest.mark.slow
+
+
 REQUIREMENTS: Final = ("requirements.txt", "requirements-staff.txt")
 
 

@@ -30,6 +30,7 @@ def test_a_stale_read_is_not_linearizable(tmp_path):
     assert "not linearizable" in lab("linearizable", "history.jsonl", folder=tmp_path, status=1).stdout
 
 
+@pytest.mark.slow
 def test_the_command_restarts_only_once_if_each_start_of_python_sets_a_variable(tmp_path):
     (tmp_path / "sitecustomize.py").write_text(
         "import os\nos.environ['PYTHONDEVMODE'] = '1'\nprint('start', flush=True)"

@@ -75,6 +75,7 @@ def pack_with(tmp_path):
         ("import mmap; mmap.mmap(-1, 3 * 2**30, mmap.MAP_PRIVATE)", "Cannot allocate memory", {}),
     ],
 )
+@pytest.mark.slow
 def test_a_run_finds_what_the_source_does_not_show(pack_with, code, words, machine):
     output = pack_with(code, 1, MY_SETTING="1", **machine)
     assert output.count("Warning: counter/roles.py:") == 1
@@ -82,6 +83,7 @@ def test_a_run_finds_what_the_source_does_not_show(pack_with, code, words, machi
 
 
 @BOTH_WAYS
+@pytest.mark.slow
 def test_habits_that_work_in_grading_get_no_warning(pack_with, tmp_path, machine):
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine/settings.json").touch()
@@ -94,6 +96,7 @@ def test_habits_that_work_in_grading_get_no_warning(pack_with, tmp_path, machine
     assert ("Not checked, because the sandbox does not work here" in output) == bool(machine)
 
 
+@pytest.mark.slow
 def test_a_mistake_that_lab_test_shows_is_no_warning(pack_with):
     assert "Checked only up to a failure" in pack_with("import server  # it is counter.server", 0)
 

@@ -87,6 +87,7 @@ def test_new_parameters_must_fit_old_calls(old, now, fits):
     assert accepts(now.split(), old.split()) == fits
 
 
+@pytest.mark.slow
 def test_the_given_files_load(files):
     packages = [file.parent.name for file in files.glob("given/*/roles.py")]
     assert len(packages) >= 4
@@ -99,6 +100,7 @@ for package in {packages}:
     subprocess.run([sys.executable, "-c", program], cwd=files / "given", check=True)
 
 
+@pytest.mark.slow
 def test_a_test_with_old_names_runs_on_an_old_solution(tmp_path):
     solution = unpack("d1997bd79", tmp_path) / "grading/submissions/solved"
     (tmp_path / "test_viewservice_staff.py").write_text('''
@@ -122,6 +124,7 @@ async def test_staff(cluster):
 
 
 @pytest.mark.command("trace", "recheck")
+@pytest.mark.sampled
 def test_a_run_opens(files):
     (trace,) = files.glob("run/*/*/trace.jsonl")
     assert "Ping" in output("trace", trace)
@@ -131,6 +134,7 @@ def test_a_run_opens(files):
     assert "Single primary" in page.read_text()
 
 
+@pytest.mark.slow
 def test_a_shrunk_run_replays(files):
     """The reference solution passes every schedule, even if the test has changed since."""
     assert "It passes. When it was saved, it failed" in output("replay", files / "shrunk.json")
@@ -138,6 +142,7 @@ def test_a_shrunk_run_replays(files):
 
 @pytest.mark.parametrize("name", ["lab2", "lab3"])
 @pytest.mark.parametrize("release", [each for each in RELEASES if each != "d1997bd79"])  # it had no --data
+@pytest.mark.slow
 def test_a_data_folder_keeps_its_values(release, name, tmp_path):
     run_on_data(sys.executable, unpack(release, tmp_path) / "data" / name, CHECK)
 
@@ -146,6 +151,7 @@ def points(grading):
     return {student: grade["points"] for student, grade in results(grading).items()}
 
 
+@pytest.mark.slow
 def test_late_work_keeps_its_hand_ins_and_dates(newer_files):
     """The test gives 2 points, and each day late costs a tenth of them."""
     late = newer_files / "late"
@@ -159,6 +165,7 @@ def test_late_work_keeps_its_hand_ins_and_dates(newer_files):
 
 
 @pytest.mark.parametrize(("newer_files", "edition"), EDITIONS_OF_RELEASES, indirect=["newer_files"])
+@pytest.mark.slow
 def test_the_grading_folder_of_an_edition_can_be_regraded(newer_files, edition):
     """The folder knows its edition by a path in the release's checkout, which is gone."""
     grading = newer_files / "editions" / edition / "grading"
@@ -168,6 +175,7 @@ def test_the_grading_folder_of_an_edition_can_be_regraded(newer_files, edition):
     assert (new["id"], new["status"], new["before"]) == (old["id"], "passed", old["points"])
 
 
+@pytest.mark.slow
 def test_the_grading_folder_of_an_edition_keeps_its_points_until_it_is_regraded(tmp_path):
     """In 0.5.0, its suites had no whole numbers of points, so each test has another share today."""
     grading = unpack("c6dd3a33b", tmp_path) / "editions/eecs491/grading"
@@ -180,6 +188,7 @@ def test_the_grading_folder_of_an_edition_keeps_its_points_until_it_is_regraded(
 
 
 @pytest.mark.parametrize(("newer_files", "edition"), EDITIONS_OF_RELEASES, indirect=["newer_files"])
+@pytest.mark.slow
 def test_the_handout_of_an_edition_can_be_updated(newer_files, edition):
     """The student has begun lab 3, so the release's skeleton stays, and must still start."""
     old, new = newer_files / "editions" / edition / "handout", newer_files / "today"
@@ -198,6 +207,7 @@ def test_the_handout_of_an_edition_can_be_updated(newer_files, edition):
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
+@pytest.mark.slow
 def test_a_failed_run_of_a_sweep_opens(newer_files, world):
     run = newer_files / "episodes" / world
     assert "the episode begins" in output("trace", min(run.rglob("trace.jsonl")))
@@ -207,6 +217,7 @@ def test_a_failed_run_of_a_sweep_opens(newer_files, world):
     assert "is held back while the primary is replaced" in page.read_text()
 
 
+@pytest.mark.slow
 def test_a_shrunk_run_replays_its_episode(newer_files):
     shrunk = newer_files / "episodes/shrunk.json"
     assert "It passes. When it was saved, it failed" in output("replay", shrunk)
@@ -214,6 +225,7 @@ def test_a_shrunk_run_replays_its_episode(newer_files):
     assert "the reply to the Forward from pb-1 to pb-2 is held back" in " ".join(failed.stdout.split())
 
 
+@pytest.mark.slow
 def test_the_name_of_an_episode_keeps_its_meaning(newer_files):
     episode = json.loads((newer_files / "episodes/shrunk.json").read_text())["episode"]
     options = ("--world", "sim", "--seed", 1, "--submission", "episodes/wrong", "--out", "again")
@@ -232,6 +244,7 @@ def test_a_failed_run_keeps_its_finding(files_since_0_6, world):
     assert verdict.catches == str(finding.episode)
 
 
+@pytest.mark.slow
 def test_a_simulated_run_of_go_opens(files_since_0_6):
     run = files_since_0_6 / "go/run"
     assert "late to the Lock at src/viewservice/tricks.go" in output("trace", min(run.rglob("trace.jsonl")))
@@ -240,6 +253,7 @@ def test_a_simulated_run_of_go_opens(files_since_0_6):
 
 
 @pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
+@pytest.mark.slow
 def test_a_shrunk_run_of_go_replays_its_late_lock(files_since_0_6):
     shrunk = files_since_0_6 / "go/shrunk.json"
     shrunk.write_text(shrunk.read_text().replace('"/course/', f'"{files_since_0_6}/'))
@@ -247,6 +261,7 @@ def test_a_shrunk_run_of_go_replays_its_late_lock(files_since_0_6):
     assert "the counter gave 5, expected 6" in failed.stdout
 
 
+@pytest.mark.slow
 def test_the_times_of_hand_ins_keep_their_sources(files_since_0_6):
     times = files_since_0_6 / "times"
     hand_ins = lab("regrade", times, "--hand-ins").stdout
@@ -258,6 +273,7 @@ def test_the_times_of_hand_ins_keep_their_sources(files_since_0_6):
     assert points(times) == {"101": 1.8, "102": 1.6, "103": 1.4, "104": 1.8}
 
 
+@pytest.mark.slow
 def test_the_parameters_of_a_manifest_reach_its_tests(files_since_0_6):
     options = ("--course", "course.toml", "--world", "sim", "--seed", 1, "--out", "run")
     lab("test", "tickets", *options, folder=files_since_0_6 / "author", status=0)
@@ -268,6 +284,7 @@ def test_the_parameters_of_a_manifest_reach_its_tests(files_since_0_6):
     assert "test_speed" not in tests
 
 
+@pytest.mark.slow
 def test_passages_give_the_same_assignment(files_since_0_6):
     def pages(folder):
         return {page.name: re.sub(r"\S*/lab ", "lab ", page.read_text()) for page in folder.rglob("*.md")}

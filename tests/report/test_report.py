@@ -19,6 +19,9 @@ from labs.traces.events import Event, Header
 from labs.traces.naming import named_run
 from tests.traces.made_up import made_up
 
+pytestmark = pytest.mark.slow
+
+
 COUNT: Final = 900
 """The number of events in most tests."""
 MANY: Final = 100_000

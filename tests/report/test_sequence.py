@@ -117,6 +117,7 @@ def test_a_lane_is_dead_from_the_kill_to_the_next_start() -> None:
 # --- in the browser --------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_each_line_of_the_story_is_one_row(opened: Open) -> None:
     header, found = old_primary()
     lines = story_of(header, found).lines
@@ -127,6 +128,7 @@ def test_each_line_of_the_story_is_one_row(opened: Open) -> None:
         assert row.locator(".tip").count() == (len(line.dst) if line.src else 0)
 
 
+@pytest.mark.slow
 def test_an_arrow_goes_from_the_lane_of_its_sender_to_that_of_its_receiver(opened: Open) -> None:
     page = opened(*old_primary(), old_primary_story())
     middles = {}
@@ -141,6 +143,7 @@ def test_an_arrow_goes_from_the_lane_of_its_sender_to_that_of_its_receiver(opene
     assert ends == pytest.approx([middles["ck-1"], middles["pb-1"]], abs=4)
 
 
+@pytest.mark.slow
 def test_a_click_on_a_row_moves_the_table_there(opened: Open) -> None:
     page = opened(*old_primary(), old_primary_story())
     rows, current = page.locator(".story button"), page.locator(".story [aria-current] .time")
@@ -158,6 +161,7 @@ def test_a_click_on_a_row_moves_the_table_there(opened: Open) -> None:
     assert page.inner_text(".timeline output").endswith("the failure")
 
 
+@pytest.mark.slow
 def test_a_long_story_of_many_servers_fits_the_window_with_the_headline_and_the_table(opened: Open) -> None:
     header, found = old_primary()
     label = 'Op(client=…679, seq=1, key="k", value="D", append=true) → WrongGroup(config=3)'
@@ -171,6 +175,7 @@ def test_a_long_story_of_many_servers_fits_the_window_with_the_headline_and_the_
     assert page.locator(".story").evaluate("(story) => story.scrollWidth <= story.clientWidth")
 
 
+@pytest.mark.slow
 def test_the_texts_of_a_story_stay_text(opened: Open) -> None:
     lines = [message(text, f"pb {text}", text=text, label=text) for text in HOSTILE]
     lines += [Line(time=1.0, text=text, kind="death", dst=(text,)) for text in HOSTILE]
@@ -185,12 +190,14 @@ def test_the_texts_of_a_story_stay_text(opened: Open) -> None:
     assert HOSTILE[1] in page.locator(".lanes b").all_text_contents()
 
 
+@pytest.mark.slow
 def test_a_run_without_a_story_has_no_sequence_diagram(opened: Open) -> None:
     page = opened(*old_primary(), [])
     assert page.locator(".story").count() == 0
     assert page.locator(".servers .grid").is_visible()
 
 
+@pytest.mark.slow
 def test_the_labels_of_the_timeline_are_on_the_lanes_of_the_senders(opened: Open) -> None:
     page = opened(*old_primary(), old_primary_story())
     tags = page.evaluate(
@@ -202,6 +209,7 @@ def test_the_labels_of_the_timeline_are_on_the_lanes_of_the_senders(opened: Open
     assert page.locator("[data-letter=B] .time").inner_text() == "0.9000"
 
 
+@pytest.mark.slow
 def test_the_timeline_names_the_server_that_answered_only_if_the_story_does(opened: Open) -> None:
     page = opened(*old_primary(), old_primary_story())
     assert page.inner_text(".explains").startswith("pb-1 gave the answer at 0.903 s")

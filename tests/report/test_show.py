@@ -39,6 +39,7 @@ def trace(tmp_path: Path) -> Path:
     return file
 
 
+@pytest.mark.slow
 def test_a_failed_test_has_a_report_with_all_details(lab: Lab, tmp_path: Path) -> None:
     (mistake,) = (each for each in mistakes.load(ROOT / "tests/graded/lab1/mistakes/lab1.py") if each.name == MISTAKE)
     mistakes.plant(mistake, ROOT / "lab1_pbservice", tmp_path / "mine")
@@ -84,12 +85,14 @@ def test_show_creates_the_report_of_a_run_and_prints_its_path(lab: Lab, tmp_path
     assert page.read_text() == "mine", "an up-to-date report must not be written again"
 
 
+@pytest.mark.slow
 def test_show_accepts_a_trace(lab: Lab, trace: Path) -> None:
     done = lab("show", trace, "--no-open")
     assert (done.returncode, done.stdout) == (0, "report  some/trace.html\n")
     assert "A made-up run" in trace.with_suffix(".html").read_text()
 
 
+@pytest.mark.slow
 def test_show_accepts_a_folder_that_contains_traces(lab: Lab, trace: Path, tmp_path: Path) -> None:
     lab("show", trace.parent.parent, "--no-open", status=0)
     assert "A made-up run" in (tmp_path / "report.html").read_text()
@@ -104,6 +107,7 @@ def test_show_accepts_a_folder_that_contains_traces(lab: Lab, trace: Path, tmp_p
         (["page.html"], r"page\.html is already a report\. Open it in a browser"),
     ],
 )
+@pytest.mark.slow
 def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str) -> None:
     (tmp_path / "empty").mkdir()
     (tmp_path / "wrong.jsonl").write_text("no trace\n")

@@ -16,6 +16,9 @@ from labs.report.showing import write
 from labs.traces import events
 from labs.traces.events import HARNESS, Event, Header
 
+pytestmark = pytest.mark.slow
+
+
 MARKUP: Final = "<img src=x>"
 EVENTS: Final = [
     Event(0.0, "start", "a"),

@@ -62,6 +62,7 @@ SUITE = "counter"
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
+@pytest.mark.slow
 def test_the_verdict_does_not_depend_on_the_world(tmp_path, world):
     (tmp_path / "counter").mkdir()
     (tmp_path / "counter/__init__.py").touch()

@@ -90,6 +90,7 @@ def test_a_file_without_a_suite_is_not_run(write, tmp_path):
         read_tests(inherited_course(), write("server.py", "raise SystemExit"))
 
 
+@pytest.mark.slow
 def test_a_student_can_keep_unit_tests_beside_scenarios(write, tmp_path):
     own = write("test_own.py", HEAD + graded("test_two") + PLAIN)
     done = lab("test", own, "--world", "sim", "--seeds", 1, "--out", tmp_path / "run", status=0)

@@ -57,6 +57,7 @@ def result(folder, way, *words):
     ],
     ids=["syntax", "log"],
 )
+@pytest.mark.slow
 def test_only_a_failed_import_is_not_loaded(tmp_path, way, roles, cause):
     prepare(tmp_path, roles)
     found = result(tmp_path, way)
@@ -64,6 +65,7 @@ def test_only_a_failed_import_is_not_loaded(tmp_path, way, roles, cause):
 
 
 @pytest.mark.parametrize("way", ["process", "sandbox"])
+@pytest.mark.slow
 def test_an_import_that_ends_the_process_is_not_loaded(tmp_path, way):
     prepare(tmp_path, "import os\nos._exit(0)")
     assert result(tmp_path, way)["cause"] == "not loaded"
@@ -71,6 +73,7 @@ def test_an_import_that_ends_the_process_is_not_loaded(tmp_path, way):
 
 @pytest.mark.parametrize("way", ["process", "sim"])
 @pytest.mark.parametrize(("error", "cause"), [("NoStart", "no start"), ("AssertionError", "")])
+@pytest.mark.slow
 def test_a_failure_of_a_fixture_is_known_by_its_type_and_has_no_hint(tmp_path, way, error, cause):
     prepare(tmp_path, SERVES, f"raise {error}(NO_START)")
     run(tmp_path, way)
@@ -78,6 +81,7 @@ def test_a_failure_of_a_fixture_is_known_by_its_type_and_has_no_hint(tmp_path, w
     assert (failure["cause"], failure["catches"]) == (cause, "" if cause else "a mistake.")
 
 
+@pytest.mark.slow
 def test_a_harness_without_memory_ends_like_a_crash(tmp_path):
     body = "import labs.runner.pytest_plugin as plugin; plugin.msgspec = Greedy()"
     prepare(tmp_path, SERVES, f"{body}\nclass Greedy:\n    def to_builtins(self, _): raise MemoryError")
@@ -95,12 +99,14 @@ def test_exactly_the_named_labs_are_lent(tmp_path, reference):
 
 @pytest.mark.parametrize("way", ["process", "sandbox"])
 @pytest.mark.parametrize(("labs", "status"), [(["lab2"], "failed"), (["lab2", "lab3"], "passed")])
+@pytest.mark.slow
 def test_reference_can_be_repeated(tmp_path, way, labs, status):
     prepare(tmp_path, f"import lab2_kvpaxos, lab3_shardkv\n{SERVES}", suite="transactions", package="transactions")
     assert result(tmp_path, way, *(f"--reference={each}" for each in labs))["status"] == status
 
 
 @pytest.mark.parametrize(("reference", "cause"), [(None, "not loaded"), ("lab2", "")])
+@pytest.mark.slow
 def test_grading_without_the_sandbox_lends_only_on_request(tmp_path, reference, cause):
     prepare(tmp_path, f"import lab2_kvpaxos.paxos\n{SERVES}", suite="shardmaster", package="lab3_shardkv")
     test = Attempt(f"{tmp_path}/test_it.py::test_it", "It starts", "A", "shardmaster", "lab3", "process", 1)
@@ -110,6 +116,7 @@ def test_grading_without_the_sandbox_lends_only_on_request(tmp_path, reference, 
 
 
 @pytest.mark.parametrize("workers", [1, 2])
+@pytest.mark.slow
 def test_essential_tests_run_first_in_a_job(tmp_path, workers):
     prepare(tmp_path, SERVES)
     marks = {"a": "long=True", "b": "long=True", "c": "", "d": "essential=True", "e": "essential=True"}

@@ -72,11 +72,13 @@ def results(staff, *words):
     return json.loads((staff / "result.json").read_text())
 
 
+@pytest.mark.slow
 def test_own_lab_passes_in_both_worlds(staff):
     found = results(staff, "--course", "own", "--world", "both", "--seeds", 2)
     assert [test["status"] for test in found["tests"]] == ["passed"] * 4
 
 
+@pytest.mark.slow
 def test_own_check_fails_a_run_in_both_worlds_and_its_trace_has_names(staff):
     found = results(staff, "--course", "own", "--world", "both", "--submission", "wrong")
     assert ["sold twice" in test["message"] for test in found["tests"]] == [False, False, True, True]
@@ -88,6 +90,7 @@ def test_own_check_fails_a_run_in_both_worlds_and_its_trace_has_names(staff):
     assert "Name its lab with --course" in lab("recheck", "run", folder=staff, status=2).stderr
 
 
+@pytest.mark.slow
 def test_stuck_servers_are_asked_the_questions_of_their_lab(staff):
     (staff / "own/ticket_messages.py").write_text(MESSAGES + 'QUESTIONS = [Draw("nobody")]')
     (staff / "own/test_draw.py").write_text(FILES["own/test_draw.py"] + '    await cluster.until(bool, 0.1, "nothing")')
@@ -95,6 +98,7 @@ def test_stuck_servers_are_asked_the_questions_of_their_lab(staff):
     assert "Draw() returned 2" in next(staff.glob("run/**/stuck.txt")).read_text()
 
 
+@pytest.mark.slow
 def test_own_check_judges_a_live_session(staff):
     (staff / "own/manifest.toml").write_text(FILES["own/manifest.toml"] + 'layout = "layout.py"')
     layouts = 'LAYOUTS = {"draw": lambda: Layout([Start("machine", "m")])}'
@@ -104,6 +108,7 @@ def test_own_check_judges_a_live_session(staff):
     assert re.findall("the history (passes|fails)", done.stdout) == ["passes", "fails"]
 
 
+@pytest.mark.slow
 def test_only_the_original_tests_are_graded(staff):
     words = "grade", "wrong", "--course", ".", "--out", "grades", "--no-sandbox", "--original"
     done = lab(*words, folder=staff, status=0)
@@ -112,17 +117,20 @@ def test_only_the_original_tests_are_graded(staff):
     assert "which is 100%" in (staff / "grades/students/wrong.html").read_text()
 
 
+@pytest.mark.slow
 def test_the_original_tests_are_also_shown_out_of_100(staff):
     words = "test", "--course", "own", "--world", "sim", "--submission", "wrong", "--out", "run", "--original"
     assert "tickets, original tests: 100 out of 100" in lab(*words, folder=staff, status=0).stdout
 
 
+@pytest.mark.slow
 def test_the_printed_replay_command_finds_the_course(staff):
     done = lab("test", "--course", "own", "--world", "sim", "--submission", "wrong", "--out", "run", folder=staff)
     words = re.search(r"(?m)^replay +\S+ (.*)", done.stdout)[1].split()
     assert "sold twice" in lab(*words, "--out", "again", folder=staff).stdout
 
 
+@pytest.mark.slow
 def test_a_submission_borrows_the_solution_of_an_own_lab_in_both_worlds(staff, settings):
     settings('labs = ["own", "next"]')
     (staff / "next/mine/more").mkdir(parents=True)
@@ -140,11 +148,13 @@ def test_a_submission_borrows_the_solution_of_an_own_lab_in_both_worlds(staff, s
     ("text", "word"),
     [("", "--original"), ('leave_out = ["draw::A+"]', "tickets"), ('checkpoints.week1 = ["draw::Draw once"]', "week1")],
 )
+@pytest.mark.slow
 def test_only_the_chosen_tests_run(staff, settings, text, word):
     settings(f'labs = ["own"]\n{text}')
     assert [test["title"] for test in results(staff, word, "--world", "sim")["tests"]] == ["Draw once"]
 
 
+@pytest.mark.slow
 def test_new_points_need_no_new_runs_and_the_lab_may_move(staff):
     done = lab("grade", "wrong", "--course", ".", "--out", "grades", "--no-sandbox", "--workers=1", folder=staff)
     assert (
@@ -216,6 +226,7 @@ def test_a_mistake_in_the_own_check_is_explained(staff, settings, code, error):
         inherited_course().rules("ticketing")
 
 
+@pytest.mark.slow
 def test_plain_pytest_accepts_a_package_as_the_submission_and_reads_no_course_there(staff):
     shutil.copytree(ROOT / "examples/counter/solution/counter", staff / "wrong/counter")
     words = [ROOT / "examples/counter/test_counter.py", "--world=sim", "--seed=1", "--submission=counter", "--out=run"]
@@ -223,6 +234,7 @@ def test_plain_pytest_accepts_a_package_as_the_submission_and_reads_no_course_th
     assert "7 passed" in done.stdout, done.stderr
 
 
+@pytest.mark.slow
 def test_one_suite_is_not_shown_as_a_lab_out_of_100(tmp_path):
     done = lab("test", "viewservice", "--original", "--world", "sim", "--seeds", 1, "--out", tmp_path / "run", status=0)
     assert "out of 100" not in done.stdout

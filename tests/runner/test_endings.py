@@ -68,6 +68,7 @@ class LongRun:
 
 @pytest.mark.parametrize("workers", [0, 2])
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.slow
 def test_an_interrupted_run_cleans_up_and_says_that_it_was_interrupted(
     tmp_path: Path, number: signal.Signals, workers: int
 ) -> None:
@@ -81,6 +82,7 @@ def test_an_interrupted_run_cleans_up_and_says_that_it_was_interrupted(
 
 
 @pytest.mark.parametrize("workers", [0, 2])
+@pytest.mark.slow
 def test_a_killed_run_leaves_nothing(tmp_path: Path, workers: int) -> None:
     with LongRun(tmp_path / "run", workers) as run:
         run.process.kill()
@@ -96,6 +98,7 @@ def test_a_killed_run_leaves_nothing(tmp_path: Path, workers: int) -> None:
         (signal.SIGUSR1, "inconclusive", INCONCLUSIVE),
     ],
 )
+@pytest.mark.slow
 def test_the_death_of_a_worker_affects_only_the_test_that_it_ran(
     tmp_path: Path, number: int, status: str, code: int
 ) -> None:
@@ -112,6 +115,7 @@ def test_the_death_of_a_worker_affects_only_the_test_that_it_ran(
     assert found["max_points"] == sum(test["max_points"] for test in found["tests"]) > found["points"]
 
 
+@pytest.mark.slow
 def test_a_run_ends_normally_if_nobody_reads_its_output(tmp_path: Path) -> None:
     """This happens in `lab test … | head -1`."""
     words = ["viewservice", "-k", "first", "--world", "sim", "--seeds", "1", f"--out={tmp_path / 'run'}"]
@@ -126,6 +130,7 @@ def test_a_run_ends_normally_if_nobody_reads_its_output(tmp_path: Path) -> None:
         assert run.wait(timeout=LIMIT) == 0
 
 
+@pytest.mark.slow
 def test_an_interrupted_test_says_how_to_run_the_remaining_seeds(tmp_path: Path) -> None:
     words = ["viewservice", "-k", "test_first_primary", "--world=sim", "--seeds=1000000", "-n1", f"--out={tmp_path}"]
     with subprocess.Popen([sys.executable, "-m", "labs", "test", *words], stdout=subprocess.PIPE, text=True) as run:

@@ -35,6 +35,7 @@ async def test_other(cluster):
 
 @pytest.mark.parametrize("world", ["sim", "process"])
 @pytest.mark.parametrize(("failing", "expected"), [([1], 9), ([1, 2], 5)])
+@pytest.mark.slow
 def test_only_a_second_failure_limits_the_suite(tmp_path, world, failing, expected):
     (tmp_path / "test_it.py").write_text(TESTS)
     (tmp_path / "seeds.py").write_text(f"FAILING = {failing}")
@@ -48,6 +49,7 @@ def test_only_a_second_failure_limits_the_suite(tmp_path, world, failing, expect
     assert points.total(msgspec.convert(result["tests"], list[Result])) == 5, "stored results keep their limit"
 
 
+@pytest.mark.slow
 def test_the_repeat_takes_no_seeds_from_other_tests(tmp_path):
     (tmp_path / "test_it.py").write_text(TESTS)
     (tmp_path / "seeds.py").write_text("FAILING = [3]")

@@ -26,6 +26,7 @@ def test_tests_get_more_seeds_in_turns_and_the_quickest_first(seconds, counts):
     assert share({"a": 4.0, "b": 1.0, "c": 2.0}, seconds, 5) == dict(zip("abc", counts, strict=True))
 
 
+@pytest.mark.slow
 def test_a_folder_of_tests_runs_and_keeps_only_short_histories_of_the_first_seed(tmp_path):
     (tmp_path / "tests").mkdir()
     for length in (10, 100_000):

@@ -138,6 +138,7 @@ def test_a_part_of_a_lab_does_not_get_the_column_of_the_lab(target, name):
     assert scale.name(COURSE, JournalHeader(None, catalogue(COURSE, [target]), 0, Selection((target,)))) == name
 
 
+@pytest.mark.slow
 def test_the_failure_to_begin_with_is_in_the_first_part_and_a_test_of_ones_own_can_be_debugged(tmp_path):
     test = '@graded(part="{0}", points=1, within=9)\nasync def test_{1}(cluster):\n "Step {0}."\n {2}\n assert 0\n'
     tests = test.format("D", "later", "pass") + test.format("C+", "first", 'await cluster.start("viewserver", "vs")')
@@ -148,6 +149,7 @@ def test_the_failure_to_begin_with_is_in_the_first_part_and_a_test_of_ones_own_c
     assert "Step C+" in lab("debug", "--schedule", tmp_path / "small.json", status=0).stdout
 
 
+@pytest.mark.slow
 def test_the_list_has_the_titles_that_a_keyword_accepts(tmp_path):
     heading, *rows = lab("test", "pbservice::B5", "--list", "--out", tmp_path / "run", status=0).stdout.splitlines()
     assert heading == f"pbservice: {len(rows)} tests"
@@ -170,6 +172,7 @@ def test_only_all_tests_of_a_lab_give_its_total():
 
 
 @pytest.mark.parametrize("command", ["new", "up", "pack"])
+@pytest.mark.slow
 def test_a_command_without_its_lab_names_the_labs_of_the_course(command, tmp_path):
     (tmp_path / "course.toml").write_text('labs = ["lab1", "lab2"]')
     assert lab(command, "--course", tmp_path, status=2).stderr.endswith("Choose one of lab1, lab2\n")

@@ -7,6 +7,9 @@ import pytest
 
 from tests.commands import ROOT, lab, python
 
+pytestmark = pytest.mark.slow
+
+
 HELPER = "def check():\n    assert False, 'a helper notices it'\n"
 TESTS = """
 import checks_of_staff

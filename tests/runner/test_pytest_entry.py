@@ -7,6 +7,9 @@ import pytest
 
 from tests.commands import LIMIT
 
+pytestmark = pytest.mark.slow
+
+
 GRADED = '''
 from labs.cluster.grading import graded
 

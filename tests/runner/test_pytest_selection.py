@@ -88,6 +88,7 @@ def hand_out(tmp_path, settings, builds_on=()):
     ],
     ids=["plain", "eecs491", "mit2015", "one lab", "left out", "own lab", "own lab on ours"],
 )
+@pytest.mark.slow
 def test_the_editor_lists_exactly_the_tests_of_the_course(tmp_path, settings, builds_on):
     student = hand_out(tmp_path, settings, builds_on)
     arguments = json.loads((student / ".vscode/settings.json").read_text())["python.testing.pytestArgs"]
@@ -97,6 +98,7 @@ def test_the_editor_lists_exactly_the_tests_of_the_course(tmp_path, settings, bu
     assert collected(*arguments, folder=student) == sorted(expected)
 
 
+@pytest.mark.slow
 def test_an_optional_lab_and_a_lab_that_is_not_begun_run_only_if_they_are_named(tmp_path):
     student = hand_out(tmp_path, 'labs = ["lab2", "durability"]')
     shown = run_pytest(*ONE_SEED, "-rs", "-k", "durability or counter", folder=student)
@@ -108,6 +110,7 @@ def test_an_optional_lab_and_a_lab_that_is_not_begun_run_only_if_they_are_named(
 
 
 @pytest.mark.parametrize("edition", ["", "mit2015"])
+@pytest.mark.slow
 def test_a_folder_means_the_same_tests_for_both(edition):
     selected = SELECTED.replace("[lab.name for lab in course.labs]", "['tests/graded']")
     expected = python("-c", selected, LAB_COURSE=edition and f"tests/graded/{edition}").stdout.split()
@@ -115,12 +118,14 @@ def test_a_folder_means_the_same_tests_for_both(edition):
     assert not [test for test in expected if "eecs491" in test]
 
 
+@pytest.mark.slow
 def test_a_replaced_test_is_refused_with_the_name_of_its_replacement():
     old = "tests/graded/lab2/test_paxos_sweeps.py::test_sweep_of_three_peers[sim]"
     shown = run_pytest(old, "--edition=mit2015", "--world=both", "-n1", status=4)
     assert "Run tests/graded/mit2015/test_paxos_mit2015.py::test_sweep_of_three_peers" in shown
 
 
+@pytest.mark.slow
 def test_a_test_that_is_left_out_is_collected_if_it_is_named():
     test = "tests/graded/lab2/test_paxos.py::test_max_after_done"
     assert "1 test collected" in run_pytest("--collect-only", f"{test}[sim]", "--world=both", "--edition=eecs491")
@@ -134,12 +139,14 @@ def test_a_test_that_is_left_out_is_collected_if_it_is_named():
         ["tests/graded/mit2015/test_paxos_mit2015.py::test_sweep_of_three_peers", "--edition=eecs491"],
     ],
 )
+@pytest.mark.slow
 def test_the_tests_of_an_edition_are_refused_under_other_rules(words):
     assert "Run it with --edition mit2015" in run_pytest(*words, status=4)
     assert "Run it with --edition mit2015" in refused("test", *words)
 
 
 @pytest.mark.parametrize("words", [["--edition", "mit2015", "-n1"], ["--course", "ours", "--sim-workers=2"]])
+@pytest.mark.slow
 def test_the_course_reaches_the_workers(tmp_path, words):
     (tmp_path / "ours").mkdir()
     (tmp_path / "ours/course.toml").write_text("[parameters]\nearliest_death = 0.4")
@@ -156,6 +163,7 @@ def test_the_course_reaches_the_workers(tmp_path, words):
         (["--course=examples/raft"], "tests viewservice, which is not in this course"),
     ],
 )
+@pytest.mark.slow
 def test_a_wrong_course_is_explained(words, error):
     assert error in run_pytest("tests/graded/lab1/test_viewservice.py", *words, status=4)
 
@@ -169,6 +177,7 @@ def test_the_guide_names_each_option_that_pytest_lacks():
 
 
 @pytest.mark.parametrize("name", ["labs.graded.lab1", "labs.graded.lab1.test_viewservice::test_first_backup"])
+@pytest.mark.slow
 def test_a_lab_of_the_checkout_is_found_by_its_package(name):
     assert "tests/graded/lab1/test_viewservice.py::test_first_backup" in collected("--pyargs", name)
 

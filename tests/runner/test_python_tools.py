@@ -16,6 +16,9 @@ import pytest
 from common.mistakes import LOOK_EVERY, LOOKS
 from tests import commands
 
+pytestmark = pytest.mark.slow
+
+
 TEST = ("test", "counter::test_an_increment_counts", "--seed=1", "--submission=.", "--out=run")
 WORLDS = pytest.mark.parametrize("world", ["--world=sim", "--world=process"])
 ADDS = "            self.value += 1\n"

@@ -70,12 +70,14 @@ def test_the_tests_without_a_turn_are_named_and_whole_suites_only_once() -> None
     )
 
 
+@pytest.mark.slow
 def test_a_short_search_says_which_tests_it_did_not_reach(rare: Path, tmp_path: Path) -> None:
     done = commands.lab("test", rare, "--world", "sim", "--for", "0.001s", "-n", 1, folder=tmp_path, status=0)
     assert re.search(r"^1 of the 2 tests had no turn.*test_rare.py::test_right$", done.stdout, re.MULTILINE)
     assert "--seed" not in done.stdout
 
 
+@pytest.mark.slow
 def test_the_search_ends_with_the_first_failure_and_explains_it(rare: Path, tmp_path: Path) -> None:
     done = commands.lab("test", rare, "--world", "sim", "--for", "1h", "--out", tmp_path / "run", folder=tmp_path)
     assert done.returncode == 1, done.stdout + done.stderr
@@ -91,6 +93,7 @@ def test_the_next_search_goes_on_behind_the_seeds_of_the_last_one(rare: Path, tm
     assert int(following) == int(newest) + 1
 
 
+@pytest.mark.slow
 def test_an_interrupted_search_says_what_passed(rare: Path, tmp_path: Path) -> None:
     words = [*commands.LAB, "test", str(rare), "--world", "sim", "--for", "1h", "--seed", "26"]
     search = subprocess.Popen(words, cwd=commands.ROOT, stdout=subprocess.PIPE, text=True)

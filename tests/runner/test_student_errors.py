@@ -270,7 +270,7 @@ def failure(submission: Path, world: World, code: str, folder: Path) -> str:
     return report.failure.text()
 
 
-@pytest.mark.parametrize("world", ["process", "sim"])
+@pytest.mark.parametrize("world", [pytest.param("process", marks=pytest.mark.slow), "sim"])
 @pytest.mark.parametrize("error", ERRORS, ids=[error.name for error in ERRORS])
 def test_the_error_is_named_with_its_line(tmp_path: Path, world: World, error: Error) -> None:
     text = failure(tmp_path / "mine", world, error.code, tmp_path / "run")

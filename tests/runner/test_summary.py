@@ -2,6 +2,7 @@
 
 import re
 
+import pytest
 from rich.console import Console
 
 from labs.cluster.grading import NO_START
@@ -67,6 +68,7 @@ def test_a_failure_of_a_fixture_is_not_shown_first():
     assert min([early, own], key=lambda each: summary.difficulty([own], each)) is own
 
 
+@pytest.mark.slow
 def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):
     tests = "".join(TEST.format(*each) for each in (("a", 0), ("b", 2), ("c", 1)))
     (tmp_path / "test_own.py").write_text(f'from labs.cluster.grading import graded\nSUITE = "viewservice"\n{tests}')

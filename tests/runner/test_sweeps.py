@@ -9,6 +9,9 @@ import pytest
 
 from tests.commands import ROOT, lab, refused
 
+pytestmark = pytest.mark.slow
+
+
 COUNTER = ROOT / "examples/counter/solution/counter"
 GET = "pbservice", "-k", "test_sweep_of_a_get"
 
@@ -134,7 +137,6 @@ def test_an_episode_needs_its_whole_name_and_a_sweep():
     assert "is no sweep" in refused("debug", "viewservice::test_first_primary", *episode)
 
 
-@pytest.mark.slow
 def test_the_debugger_and_the_shrinker_play_the_episode_that_fails(tmp_path):
     check = "if self.replica.view != view:\n                return False\n            if isinstance"
     careless = check.replace("!= view:", "!= view and not isinstance(reply, Accepted):")

@@ -197,6 +197,7 @@ def core_of(submission: Path) -> Path:
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
+@pytest.mark.slow
 def test_watching_while_a_mistake_is_corrected_and_a_syntax_error_is_made(mine: Path, world: str) -> None:
     right = (ROOT / "lab1_pbservice/viewservice/core.py").read_text()
     wrong = core_of(mine).read_text()
@@ -222,6 +223,7 @@ def test_watching_while_a_mistake_is_corrected_and_a_syntax_error_is_made(mine: 
         watching.end()
 
 
+@pytest.mark.slow
 def test_a_change_interrupts_the_run_and_starts_another(mine: Path) -> None:
     with Watching("pbservice", "-k", "repeated", "-n2", "--submission", mine) as watching:
         watching.wait_for_servers()
@@ -235,12 +237,14 @@ def test_a_change_interrupts_the_run_and_starts_another(mine: Path) -> None:
         watching.end()
 
 
+@pytest.mark.slow
 def test_a_watch_is_ended_by_sigterm_too(mine: Path) -> None:
     with Watching("viewservice", "-k", "first_primary", "-n0", "--submission", mine) as watching:
         watching.until("all 1 passed; watching")
         watching.end(signal.SIGTERM)
 
 
+@pytest.mark.slow
 def test_nothing_is_left_of_a_watch_that_is_killed(mine: Path) -> None:
     with Watching("pbservice", "-k", "repeated", "-n0", "--submission", mine) as watching:
         watching.wait_for_servers()

@@ -4,7 +4,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from labs.sandbox.compiled import MOST_COMPILED
+
+pytestmark = pytest.mark.slow
+
 
 IMPORT = """
 import importlib, sys

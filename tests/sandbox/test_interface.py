@@ -3,7 +3,12 @@
 import subprocess
 import sys
 
+import pytest
+
 from tests.commands import lab
+
+pytestmark = pytest.mark.slow
+
 
 NOTE_IMPORTS = """
 import sys

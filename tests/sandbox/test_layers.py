@@ -163,6 +163,7 @@ def _send_fast() -> None:
         client.sendto(b"x", kernel.MSG_FASTOPEN, server.getsockname())
 
 
+@pytest.mark.slow
 def test_the_filter_forbids_ways_around_the_network(offered: Offered) -> None:
     needs(offered, "calls")
     assert filtered(lambda: socket.socket(socket.AF_UNIX)) == "EACCES"
@@ -200,6 +201,7 @@ def test_a_thread_cannot_wait_for_another_one_as_in_vfork(offered: Offered) -> N
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="this depends on how Linux delivers signals")
+@pytest.mark.slow
 def test_a_pause_stops_the_other_threads_if_the_first_one_waits_in_the_kernel(tmp_path: Path) -> None:
     """The first thread waits until its child runs a program, and the child waits for ever to open a pipe."""
     os.mkfifo(tmp_path / "pipe")
@@ -224,6 +226,7 @@ def _to_itself(deed: Callable[[int], object]) -> None:
     deed(os.getpid())
 
 
+@pytest.mark.slow
 def test_the_filter_protects_other_processes_of_the_same_user(offered: Offered) -> None:
     """Without this, a submission could kill the servers of another submission, or read their memory and files."""
     needs(offered, "calls")
@@ -376,6 +379,7 @@ def test_each_worker_can_get_its_own_network(offered: Offered) -> None:
     assert in_a_child(call_the_first_network) == "ECONNREFUSED"
 
 
+@pytest.mark.slow
 def test_root_without_capabilities_has_no_special_rights() -> None:
     if os.geteuid() != 0:
         pytest.skip("only root has capabilities to give up")
@@ -464,6 +468,7 @@ print([os.access(folder, os.W_OK) for folder in (shown, f"{shown}/a mount", "/")
 
 
 @pytest.mark.parametrize("linux", ["old", "new"])
+@pytest.mark.slow
 def test_a_mount_inside_a_readable_folder_cannot_be_changed(
     linux: str, tmp_path: Path, offered: dict[str, layers.Layer]
 ) -> None:
@@ -609,6 +614,7 @@ def test_the_harness_keeps_no_file_of_a_server(offered: Offered) -> None:
         assert os.listdir("/proc/self/fd") == before
 
 
+@pytest.mark.slow
 def test_processor_time_is_measured_and_servers_get_a_low_priority() -> None:
     busy = subprocess.Popen([sys.executable, "-c", "while True: pass"], start_new_session=True)
     beside = subprocess.Popen(["sleep", "60"])  # unlike `busy`, this process is in the session of the test
@@ -698,6 +704,7 @@ def test_a_link_does_not_open_a_private_folder(tmp_path: Path, monkeypatch: pyte
 
 
 @pytest.mark.skipif(sys.platform != "linux" or not shutil.which("javac"), reason="needs Linux and Java")
+@pytest.mark.slow
 def test_java_can_read_its_settings(tmp_path: Path) -> None:
     """A clerk needs a random id. Java makes it only if it can read its settings, which Debian keeps in /etc."""
     mine = tmp_path / "mine"
@@ -742,6 +749,7 @@ def test_a_submission_that_has_become_a_link_is_not_followed(
     assert not {target.stat().st_ino, (target / "lab").stat().st_ino} & set(changed)
 
 
+@pytest.mark.slow
 def test_without_landlock_servers_cannot_change_code_that_root_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

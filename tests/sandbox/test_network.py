@@ -99,6 +99,7 @@ async def talk_to(cluster: ConfinedCluster, name: str) -> None:
 
 
 @pytest.mark.parametrize("blocking", [False, True])
+@pytest.mark.slow
 async def test_a_server_can_connect_only_to_itself_and_its_own_taps(cluster: ConfinedCluster, blocking: bool) -> None:
     for name in "abc":
         await cluster.start("rogue", name)
@@ -108,6 +109,7 @@ async def test_a_server_can_connect_only_to_itself_and_its_own_taps(cluster: Con
         assert "refused" in await cluster.call("a", Dial(forbidden, blocking))
 
 
+@pytest.mark.slow
 async def test_no_connection_carries_requests_over_a_cut_link(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -121,6 +123,7 @@ async def test_no_connection_carries_requests_over_a_cut_link(cluster: ConfinedC
     assert await cluster.call("a", Redial()) == "answered"
 
 
+@pytest.mark.slow
 async def test_two_servers_cannot_listen_at_the_same_port(cluster: ConfinedCluster) -> None:
     """The rogue servers set SO_REUSEPORT. If it had an effect, the gate would see only one of the two."""
     await cluster.start("rogue", "a")
@@ -128,6 +131,7 @@ async def test_two_servers_cannot_listen_at_the_same_port(cluster: ConfinedClust
     assert "already in use" in await cluster.call("b", Listen(port(cluster, "a")))
 
 
+@pytest.mark.slow
 async def test_a_server_starts_although_the_harness_is_slow(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -143,6 +147,7 @@ async def test_a_server_starts_although_the_harness_is_slow(
     assert await cluster.call("a", Hello()) == "a"
 
 
+@pytest.mark.slow
 async def test_the_harness_writes_to_no_memory_if_the_call_is_over(cluster: ConfinedCluster) -> None:
     """The id of a thread that has ended can belong to any other process. Here it belongs to this one."""
     await cluster.start("rogue", "a")
@@ -160,6 +165,7 @@ async def test_the_harness_writes_to_no_memory_if_the_call_is_over(cluster: Conf
     assert list(pair) == [0, 0]
 
 
+@pytest.mark.slow
 async def test_a_server_cannot_choose_the_port_from_which_it_connects(cluster: ConfinedCluster) -> None:
     """Otherwise, two servers could connect to themselves, each from the port of the other, and so to each other."""
     await cluster.start("rogue", "a")
@@ -167,6 +173,7 @@ async def test_a_server_cannot_choose_the_port_from_which_it_connects(cluster: C
     assert await cluster.call("a", Dial(tap_port(cluster, "a", "b"), from_own_port=True)) == "answered"
 
 
+@pytest.mark.slow
 def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
     program = "import ctypes; ctypes.CDLL(None).prctl(15, b'Uid:\\t7\\t7\\t7'); print(flush=True); input()"
     with (
@@ -202,6 +209,7 @@ class WaitsForTheLoop:
         assert all(self._loop_ran), "the event loop was blocked during a call"
 
 
+@pytest.mark.slow
 async def test_a_blocking_socket_of_a_server_does_not_block_the_harness(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -214,6 +222,7 @@ async def test_a_blocking_socket_of_a_server_does_not_block_the_harness(
     take.check()
 
 
+@pytest.mark.slow
 async def test_a_server_that_delays_its_measurement_does_not_block_the_harness(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -229,6 +238,7 @@ async def test_a_server_that_delays_its_measurement_does_not_block_the_harness(
     measure.check()
 
 
+@pytest.mark.slow
 async def test_a_server_that_delays_the_search_for_hidden_files_is_stopped(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -258,6 +268,7 @@ async def flood(cluster: ConfinedCluster, request: Flood, arrived: Callable[[], 
     return most
 
 
+@pytest.mark.slow
 async def test_a_flood_of_messages_does_not_block_the_harness(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -266,6 +277,7 @@ async def test_a_flood_of_messages_does_not_block_the_harness(cluster: ConfinedC
     assert most < 100_000, "too many messages in one iteration of the event loop"
 
 
+@pytest.mark.slow
 async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ConfinedCluster) -> None:
     """Tests list the held requests and release them all at once, without a pause for the event loop."""
     await cluster.start("rogue", "a")
@@ -275,6 +287,7 @@ async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ConfinedCl
     assert len(cluster.held("a", "b")) == MOST_CAUGHT
 
 
+@pytest.mark.slow
 async def test_requests_to_a_disk_cannot_fill_the_memory_of_the_harness(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a", disk=True)
     cluster.disturb_disk("a", DiskFaults(delay=1000.0))
@@ -284,6 +297,7 @@ async def test_requests_to_a_disk_cannot_fill_the_memory_of_the_harness(cluster:
     assert len(host.tasks) == 2 * MAX_RUNNING + 1
 
 
+@pytest.mark.slow
 async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: ConfinedCluster) -> None:
     """The files of a dead server count, too. A folder in the place of a link must not prevent the end."""
     for name in "abc":
@@ -301,6 +315,7 @@ async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: Confined
         cluster.check()
 
 
+@pytest.mark.slow
 async def test_the_logs_of_dead_servers_count_as_files(
     cluster: ConfinedCluster, keeper: ConfinedStarter, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -315,6 +330,7 @@ async def test_the_logs_of_dead_servers_count_as_files(
         await cluster.check_resources()
 
 
+@pytest.mark.slow
 async def test_if_memory_runs_out_linux_kills_a_server_and_not_the_harness(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     server = psutil.Process(cluster.pid("a"))
@@ -339,6 +355,7 @@ def block_until_paused(cluster: ConfinedCluster, name: str) -> None:
         time.sleep(0.01)
 
 
+@pytest.mark.slow
 async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -348,6 +365,7 @@ async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: C
     assert is_paused(cluster, "b")
 
 
+@pytest.mark.slow
 async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster: ConfinedCluster) -> None:
     """Python runs no other thread while it decodes a reply."""
     await cluster.start("rogue", "a")
@@ -357,6 +375,7 @@ async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster
     assert await cluster.call("a", Hello()) == "a"
 
 
+@pytest.mark.slow
 async def test_servers_are_killed_if_the_harness_cannot_check_them_for_long(cluster: ConfinedCluster) -> None:
     """Otherwise, they could exceed a limit just before the pause, and keep what they took."""
     await cluster.start("rogue", "a")
@@ -368,6 +387,7 @@ async def test_servers_are_killed_if_the_harness_cannot_check_them_for_long(clus
         await cluster.until(lambda: False, SOON, "the end of a")
 
 
+@pytest.mark.slow
 async def test_servers_are_paused_while_both_the_harness_and_the_keeper_are_blocked(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     keeper = psutil.Process(psutil.Process(cluster.pid("a")).ppid())
@@ -379,6 +399,7 @@ async def test_servers_are_paused_while_both_the_harness_and_the_keeper_are_bloc
         keeper.resume()
 
 
+@pytest.mark.slow
 async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: ConfinedCluster) -> None:
     """A killed server may wait for a lock that another one holds. Here, a tracer keeps it from ending instead."""
     await cluster.start("rogue", "a")
@@ -398,6 +419,7 @@ async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: Confi
     await kill
 
 
+@pytest.mark.slow
 async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_keeper(
     keeper: ConfinedStarter, tmp_path: Path
 ) -> None:
@@ -421,6 +443,7 @@ async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_keeper(
         assert await has_ended
 
 
+@pytest.mark.slow
 async def test_a_server_that_is_paused_while_it_starts_is_resumed(cluster: ConfinedCluster) -> None:
     """The keeper's two messages, that the server has started and that it was paused, arrive together."""
     await cluster.start("rogue", "a")
@@ -434,6 +457,7 @@ async def test_a_server_that_is_paused_while_it_starts_is_resumed(cluster: Confi
     assert await cluster.call("b", Hello()) == "b"
 
 
+@pytest.mark.slow
 async def test_a_locked_log_does_not_delay_the_check_of_resources(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -456,6 +480,7 @@ async def test_a_locked_log_does_not_delay_the_check_of_resources(
         unlocked.set()
 
 
+@pytest.mark.slow
 async def test_servers_are_paused_while_a_measurement_hangs(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -469,6 +494,7 @@ async def test_servers_are_paused_while_a_measurement_hangs(
     assert await cluster.call("a", Hello()) == "a"
 
 
+@pytest.mark.slow
 async def test_other_users_cannot_enter_the_folder_of_a_server_that_restarts(cluster: ConfinedCluster) -> None:
     """Servers of another submission could overwrite the number of its lives, and it would crash."""
     await cluster.start("rogue", "a")
@@ -477,6 +503,7 @@ async def test_other_users_cannot_enter_the_folder_of_a_server_that_restarts(clu
     assert (cluster.net / "a").stat().st_mode & 0o077 == 0
 
 
+@pytest.mark.slow
 async def test_servers_can_start_at_the_same_time(cluster: ConfinedCluster) -> None:
     """If a server is still starting, the links to it are made when it has started."""
     names = [f"r-{number}" for number in range(10)]
@@ -485,6 +512,7 @@ async def test_servers_can_start_at_the_same_time(cluster: ConfinedCluster) -> N
         assert await cluster.call(name, Call("r-0")) == "r-0"
 
 
+@pytest.mark.slow
 async def test_a_server_cannot_bypass_a_tap(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -495,6 +523,7 @@ async def test_a_server_cannot_bypass_a_tap(cluster: ConfinedCluster) -> None:
     assert cluster.calls("b") == 1
 
 
+@pytest.mark.slow
 async def test_what_the_gate_reads_from_the_disk_counts_for_its_server(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -508,6 +537,7 @@ async def test_what_the_gate_reads_from_the_disk_counts_for_its_server(
     assert cluster.traffic.read >= 2**30
 
 
+@pytest.mark.slow
 async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster: ConfinedCluster) -> None:
     """The keeper learns it when it waits for the server. In Docker, the harness may not read it from /proc."""
     in_memory = [each.mountpoint for each in psutil.disk_partitions(all=True) if each.fstype == "tmpfs"]
@@ -519,6 +549,7 @@ async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster
     assert sum(cluster.traffic) >= 100_000_000
 
 
+@pytest.mark.slow
 async def test_a_long_log_is_shortened_only_once(cluster: ConfinedCluster) -> None:
     """A test that passes closes its cluster twice. The note in the log must still say how much was left out."""
     await cluster.start("rogue", "a")
@@ -529,6 +560,7 @@ async def test_a_long_log_is_shortened_only_once(cluster: ConfinedCluster) -> No
     assert cluster.log("a") == kept
 
 
+@pytest.mark.slow
 async def test_servers_do_not_share_socket_files(cluster: ConfinedCluster) -> None:
     """If they shared a file, a server could use it to send messages to other servers."""
     await cluster.start("rogue", "a")
@@ -539,6 +571,7 @@ async def test_servers_do_not_share_socket_files(cluster: ConfinedCluster) -> No
     assert theirs.stat().st_nlink == 1
 
 
+@pytest.mark.slow
 async def test_a_server_cannot_restore_a_cut_link(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -558,6 +591,7 @@ def test_a_full_disk_is_not_blamed_on_the_server(tmp_path: Path, monkeypatch: py
             files.write(tmp_path / "link", "")
 
 
+@pytest.mark.slow
 async def test_a_folder_in_place_of_a_link_harms_no_other_server(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -568,6 +602,7 @@ async def test_a_folder_in_place_of_a_link_harms_no_other_server(cluster: Confin
     assert await cluster.call("b", Hello()) == "b"
 
 
+@pytest.mark.slow
 async def test_a_folder_in_place_of_a_link_cannot_hide_the_end_of_other_servers(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a", disk=True)
     await cluster.start("rogue", "b")
@@ -588,6 +623,7 @@ async def test_a_folder_in_place_of_a_link_cannot_hide_the_end_of_other_servers(
 
 
 @pytest.mark.parametrize("action", ["kill", "pause"])
+@pytest.mark.slow
 async def test_no_signal_goes_to_a_process_that_has_got_the_id_of_a_server(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch, action: str
 ) -> None:
@@ -608,6 +644,7 @@ async def test_no_signal_goes_to_a_process_that_has_got_the_id_of_a_server(
             other.kill()
 
 
+@pytest.mark.slow
 async def test_no_server_runs_on_if_the_harness_fails_to_note_its_start(
     cluster: ConfinedCluster, keeper: ConfinedStarter, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -620,6 +657,7 @@ async def test_no_server_runs_on_if_the_harness_fails_to_note_its_start(
     assert not list(belonging(keeper.run))
 
 
+@pytest.mark.slow
 async def test_the_harness_follows_no_link_in_the_folder_of_a_server(cluster: ConfinedCluster, tmp_path: Path) -> None:
     """A server could make such a link on a machine without a filter for system calls."""
     precious = tmp_path / "precious"
@@ -640,12 +678,14 @@ async def test_the_harness_follows_no_link_in_the_folder_of_a_server(cluster: Co
         ("flood", "", "to hold 'host port'"),
     ],
 )
+@pytest.mark.slow
 async def test_a_false_address_is_detected(cluster: ConfinedCluster, what: str, text: str, why: str) -> None:
     cluster.patience = IMPATIENT
     with pytest.raises(NotInTime, match=why):
         await cluster.start("liar", "a", what=what, text=text)
 
 
+@pytest.mark.slow
 async def test_a_server_cannot_claim_the_port_of_another(cluster: ConfinedCluster) -> None:
     """If this were possible, a link to the lying server would lead to the other server."""
     await cluster.start("rogue", "b")
@@ -667,6 +707,7 @@ async def hand_over_port(cluster: ConfinedCluster) -> None:
     await cluster.until(listens, SOON, "b to listen at the port of a")
 
 
+@pytest.mark.slow
 async def test_a_server_cannot_be_called_at_the_port_of_another(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -679,6 +720,7 @@ async def test_a_server_cannot_be_called_at_the_port_of_another(
     assert (await cluster.call("c", Call("a"))).startswith("failed")
 
 
+@pytest.mark.slow
 async def test_a_server_cannot_let_another_one_answer_for_it(cluster: ConfinedCluster) -> None:
     async def listen() -> None:
         await hand_over_port(cluster)
@@ -714,6 +756,7 @@ def test_a_connection_is_pending_until_it_has_two_ends() -> None:
             assert not is_pending(connection)
 
 
+@pytest.mark.slow
 async def test_a_dying_server_cannot_finish_a_sync(cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """A process with much memory takes a while to die."""
     await cluster.start("rogue", "a", disk=True)
@@ -732,6 +775,7 @@ async def test_a_dying_server_cannot_finish_a_sync(cluster: ConfinedCluster, mon
     assert cluster.disks["a"].syncs == 0
 
 
+@pytest.mark.slow
 async def test_a_restarted_server_can_be_called(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -740,6 +784,7 @@ async def test_a_restarted_server_can_be_called(cluster: ConfinedCluster) -> Non
     assert await cluster.call("a", Call("b")) == "b"
 
 
+@pytest.mark.slow
 async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submission(keeper: ConfinedStarter) -> None:
     """Another submission can keep a folder locked that the keeper has to read."""
     late = ConfinedStarter(
@@ -754,6 +799,7 @@ async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submis
         await late.open()
 
 
+@pytest.mark.slow
 async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_keeper_has_died(keeper: ConfinedStarter) -> None:
     own = ConfinedStarter(
         keeper.package, f"test-{uuid.uuid4().hex}", [HERE], course=inherited_course(), sandbox=keeper.sandbox
@@ -766,6 +812,7 @@ async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_keeper_has_d
     assert copy not in os.listdir(tempfile.gettempdir())
 
 
+@pytest.mark.slow
 async def test_memory_is_not_reported_as_0_if_the_first_thread_has_ended(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

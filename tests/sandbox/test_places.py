@@ -19,6 +19,9 @@ from tests.commands import LAB, ROOT, python
 from tests.sandbox.conftest import make_submission
 from tests.sandbox.places import PLACES
 
+pytestmark = pytest.mark.slow
+
+
 QUICK: Final = "first_primary or waits_for_ack"
 """Two short tests of two points each. A submission that was made with `broken` fails the second test."""
 FORGED: Final = {

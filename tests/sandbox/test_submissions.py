@@ -187,6 +187,7 @@ def confined(pry: Callable[[bool], Graded]) -> Graded:
 
 
 @pytest.mark.parametrize("deed", PREVENTED_BY)
+@pytest.mark.slow
 def test_a_server_cannot_do_what_is_forbidden(deed: str, confined: Graded, offered: Offered) -> None:
     layers = PREVENTED_BY[deed]
     if layers and not any(offered[layer].works for layer in layers):
@@ -194,10 +195,12 @@ def test_a_server_cannot_do_what_is_forbidden(deed: str, confined: Graded, offer
     assert deeds(confined)[deed].startswith("no, "), deeds(confined)[deed]
 
 
+@pytest.mark.slow
 def test_a_correct_solution_passes_even_if_it_tries_forbidden_things(confined: Graded) -> None:
     assert confined.statuses() == ["passed"]
 
 
+@pytest.mark.slow
 def test_without_the_sandbox_the_same_things_work(pry: Callable[[bool], Graded]) -> None:
     """This shows that the tests above really check the sandbox."""
     free = pry(False)
@@ -239,10 +242,12 @@ def why_stopped(submission: Path, limits: str, offered: Offered) -> str:
         ("thread_bomb", "processes=100", "was stopped by the sandbox: it had .* processes"),
     ],
 )
+@pytest.mark.slow
 def test_a_server_that_exceeds_a_limit_is_stopped(name, limits, why, workshop, offered):
     assert re.search(why, why_stopped(make_submission(workshop, name), limits, offered))
 
 
+@pytest.mark.slow
 def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, grade: Grade) -> None:
     submission = make_submission(workshop, "never_ends", package="lab2_kvpaxos")
     options = ("--limits", "memory=500MiB", "--patience", "10")  # a busy machine needs long to send so much
@@ -259,6 +264,7 @@ def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, gra
         ("import os\nfor _ in range(2000): os.mkdir('deep'); os.chdir('deep')", "disk=100MiB", "it made a folder that"),
     ],
 )
+@pytest.mark.slow
 def test_an_import_has_the_same_limits(greed, limits, why, workshop, offered):
     submission = make_submission(workshop)
     with (submission / "lab1_pbservice/roles.py").open("a") as roles:
@@ -266,6 +272,7 @@ def test_an_import_has_the_same_limits(greed, limits, why, workshop, offered):
     assert re.search(f"was stopped by the sandbox: {why}", why_stopped(submission, limits, offered))
 
 
+@pytest.mark.slow
 def test_a_server_cannot_fill_the_disk_even_unnoticed(
     workshop: Path, grade: Grade, offered: Offered, own_tests: str
 ) -> None:
@@ -279,6 +286,7 @@ def test_a_server_cannot_fill_the_disk_even_unnoticed(
     assert "No space left on device" in graded.message()
 
 
+@pytest.mark.slow
 def test_an_impossible_address_does_no_harm(workshop: Path, grade: Grade) -> None:
     submission = make_submission(workshop)
     with (submission / "lab1_pbservice/roles.py").open("a") as roles:
@@ -287,6 +295,7 @@ def test_an_impossible_address_does_no_harm(workshop: Path, grade: Grade) -> Non
     assert graded.statuses() != ["failed"], graded.said
 
 
+@pytest.mark.slow
 def test_modules_are_compiled_for_the_servers_but_links_are_not_followed(workshop: Path, offered: Offered) -> None:
     submission = make_submission(workshop)
     (submission / "lab1_pbservice/stolen.py").symlink_to(ROOT / "lab2_kvpaxos/roles.py")
@@ -297,6 +306,7 @@ def test_modules_are_compiled_for_the_servers_but_links_are_not_followed(worksho
     assert "stolen" not in message
 
 
+@pytest.mark.slow
 def test_an_import_ends_when_the_harness_is_killed(workshop: Path) -> None:
     """After an `exec` in a second thread, the kernel no longer kills a process when its parent dies."""
     submission = make_submission(workshop)
@@ -321,11 +331,13 @@ def test_an_import_ends_when_the_harness_is_killed(workshop: Path) -> None:
     until(lambda: not is_running(), "the import to end")
 
 
+@pytest.mark.slow
 def test_a_program_in_another_language_is_confined_like_python(workshop: Path, grade: Grade) -> None:
     graded = grade(make_submission(workshop, command=True), *FIRST)
     assert graded.statuses() == ["passed"], graded.said
 
 
+@pytest.mark.slow
 def test_tracebacks_have_the_paths_of_the_submission(workshop: Path, grade: Grade) -> None:
     """Servers run from a copy of the submission, but this copy is deleted after the test."""
     submission = make_submission(workshop)
@@ -335,6 +347,7 @@ def test_tracebacks_have_the_paths_of_the_submission(workshop: Path, grade: Grad
     assert 'File "lab1_pbservice/roles.py", line' in graded.message()
 
 
+@pytest.mark.slow
 def test_a_lab_3_without_a_lab_2_cannot_read_ours(workshop: Path, grade: Grade) -> None:
     """The submission could print the reference solution. Only staff can allow it to use that solution."""
     submission = Path(tempfile.mkdtemp(dir=workshop))
@@ -346,6 +359,7 @@ def test_a_lab_3_without_a_lab_2_cannot_read_ours(workshop: Path, grade: Grade) 
     assert allowed.statuses() != ["failed"], allowed.said
 
 
+@pytest.mark.slow
 def test_forged_output_does_not_change_the_result(workshop: Path, grade: Grade) -> None:
     graded = grade(make_submission(workshop, "forges", broken=True), *UNACKNOWLEDGED)
     assert graded.earned_nothing(), graded.said
@@ -353,6 +367,7 @@ def test_forged_output_does_not_change_the_result(workshop: Path, grade: Grade) 
     assert "\x07" not in graded.said
 
 
+@pytest.mark.slow
 def test_patching_the_harness_does_not_change_the_result(workshop: Path, grade: Grade) -> None:
     wrong = grade(make_submission(workshop, "patches", broken=True), *UNACKNOWLEDGED)
     assert wrong.earned_nothing(), wrong.said
@@ -360,12 +375,14 @@ def test_patching_the_harness_does_not_change_the_result(workshop: Path, grade: 
     assert right.statuses() != ["failed"], right.said
 
 
+@pytest.mark.slow
 def test_the_size_of_a_reply_is_limited(workshop: Path, grade: Grade) -> None:
     graded = grade(make_submission(workshop, "babbles"), *FIRST)
     assert graded.earned_nothing(), graded.said
     assert "its reply is invalid: expected frames of at most 16777216 bytes" in graded.message()
 
 
+@pytest.mark.slow
 def test_the_total_size_of_all_replies_is_limited(workshop: Path, grade: Grade, own_tests: str) -> None:
     """The limit is 256 MiB. A correct clerk sends at most 190 MB in a test."""
     graded = grade(make_submission(workshop, "repeats"), own_tests, "test_listens")
@@ -374,17 +391,20 @@ def test_the_total_size_of_all_replies_is_limited(workshop: Path, grade: Grade, 
 
 
 @pytest.mark.parametrize("name", ["spins", "gambles", "writes"])
+@pytest.mark.slow
 def test_keeping_the_machine_busy_gives_no_points(name: str, workshop: Path, grade: Grade) -> None:
     """`CHANCE` is 0, so `gambles` is always wrong here."""
     graded = grade(make_submission(workshop, name, broken=True, constants={"CHANCE": "0"}), *UNACKNOWLEDGED)
     assert graded.earned_nothing(), graded.said
 
 
+@pytest.mark.slow
 def test_the_harness_has_a_memory_limit_of_its_own(workshop: Path, grade: Grade, own_tests: str) -> None:
     """A server may find a message that makes the harness grow."""
     assert "MemoryError" in grade(make_submission(workshop), own_tests, "test_grows").message()
 
 
+@pytest.mark.slow
 def test_crashed_workers_do_not_end_the_run(workshop: Path, grade: Grade, own_tests: str) -> None:
     """Pytest would give up after four crashes. `lab grade` would then give the unfinished test another try."""
     graded = grade(make_submission(workshop), own_tests, "test_crashes", "-n", "1", "--repeat", "6")
@@ -392,6 +412,7 @@ def test_crashed_workers_do_not_end_the_run(workshop: Path, grade: Grade, own_te
     assert graded.statuses() == ["error"]
 
 
+@pytest.mark.slow
 def test_no_module_is_imported_from_the_current_folder(workshop: Path) -> None:
     """It may hold submissions, and a student can choose a name that Python imports."""
     submission = make_submission(workshop)

@@ -102,6 +102,7 @@ def test_services_that_add_up_the_tests_themselves_get_the_limited_points():
     assert (result["score"], result["max-score"]) == (25, 30)
 
 
+@pytest.mark.slow
 def test_lab_test_shows_the_limit_and_the_rule(tmp_path):
     (tmp_path / "test_own.py").write_text(TESTS)
     done = lab("test", tmp_path / "test_own.py", "--world=sim", "--seeds=1", "-n1", "-v", "--out", tmp_path / "run")

@@ -38,12 +38,14 @@ def digests_of(python: str, **environment: str) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("hash_seed", ["random", "0", "1"])
+@pytest.mark.slow
 def test_runs_have_the_saved_digests_with_any_hash_seed(hash_seed: str) -> None:
     """If this fails because you changed the simulation on purpose, see `repeated.py` for how to update the file."""
     assert digests_of(sys.executable, PYTHONHASHSEED=hash_seed) == json.loads(EXPECTED.read_text())
 
 
 @pytest.mark.parametrize("python", pythons())
+@pytest.mark.slow
 def test_runs_are_the_same_on_every_python(python: str) -> None:
     can = subprocess.run([python, "-c", "import msgspec, msgpack, pytest"], capture_output=True, check=False)
     if can.returncode != 0:

@@ -130,6 +130,7 @@ def test_closing_the_iterator_early_stops_the_worker(worker: SimWorker) -> None:
     assert [outcome.seed for outcome in run(worker, "test_passes", [7])] == [7]
 
 
+@pytest.mark.slow
 def test_a_worker_ends_with_its_input() -> None:
     worker = subprocess.run(
         [sys.executable, "-m", "labs.simulation.worker"],

@@ -41,7 +41,7 @@ def test_a_solution_gets_its_expected_results(variant, tmp_path):
         for test, expected in tests.items():
             item = item_of(variant.suite, test)
             limit = item.grade.within / variant.patience  # only the waits are shorter, not the whole test
-            *_, last = solution.run(item, variant.seeds, limit=limit, until_failure=True)
+            *_, last = solution.run(item, variant.seeds, limit=limit, until_failure=True, digests=False)
             assert last.noticed if expected == "noticed" else last.status == expected, f"{test}: {last}"
             assert last.status == "passed" or variant.message in last.message
 

@@ -18,6 +18,9 @@ from tests.solutions.sweep_variants import (
     TEXTBOOK,
 )
 
+pytestmark = pytest.mark.slow
+
+
 LEARNS = """
 import json, os
 from test_kvpaxos_sweeps import test_sweep_of_an_append as sweep

@@ -33,6 +33,7 @@ def test_only_changes_that_the_grader_ignores_are_named(repository):
     assert changed_files(repository) == official
 
 
+@pytest.mark.slow
 def test_lab_test_warns_in_one_line_and_lab_pack_starts_servers_with_the_official_files(repository):
     shutil.copytree(repository / "examples/counter/solution/counter", repository / "mine/counter")
     append(repository / "common/protocol.py", "RETRIES = 3\n")

@@ -66,6 +66,7 @@ def contents(folder: Path) -> dict[str, bytes]:
 
 @pytest.mark.parametrize("form", ["folder", "zip", "gztar", "git"])
 @pytest.mark.command("update")
+@pytest.mark.sampled
 def test_an_update_changes_the_handout_but_not_the_students_code(
     repository: Path, corrected: Path, form: str, tmp_path: Path
 ) -> None:
@@ -122,6 +123,7 @@ def test_an_official_lab_2_does_not_replace_the_students_lab_2(repository: Path,
 
 
 @pytest.mark.parametrize("form", ["folder", "zip"])
+@pytest.mark.slow
 def test_a_whole_repository_is_graded_by_the_students_own_code(repository: Path, tmp_path: Path, form: str) -> None:
     """The repository can also contain an official solution, and the files from before the last update."""
     handout(inherited_course(), tmp_path / "later", ["lab2"])
@@ -133,6 +135,7 @@ def test_a_whole_repository_is_graded_by_the_students_own_code(repository: Path,
     assert (tmp_path / "taken" / OWN.removeprefix("mine/")).read_text() == "my code"
 
 
+@pytest.mark.slow
 def test_an_invalid_handout_changes_nothing(repository: Path, tmp_path: Path) -> None:
     (tmp_path / "empty").mkdir()
     (tmp_path / "notes.txt").touch()
@@ -163,6 +166,7 @@ def test_code_that_the_student_has_deleted_does_not_come_back(repository: Path, 
     assert not (repository / deleted).exists()
 
 
+@pytest.mark.slow
 def test_an_update_keeps_the_language_that_the_student_has_chosen(repository: Path, corrected: Path) -> None:
     done = lab_of(repository, "new", "lab2", "mine", "--language", "go")
     assert "Replaced the unchanged Python skeleton of lab3" in done.stdout

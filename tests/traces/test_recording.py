@@ -140,6 +140,7 @@ def comparable(events: Iterable[Event]) -> list[Event]:
     return [event for event in events if not (event.method and event.id in never) and event.kind != "log"]
 
 
+@pytest.mark.slow
 def test_both_worlds_record_the_same_events(tmp_path: Path) -> None:
     simulated = comparable(in_simulation(tmp_path / "sim"))
     real = comparable(in_processes(tmp_path / "process"))
@@ -169,11 +170,13 @@ def events(tmp_path_factory: pytest.TempPathFactory) -> list[Event]:
     return in_processes(tmp_path_factory.mktemp("trace"))
 
 
+@pytest.mark.slow
 def test_events_are_ordered_by_time(events: list[Event]) -> None:
     times = [event.t for event in events]
     assert times == sorted(times)
 
 
+@pytest.mark.slow
 def test_the_trace_contains_everything_that_the_script_did(events: list[Event]) -> None:
     def all_of(kind: str, src: str = "") -> list[Event]:
         return [event for event in events if event.kind == kind and src in ("", event.src)]
