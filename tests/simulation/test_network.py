@@ -1,6 +1,7 @@
 """Test the simulated network: delays, cut links, and every fault of `labs.cluster.faults`."""
 
 import itertools
+import weakref
 
 import pytest
 from echo_lab.roles import Count, Echo, Keep, Mistyped, Relay, Texts, Unknown
@@ -57,6 +58,16 @@ async def test_a_call_without_a_link_fails(cluster: SimCluster) -> None:
     assert await cluster.call("a", Relay("nobody", "x")) == "failed"
     cluster.join("a", "b")
     assert await relays(cluster, 3) == ["0", "1", "2"]
+
+
+async def test_a_failed_call_is_freed_without_a_garbage_collection(cluster: SimCluster) -> None:
+    await cluster.start("echo", "a")
+    try:
+        await cluster.network.processes["a"].host.call("nobody", Echo("x"))
+    except CallFailed as error:
+        failure = weakref.ref(error)
+    await cluster.sleep(0.1)
+    assert failure() is None
 
 
 async def test_a_cut_link_still_carries_replies(cluster: SimCluster) -> None:

@@ -13,6 +13,8 @@ from labs.course.freedoms import load_all, write_solution
 from labs.mistakes.fairness import is_allowed
 from tests.commands import lab
 
+pytestmark = pytest.mark.slow
+
 EDITIONS = ["mit2015", "eecs491"]
 FREEDOMS = [(name, each) for name, table in load_all(inherited_course()).items() for each in table]
 BELOW_LAB_3 = [
