@@ -9,6 +9,7 @@ from typing import Final
 from labs.benchmark.figures import BenchmarkOptions, Figure, command
 from labs.benchmark.timing import timed
 from labs.support.paths import root
+from labs.support.usage import PASSED
 
 SECONDS_PER_STUDENT: Final = 0.1
 """The target: half a minute for 300 students."""
@@ -24,7 +25,7 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
             _make_class(Path(folder), size)
             words = ["grade", f"{folder}/download.zip", "--lab", "lab1", "--dry-run"]
             words += ["--roster", f"{folder}/class.csv", "--out", f"{folder}/out"]
-            runs = [timed(words) for _ in range(options.rounds)]
+            runs = [timed(words, statuses=[PASSED]) for _ in range(options.rounds)]
         seconds = [run.seconds for run in runs]
         memory = [run.peak_mib for run in runs]
         figures.append(Figure(f"dry run for {size:,} students", "s", seconds, at_most=size * SECONDS_PER_STUDENT))

@@ -24,11 +24,12 @@ class CommandCost(NamedTuple):
     """The most memory that any one of the processes has had."""
 
 
-def timed(words: Sequence[str]) -> CommandCost:
-    """Run `lab` with these arguments, and discard its output. End the benchmark if the command gives no results."""
+def timed(words: Sequence[str], statuses: Sequence[int] = (PASSED, FAILED, INCONCLUSIVE)) -> CommandCost:
+    """Run `lab` with these arguments, and discard its output. End the benchmark if it has another exit status."""
     began = time.perf_counter()
     with subprocess.Popen([sys.executable, "-m", "labs", *words], stdout=subprocess.DEVNULL) as process:
         _, status, usage = os.wait4(process.pid, 0)
-    if os.waitstatus_to_exitcode(status) not in (PASSED, FAILED, INCONCLUSIVE):
-        raise click.ClickException(f"cannot measure `lab {words[0]}`, because it ended without results (see above)")
+    code = os.waitstatus_to_exitcode(status)
+    if code not in statuses:
+        raise click.ClickException(f"cannot measure `lab {words[0]}`, because it ended with status {code}")
     return CommandCost(time.perf_counter() - began, usage.ru_utime + usage.ru_stime, usage.ru_maxrss / MAXRSS_PER_MIB)
