@@ -6,6 +6,8 @@ from typing import Final, NamedTuple
 from labs.grade.ledger.grades import Grade
 from labs.processes.quota import TESTS_PER_CORE, tests_at_once
 
+SUBMISSIONS_PER_CORE: Final = 6
+"""Grade up to this many submissions at the same time on each core. Each runs one test at a time."""
 BUSY: Final = 0.85
 """If the processors were busy for at least this share of the time, they were the bottleneck."""
 IDLE_SLOTS: Final = 0.7
@@ -32,7 +34,7 @@ def share(submissions: int, at_once: int | None, workers: int | None) -> Paralle
     """
     tests = tests_at_once(TESTS_PER_CORE)
     if at_once is None:
-        at_once = tests // (workers or 1)
+        at_once = tests_at_once(SUBMISSIONS_PER_CORE) if workers is None else tests // workers
     at_once = max(1, min(at_once, submissions))
     return Parallelism(at_once, workers or max(1, tests // at_once))
 
