@@ -17,6 +17,8 @@ type ShardKV struct {
 	me  int // this server's index in its group
 	rsm *paxosrsm.PaxosRSM
 
+	receiving sync.Mutex // held while a part is on its way into the log
+
 	mu      sync.Mutex // guards the rest, and is never held during a call or a Submit
 	arrived *sync.Cond // signalled when a part of a shard has arrived
 	config  shardmaster.Config
@@ -57,6 +59,9 @@ func (kv *ShardKV) Execute(op *kvpaxos.Op, reply *ExecuteReply) error {
 // Transfer takes a part of a shard from its old group. The reply reports only what is in this group's log, so a
 // majority has it (rule B6).
 func (kv *ShardKV) Transfer(args *TransferArgs, reply *TransferReply) error {
+	// A slow group gets the same part again and again. If each copy went into the log, it would become ever slower.
+	kv.receiving.Lock()
+	defer kv.receiving.Unlock()
 	kv.mu.Lock()
 	*reply = kv.progress(args.Move)
 	kv.mu.Unlock()
