@@ -12,6 +12,9 @@ failures still count. But if every delay is long, each message is slow, and a co
 that it keeps easily on a calm machine. So the average delay has a limit, too. The module `crowding` postpones the start
 of tests, so that tests which run side by side seldom reach this limit.
 
+Linux prefers a thread that mostly sleeps to one that computes. So a server that handles long messages can starve while
+the harness's delays stay short. For this case, the harness also asks how long each server has waited for a core.
+
 Linux also reports "steal": processor time that the hypervisor gave to other virtual machines. If too much time is
 stolen, the machine counts as busy, too. The same holds if tasks wait for the disk most of the time: then servers can be
 slow because they write to their logs. The "pressure" is the share of time in which tasks waited for a core. It is only
@@ -34,6 +37,7 @@ from typing import Final, NamedTuple
 
 from common import platforms
 from labs.processes import tcp_table
+from labs.processes.measuring import SchedulerTimes
 from labs.processes.quota import cores
 
 TICK: Final = 0.05
@@ -55,6 +59,15 @@ macOS may wake a thread this late on purpose, to save energy.
 """
 MEAN_TICKS: Final = 200
 """The delays are averaged over this many measurements, about ten seconds. In a shorter test, the missing ones are 0."""
+CALM_MEAN_LAG: Final = 0.002
+"""Up to this average delay, other programs leave enough room. If servers wait for a core, they wait for each other."""
+MAX_WAIT: Final = 5.0
+"""A server may wait for a core for this many seconds in all: a third of the time that it has for an answer."""
+MAX_WAIT_RATIO: Final = 10
+"""It may also wait this many times as long as it runs. A server that waits longer than both limits has starved.
+
+Beside the other tests of `lab test`, the ratio is up to 8 for our solution in Go, and up to 4 for a textbook Paxos.
+"""
 MOST_STEAL: Final = 0.2
 """The highest acceptable share of processor time that other virtual machines take, measured over one second."""
 MOST_STALL: Final = 0.5
@@ -143,6 +156,7 @@ class BusynessMeter:
         traffic: Callable[[], Traffic] = lambda: NO_TRAFFIC,
         ignores_disk: bool = False,
         has_own_network: bool = False,
+        scheduler_times: Callable[[], list[SchedulerTimes]] = list,
     ) -> None:
         """`used` returns the processor time of the test's own servers so far. Another thread calls it.
 
@@ -152,6 +166,8 @@ class BusynessMeter:
         busy without any traffic, for example by making and deleting folders.
 
         Set `has_own_network` if all connections in the network of this process belong to the tested submission.
+
+        `scheduler_times` returns how long each server has run and waited. It is called once, when the meter stops.
         """
         self.lag = self.own_lag = self.steal = self.pressure = self.stall = 0.0
         """The highest values so far.
@@ -162,6 +178,8 @@ class BusynessMeter:
         """
         self._lags = deque[float](maxlen=MEAN_TICKS)
         """The latest delays. A delay counts as 0 if the test's servers or the harness itself caused it."""
+        self._scheduler_times = scheduler_times
+        self._starved: list[SchedulerTimes] = []
         self.used = used
         self.traffic = traffic
         self._ignores_disk = ignores_disk
@@ -197,6 +215,9 @@ class BusynessMeter:
                 counters.append(now)
                 self._check_tcp_memory()
         self._kills = memory_kills()
+        self._starved = [
+            times for times in self._scheduler_times() if times.waiting > max(MAX_WAIT, MAX_WAIT_RATIO * times.running)
+        ]
 
     def _tick(self, server_time_before: float) -> float:
         """Sleep for `TICK`, and measure the delay. Return the processor time of the test's servers so far."""
@@ -266,6 +287,9 @@ class BusynessMeter:
                 f"on average, the harness had to wait {mean * 1000:.1f} ms until it could run "
                 f"(normal is up to {MOST_MEAN_LAG * 1000:g} ms)"
             )
+        elif self._starved and mean > CALM_MEAN_LAG:
+            running, waiting = self._starved[0]
+            reasons.append(f"a server had to wait {waiting:.0f} s for a core, and could run for only {running:.1f} s")
         if self.steal > MOST_STEAL:
             reasons.append(f"for a second, {self.steal:.0%} of the processors' time went to other virtual machines")
         if self.stall > MOST_STALL and self.traffic().read <= MOST_READ and not self._ignores_disk:

@@ -44,7 +44,10 @@ class Launcher:
         """Return a meter that measures how busy the machine is during the test of this cluster."""
         ignores_disk = not self.is_trusted and self.shares_disk
         has_own_network = not self.is_trusted and not self.shares_ports
-        return BusynessMeter(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk, has_own_network)
+        processors = cluster.processors
+        return BusynessMeter(
+            processors.seconds, lambda: cluster.traffic, ignores_disk, has_own_network, processors.scheduler_times
+        )
 
     def recover(self) -> None:
         """Before a test is repeated, wait for resources that another submission may still hold."""

@@ -1,10 +1,12 @@
 """Measure the memory and the processor time of processes."""
 
+import contextlib
+import glob
 import re
 import threading
 import time
 from collections.abc import Iterable
-from typing import Final
+from typing import Final, NamedTuple
 
 from common import platforms
 
@@ -37,6 +39,25 @@ def status_of(proc: str) -> dict[str, int]:
         return {name.decode(): int(number) for name, number in FIELDS.findall(file.read())}
 
 
+class SchedulerTimes(NamedTuple):
+    """The seconds in which a process had work to do, summed over its threads."""
+
+    running: float
+    waiting: float
+    """The time in which it waited for a core."""
+
+
+def scheduler_times_of(process: int) -> SchedulerTimes:
+    """Return the times of a process since its start. They are 0 if it has ended, or if this system lacks them."""
+    running = waiting = 0
+    for path in glob.glob(f"/proc/{process}/task/*/schedstat"):
+        with contextlib.suppress(OSError, ValueError), open(path, "rb") as file:
+            ran, waited, *_ = map(int, file.read().split())
+            running += ran
+            waiting += waited
+    return SchedulerTimes(running / 1e9, waiting / 1e9)
+
+
 class Processors:
     """Measures the processor time of servers. Several threads may ask for it."""
 
@@ -56,6 +77,11 @@ class Processors:
                 except OSError:
                     self._used_by_ended += self._used.pop(process)
             return self._used_by_ended + sum(self._used.values())
+
+    def scheduler_times(self) -> list[SchedulerTimes]:
+        """Return the times of each process that still runs."""
+        with self._lock:
+            return [scheduler_times_of(process) for process in self._used]
 
     def add(self, processes: Iterable[int]) -> None:
         """Measure these processes from now on, too."""

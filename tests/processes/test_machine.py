@@ -17,6 +17,7 @@ import pytest
 from common import platforms
 from labs.processes import busyness, tcp_table
 from labs.processes.busyness import MOST_LAG, MOST_READ, MOST_TRAFFIC, BusynessMeter, Counters, Traffic
+from labs.processes.measuring import Processors, SchedulerTimes, scheduler_times_of
 from labs.processes.quota import cores
 from tests.commands import ROOT
 
@@ -126,6 +127,54 @@ def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, 
     for took in (busyness.TICK + delay for delay in delays):
         seen._add_tick(took, harness_time=0.0, server_time=own * took * cores())
     assert seen.complaint().startswith("on average, the harness had to wait") == (is_excused and is_linux)
+
+
+@pytest.mark.parametrize(
+    ("running", "waiting", "delay", "own", "is_excused"),
+    [
+        (2.0, 40.0, 0.007, 0.1, True),
+        (2.0, 14.0, 0.007, 0.1, False),  # this is usual beside other tests
+        (0.1, 3.0, 0.007, 0.1, False),  # too short to explain a missed time limit
+        (2.0, 40.0, 0.007, 0.9, False),  # the servers are in each other's way
+        (2.0, 40.0, 0.001, 0.1, False),
+    ],
+)
+def test_a_server_that_starves_is_reported_even_if_the_harness_does_not(running, waiting, delay, own, is_excused):
+    seen = BusynessMeter(scheduler_times=lambda: [SchedulerTimes(9.0, 0.0), SchedulerTimes(running, waiting)])
+    took = busyness.TICK + delay
+    for _ in range(busyness.MEAN_TICKS):
+        seen._add_tick(took, harness_time=0.0, server_time=own * took * cores())
+    seen._stopped.set()  # so that the real delays of this machine are not measured
+    seen._watch()
+    assert seen.complaint().startswith("a server had to wait") == is_excused
+
+
+@pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this system does not count the waits for a core")
+def test_processes_that_share_a_core_wait_for_it():
+    code = f"""
+import os, time
+os.sched_setaffinity(0, [{min(os.sched_getaffinity(0))}])
+print(flush=True)
+input()
+while time.process_time() < 0.2: pass
+print(flush=True)
+input()
+"""
+    rivals = [subprocess.Popen([sys.executable, "-Sc", code], stdin=PIPE, stdout=PIPE, bufsize=0) for _ in range(2)]
+    processors = Processors()
+    processors.add(rival.pid for rival in rivals)
+    for rival in rivals:
+        rival.stdout.readline()
+    for rival in rivals:
+        rival.stdin.write(b"\n")
+    for rival in rivals:
+        rival.stdout.readline()
+    times, used = processors.scheduler_times(), processors.seconds()
+    for rival in rivals:
+        rival.communicate(b"\n")
+    assert sum(each.running for each in times) == pytest.approx(used, abs=0.05)
+    assert sum(each.waiting for each in times) > 0
+    assert scheduler_times_of(rivals[0].pid) == (0, 0)
 
 
 def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:
