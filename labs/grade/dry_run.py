@@ -5,7 +5,6 @@ import statistics
 import tempfile
 from collections.abc import Collection, Iterable
 from pathlib import Path
-from typing import Final
 
 from labs.archives import unpacking
 from labs.course import Course
@@ -22,9 +21,6 @@ from labs.grade.running.submissions import Submission, take_in
 from labs.processes.quota import TESTS_PER_CORE, tests_at_once
 from labs.support.paths import short
 from labs.support.text import readable, visible
-
-SECONDS_PER_TEST: Final = 4.5
-"""The time of an average test on a fully used machine: about 300 tests take 167 s, with eight at once."""
 
 
 def inspect(course: Course, entries: Iterable[StudentEntry]) -> list[Submission]:
@@ -98,14 +94,15 @@ def show_effort(
     course: Course, runs: int, header: JournalHeader, grades: Iterable[Grade], plan: GradingResources
 ) -> None:
     """Print the tests and a rough time. The time comes from earlier grades, if the folder has some."""
-    parallelism = budget.share(runs, plan.at_once, plan.workers)
+    tests = len(header.catalogue) * (header.settings.repeat or 1)
+    parallelism = plan.parallelism(runs, tests)
     earlier_seconds = [grade.seconds for grade in grades if grade.seconds and grade.before is None]
     if earlier_seconds:
         seconds = statistics.mean(earlier_seconds) * math.ceil(runs / parallelism.at_once)
     else:
-        tests = runs * len(header.catalogue) * (header.settings.repeat or 1)
         at_once = min(parallelism.at_once * parallelism.workers, tests_at_once(TESTS_PER_CORE))
-        seconds = tests * SECONDS_PER_TEST / at_once
+        busy_cores = at_once / TESTS_PER_CORE
+        seconds = runs * tests * budget.CORE_SECONDS_PER_TEST / busy_cores
     time = f"{seconds / 3600:.0f} h" if seconds > 2 * 3600 else f"{math.ceil(seconds / 60)} min"
     print(f"{scale.name(course, header)}: {scale.described(header)}")
     if runs:

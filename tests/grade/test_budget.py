@@ -7,7 +7,27 @@ import pytest
 from labs.grade.ledger.grades import Grade
 from labs.grade.running import budget
 from labs.grade.running.budget import Parallelism
+from labs.grade.running.grader import GradingResources
 from labs.processes import quota
+
+
+@pytest.mark.parametrize(
+    ("options", "tests", "expected"),
+    [
+        ({}, 108, (12, 1)),  # one lab
+        ({}, 324, (4, 2)),  # three labs would take 4,860 s with twelve at once
+        ({}, 10 * 324, (1, 8)),
+        ({}, 0, (12, 1)),
+        ({"seconds": 600}, 108, (2, 4)),
+        ({"workers": 1}, 324, (4, 1)),
+        ({"at_once": 12}, 324, (12, 1)),
+        ({"cluster": "tcp://main:8786"}, 324, (12, 1)),
+    ],
+)
+def test_only_as_many_submissions_share_the_cores_as_can_keep_their_time_limit(monkeypatch, options, tests, expected):
+    monkeypatch.setattr(quota, "cores", lambda: 2)
+    monkeypatch.setattr(quota, "memory", lambda: 2**40)
+    assert GradingResources(**options).parallelism(100, tests) == expected
 
 
 def test_submissions_run_in_parallel_before_tests_do(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,13 +1,19 @@
 """Decide how many submissions and tests run at the same time, and explain afterwards what limited the speed."""
 
+import math
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from labs.grade.ledger.grades import Grade
+from labs.processes import quota
 from labs.processes.quota import TESTS_PER_CORE, tests_at_once
 
 SUBMISSIONS_PER_CORE: Final = 6
 """Grade up to this many submissions at the same time on each core. Each runs one test at a time."""
+CORE_SECONDS_PER_TEST: Final = 2.5
+"""The processor time of an average test of labs 1 to 3 in the sandbox, from `lab bench capacity`."""
+TIME_MARGIN: Final = 2
+"""A submission should keep its time limit even if it needs this many times as much processor time."""
 BUSY: Final = 0.85
 """If the processors were busy for at least this share of the time, they were the bottleneck."""
 IDLE_SLOTS: Final = 0.7
@@ -26,15 +32,21 @@ class Parallelism(NamedTuple):
     """The number of tests of each submission."""
 
 
-def share(submissions: int, at_once: int | None, workers: int | None) -> Parallelism:
+def share(
+    submissions: int, at_once: int | None, workers: int | None, seconds_per_test: float = math.inf
+) -> Parallelism:
     """Decide how many submissions and tests run at the same time, unless the user chose that.
 
     Each extra worker for a submission costs processor time. So first fill all slots with submissions. Only if there are
     fewer submissions than slots, run several tests of each.
+
+    `seconds_per_test` is a submission's time limit, divided by its number of tests. The more submissions share the
+    cores, the longer each one takes. So there are only as many slots as can keep this limit.
     """
     tests = tests_at_once(TESTS_PER_CORE)
     if at_once is None:
         at_once = tests_at_once(SUBMISSIONS_PER_CORE) if workers is None else tests // workers
+        at_once = int(min(at_once, quota.cores() * seconds_per_test / (TIME_MARGIN * CORE_SECONDS_PER_TEST)))
     at_once = max(1, min(at_once, submissions))
     return Parallelism(at_once, workers or max(1, tests // at_once))
 
