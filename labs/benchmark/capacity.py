@@ -14,7 +14,7 @@ from labs.benchmark.figures import BenchmarkOptions, Figure, command
 from labs.benchmark.timing import timed
 from labs.course import Course, read_course
 from labs.course.manifest import Lab
-from labs.processes.quota import TESTS_PER_CORE
+from labs.grade.running.budget import SUBMISSIONS_PER_CORE
 
 STUDENTS: Final = 100
 CORES: Final = (2, 8, 32)
@@ -32,7 +32,7 @@ class GradingCost(NamedTuple):
 
     def class_minutes(self, cores: int) -> float:
         """Compute the time for a class. Either the processors limit it, or the number of tests that run at once."""
-        core_seconds = max(self.processor_seconds, self.test_seconds / TESTS_PER_CORE)
+        core_seconds = max(self.processor_seconds, self.test_seconds / SUBMISSIONS_PER_CORE)
         return STUDENTS * core_seconds / cores / 60
 
 

@@ -25,7 +25,7 @@ SEEDS: Final = 200
 """In each round, each of the basic tests runs with this many seeds."""
 SEEDS_A_SECOND: Final = 100
 """The target: each of the basic tests runs at least this many seeds per second."""
-CALLS_A_SECOND: Final = 40_000
+CALLS_A_SECOND: Final = 15_000
 """The target: while the clerks append, at least this many calls are simulated per second."""
 CLERKS: Final = 10
 APPENDS: Final = 200

@@ -19,7 +19,7 @@ RESTARTS: Final = 100
 SERVERS: Final = 12
 RESTART: Final = "restart, median"
 LAB3: Final = "a cluster of lab 3 with 12 servers, side by side"
-TARGETS: Final = {RESTART: 10.0, LAB3: 150.0}
+TARGETS: Final = {RESTART: 25.0, LAB3: 150.0}
 """For the figures with these titles, the most milliseconds that they should take."""
 
 

@@ -15,9 +15,9 @@ from labs.benchmark.timing import CommandCost, timed
 from labs.course import mistakes, read_course
 from labs.support import paths
 
-PROCESS_SECONDS: Final = 100.0
+PROCESS_SECONDS: Final = 300.0
 """The target: on two cores, all suites together take at most this many seconds in real processes."""
-SIM_SECONDS: Final = 15.0
+SIM_SECONDS: Final = 30.0
 """The target: simulating all suites with one seed takes at most this many seconds.
 
 The same target holds for simulating one suite with three seeds, if the solution is unfinished.

@@ -14,8 +14,8 @@ CONTROL_GROUPS: Final = Path("/sys/fs/cgroup")
 TESTS_PER_CORE: Final = 4
 """Run this many tests with real processes on each core. Such tests mostly wait, so a core can run several.
 
-More would be faster only for the reference solution. A textbook Paxos already keeps the cores busy, and would just come
-closer to its time limits.
+With a Paxos that has no leader, four tests already keep a core busy. More would save no time, and would bring such a
+solution closer to its time limits.
 """
 TEST_MEMORY: Final = 250 * 2**20
 """Memory for one running test with its servers, in bytes. Most tests need half of it."""

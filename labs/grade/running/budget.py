@@ -10,9 +10,9 @@ from labs.processes.quota import TESTS_PER_CORE, tests_at_once
 
 SUBMISSIONS_PER_CORE: Final = 6
 """Grade up to this many submissions at the same time on each core. Each runs one test at a time."""
-CORE_SECONDS_PER_TEST: Final = 2.5
+CORE_SECONDS_PER_TEST: Final = 2.0
 """The processor time of an average test of labs 1 to 3 in the sandbox, from `lab bench capacity`."""
-TIME_MARGIN: Final = 2
+TIME_MARGIN: Final = 2.5
 """A submission should keep its time limit even if it needs this many times as much processor time."""
 BUSY: Final = 0.85
 """If the processors were busy for at least this share of the time, they were the bottleneck."""
