@@ -62,10 +62,11 @@ MEAN_TICKS: Final = 200
 CALM_MEAN_LAG: Final = 0.002
 """Up to this average delay, other programs leave enough room. If servers wait for a core, they wait for each other."""
 MAX_WAIT: Final = 5.0
-"""A server may wait for a core for this many seconds in all: a third of the time that it has for an answer."""
+"""A server that has waited at most this many seconds for a core has not starved. An answer may take 15 s."""
 MAX_WAIT_RATIO: Final = 10
-"""It may also wait this many times as long as it runs. A server that waits longer than both limits has starved.
+"""A server has starved if it has waited longer than `MAX_WAIT`, and more than this many times as long as it ran.
 
+Both times are sums over its threads and its whole life. Only servers that are alive at the failure are checked.
 Beside the other tests of `lab test`, the ratio is up to 8 for our solution in Go, and up to 4 for a textbook Paxos.
 """
 MOST_STEAL: Final = 0.2

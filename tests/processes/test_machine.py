@@ -170,11 +170,14 @@ input()
     for rival in rivals:
         rival.stdout.readline()
     times, used = processors.scheduler_times(), processors.seconds()
+    os.setpriority(os.PRIO_PROCESS, rivals[1].pid, 19)
+    with_low_priority = scheduler_times_of(rivals[1].pid)
     for rival in rivals:
         rival.communicate(b"\n")
     assert sum(each.running for each in times) == pytest.approx(used, abs=0.05)
     assert sum(each.waiting for each in times) > 0
     assert scheduler_times_of(rivals[0].pid) == (0, 0)
+    assert with_low_priority == (0, 0) or os.nice(0) == 19
 
 
 def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:
