@@ -205,7 +205,7 @@ def pytest_start_long_tests_first(config: pytest.Config, items: list[pytest.Item
     if hasattr(config, "workerinput") and not config.getoption("maxfail"):
         items.sort(key=lambda item: not _is_marked(item, "essential"))
         items[:] = long_first(
-            items, lambda item: _is_marked(item, "essential", "long", "episodes"), config.workerinput["workercount"]
+            items, lambda item: _is_marked(item, "essential", "long"), config.workerinput["workercount"]
         )
 
 
