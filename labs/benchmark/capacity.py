@@ -41,15 +41,16 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
     course = read_course("")
     figures = []
     for lab in course.main_labs[:1] if options.small else course.main_labs:
-        options.say(f"grading {lab.name}")
-        costs = [_grade(course, lab, SMALL_TEST if options.small else lab.name) for _ in range(options.rounds)]
+        tests = SMALL_TEST if options.small else lab.name
+        options.say(f"grading {tests}")
+        costs = [_grade(course, lab, tests) for _ in range(options.rounds)]
         figures += [
-            Figure(f"{lab.name}: one submission", "s", [cost.seconds for cost in costs]),
-            Figure(f"  its processor time in {lab.name}", "s", [cost.processor_seconds for cost in costs]),
-            Figure(f"  points lost in {lab.name}", "points", [cost.lost_points for cost in costs], at_most=0),
+            Figure(f"{tests}: one submission", "s", [cost.seconds for cost in costs]),
+            Figure(f"  its processor time in {tests}", "s", [cost.processor_seconds for cost in costs]),
+            Figure(f"  points lost in {tests}", "points", [cost.lost_points for cost in costs], at_most=0),
         ]
         for cores in CORES:
-            title = f"  computed: {STUDENTS} of {lab.name} on {cores} cores"
+            title = f"  computed: {STUDENTS} of {tests} on {cores} cores"
             figures.append(Figure(title, "min", [cost.class_minutes(cores) for cost in costs]))
     return figures
 

@@ -108,3 +108,6 @@ def show_effort(
     if runs:
         noun = "runs" if runs > 1 else "run"
         print(f"{runs} {noun}: roughly {time} on this machine, and longer if many tests fail")
+        each = seconds * parallelism.at_once / runs
+        if not earlier_seconds and not plan.cluster and each > plan.seconds:
+            print(f"A run may need about {each:.0f} s, but would be stopped after {plan.seconds:g} s. Raise --seconds.")

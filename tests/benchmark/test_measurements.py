@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from labs.benchmark import MEASUREMENTS
-from labs.benchmark.capacity import GradingCost
+from labs.benchmark.capacity import SMALL_TEST, GradingCost
 from labs.benchmark.everything import run
 from labs.benchmark.figures import Figure
 from labs.benchmark.loadpage import apart, page
@@ -40,8 +40,8 @@ def test_each_benchmark_writes_figures_and_a_page(name: str, tmp_path: Path) -> 
         assert [each["least"] > 0 for what, each in figures.items() if "failed because" in what] == [True, True]
         assert not [what for what, each in figures.items() if "tests failed" in what and each["most"]]
     if name == "capacity":
-        assert figures["  points lost in lab1"]["most"] == 0
-        assert figures["  computed: 100 of lab1 on 2 cores"]["least"] > 0
+        assert figures[f"  points lost in {SMALL_TEST}"]["most"] == 0
+        assert figures[f"  computed: 100 of {SMALL_TEST} on 2 cores"]["least"] > 0
     text = (tmp_path / "a.html").read_text()
     assert text == page(report)
     assert "://" not in text

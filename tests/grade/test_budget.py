@@ -16,6 +16,7 @@ from labs.processes import quota
     [
         ({}, 108, (12, 1)),  # one lab
         ({}, 324, (4, 2)),  # three labs would take more than an hour with twelve at once
+        ({}, 3 * 92, (4, 2)),
         ({}, 10 * 324, (1, 8)),
         ({}, 0, (12, 1)),
         ({"seconds": 600}, 108, (2, 4)),

@@ -212,6 +212,13 @@ def test_a_dry_run_shows_the_plan_and_writes_nothing(capsys):
     assert not OUT.exists()
 
 
+@pytest.mark.parametrize(("seconds", "warns"), [(3600, False), (1, True)])
+def test_a_dry_run_warns_if_the_time_limit_is_too_short(capsys, seconds, warns):
+    plan = grader.GradingResources(workers=1, seconds=seconds)
+    grade(GradeOptions(inherited_course(), (Path("class"),), OUT, plan, None, ("lab1",), dry_run=True))
+    assert ("Raise --seconds" in capsys.readouterr().out) == warns
+
+
 def test_the_median_leaves_out_missing_students(capsys):
     right(Path("class/bob"))
     lab_grade()

@@ -5,6 +5,7 @@ import os
 import signal
 import sys
 import time
+from contextlib import closing
 from pathlib import Path
 
 import psutil
@@ -22,7 +23,7 @@ from labs.course.submission import SubmissionCommand
 from labs.processes import process_cluster
 from labs.processes.leftovers import belonging
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import PackageNotImported, ServerStarter
+from labs.processes.servers import Keepers, PackageNotImported, ServerStarter
 from tests.clocks import Hurried
 
 pytestmark = pytest.mark.anyio
@@ -459,6 +460,20 @@ def test_a_keeper_can_be_used_by_several_event_loops_in_turn(keeper: ServerStart
 
     for _ in range(3):
         asyncio.run(scenario())
+
+
+@pytest.mark.slow
+async def test_a_keeper_that_was_closed_for_another_lab_starts_again(run, tmp_path):
+    with closing(Keepers(run)) as keepers:
+        toy, other = keepers.get("toy_lab", [HERE]), keepers.get("lab1_pbservice", [])
+        processes = []
+        for number, kept in enumerate([toy, other, toy]):
+            async with ProcessCluster("toy_lab", toy, folder=tmp_path / str(number)) as cluster:
+                await cluster.start("adder", "a")
+                processes.append(toy._process)
+            keepers.close(besides=kept)
+        assert [process.poll() is None for process in processes] == [False, False, True]
+        assert processes[0] is processes[1]
 
 
 @pytest.mark.slow

@@ -46,7 +46,10 @@ def share(
     tests = tests_at_once(TESTS_PER_CORE)
     if at_once is None:
         at_once = tests_at_once(SUBMISSIONS_PER_CORE) if workers is None else tests // workers
-        at_once = int(min(at_once, quota.cores() * seconds_per_test / (TIME_MARGIN * CORE_SECONDS_PER_TEST)))
+        max_slots = max(1, quota.cores() * seconds_per_test / (TIME_MARGIN * CORE_SECONDS_PER_TEST))
+        if workers is None and max_slots < tests:  # four slots with two workers use the cores better than five with one
+            max_slots = tests // math.ceil(tests / max_slots)
+        at_once = int(min(at_once, max_slots))
     at_once = max(1, min(at_once, submissions))
     return Parallelism(at_once, workers or max(1, tests // at_once))
 
