@@ -92,6 +92,12 @@ def pytest_configure(config: pytest.Config) -> None:
     )
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _separate_temporary_root(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Keep a pytest that a test starts from deleting the files of earlier runs, which can take minutes."""
+    os.environ["PYTEST_DEBUG_TEMPROOT"] = str(tmp_path_factory.mktemp("nested"))
+
+
 @pytest.fixture
 def effort(pytestconfig: pytest.Config) -> int:
     """The factor for the number of cases in a random or exhaustive search."""
