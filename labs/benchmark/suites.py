@@ -18,10 +18,9 @@ from labs.support import paths
 PROCESS_SECONDS: Final = 300.0
 """The target: on two cores, all suites together take at most this many seconds in real processes."""
 SIM_SECONDS: Final = 30.0
-"""The target: simulating all suites with one seed takes at most this many seconds.
-
-The same target holds for simulating one suite with three seeds, if the solution is unfinished.
-"""
+"""The target: simulating all suites with one seed takes at most this many seconds."""
+UNFINISHED_SECONDS: Final = 15.0
+"""The target: simulating one suite with three seeds takes at most this many seconds, if the solution is unfinished."""
 START_RATIO: Final = 2
 """The target: one short simulated test takes at most this many times as long as an empty test in pytest."""
 UNFINISHED: Final = ("a proposer tries once", "a decision is not told")
@@ -92,7 +91,7 @@ def _unfinished(options: BenchmarkOptions) -> Iterator[Figure]:
             mistakes.plant(mistake, paths.packages_folder() / package, Path(folder))
             words = [*selection, "--world", "sim", "--seeds", "3", "--submission", folder]
             seconds, failed = _run_rounds(words, options.rounds)
-        yield Figure(f"three seeds of {mistake.suite}, if {mistake.name}", "s", seconds, at_most=SIM_SECONDS)
+        yield Figure(f"three seeds of {mistake.suite}, if {mistake.name}", "s", seconds, at_most=UNFINISHED_SECONDS)
         yield Figure(f"  failed because {mistake.name}", "tests", failed, at_least=1)
 
 

@@ -12,6 +12,7 @@ def test_the_manual_has_the_targets_of_the_harness():
     assert documented == [
         suites.PROCESS_SECONDS,
         suites.SIM_SECONDS,
+        suites.UNFINISHED_SECONDS,
         suites.START_RATIO,
         *start.TARGETS.values(),
         sim.CALLS_A_SECOND,
