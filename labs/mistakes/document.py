@@ -109,7 +109,9 @@ def _cells(mistake: MistakeResult) -> list[str]:
     else:
         rate = "unknown: the machine was too busy"
     seconds = f"{result.seconds:.1f}" if result.caught else ""
-    return [f"**{mistake.name}**. {mistake.why}", mistake.kind, mistake.in_2015, "<br>".join(tests), rate, seconds]
+    costs = "".join(f"<br>It costs {cost}." for cost in result.costs)
+    description = f"**{mistake.name}**. {mistake.why}{costs}"
+    return [description, mistake.kind, mistake.in_2015, "<br>".join(tests), rate, seconds]
 
 
 def _in_short(result: WorldResult | None) -> str:

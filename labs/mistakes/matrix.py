@@ -36,6 +36,22 @@ class NoticeRate(msgspec.Struct):
     """The first line of the failure's message, from the first run that noticed the mistake."""
 
 
+class Cost(msgspec.Struct):
+    """The points that one mistake costs in one suite, in an average run. The cap of essential tests is not applied."""
+
+    suite: str
+    lost: float
+    lost_in_added_tests: float
+    total: float
+
+    def __str__(self) -> str:
+        text = f"{self.lost:g} of {self.total:g} in {self.suite}"
+        if self.lost_in_added_tests:
+            share = 100 * self.lost_in_added_tests / self.total
+            text += f", {self.lost_in_added_tests:g} ({share:.0f} %) in added tests"
+        return text
+
+
 class WorldResult(msgspec.Struct):
     """How often the tests noticed one mistake in one world."""
 
@@ -51,6 +67,8 @@ class WorldResult(msgspec.Struct):
     tests: list[NoticeRate]
     points: float = 0.0
     """The points that the mistake costs in an average run. Only the measured tests count, so it may cost more."""
+    costs: list[Cost] = []
+    """With `--all-tests`, the cost in each suite in which all tests gave a verdict."""
 
     def is_sure(self, world: World) -> bool:
         """Whether the mistake is noticed reliably.
@@ -153,7 +171,7 @@ def matrix(
             blank = _unmeasured(case.lab, case.suite, case.mistake, kinds)
             entry = entries.setdefault((case.lab, case.suite, case.mistake.name), blank)
             entry.error = case.error
-            entry.worlds[case.world] = _world_result(tallies)
+            entry.worlds[case.world] = _world_result(tallies, _costs(case) if case.all_tests else [])
     combined.mistakes = list(entries.values())
     combined.reference = list(reference.values())
     combined.worlds = [world for world in WORLDS if any(world in entry.worlds for entry in combined.mistakes)]
@@ -194,7 +212,21 @@ def _sum_up(entry: MistakeResult) -> None:
     entry.sure = all(entry.worlds[world].is_sure(world) for world in deciding_worlds) and not entry.error
 
 
-def _world_result(tallies: list[NoticeCount]) -> WorldResult:
+def _costs(case: MeasuredCase) -> list[Cost]:
+    costs = []
+    for suite in dict.fromkeys(tally.suite for tally in case.tallies.values()):
+        tallies = [tally for tally in case.tallies.values() if tally.suite == suite]
+        total = round(sum(tally.points for tally in tallies), 2)
+        if total and all(tally.runs for tally in tallies):
+            costs.append(Cost(suite, _lost(tallies), _lost(tally for tally in tallies if tally.is_added), total))
+    return costs
+
+
+def _lost(tallies: Iterable[NoticeCount]) -> float:
+    return round(sum(tally.points * tally.rate for tally in tallies), 2)
+
+
+def _world_result(tallies: list[NoticeCount], costs: list[Cost]) -> WorldResult:
     noticed = sorted((tally for tally in tallies if tally.caught), key=lambda tally: -tally.rate)
     return WorldResult(
         caught=bool(noticed),
@@ -215,5 +247,6 @@ def _world_result(tallies: list[NoticeCount]) -> WorldResult:
             )
             for tally in tallies
         ],
-        points=round(sum(tally.points * tally.rate for tally in noticed), 2),
+        points=_lost(noticed),
+        costs=costs,
     )

@@ -37,7 +37,8 @@ def _table(suite: str, world: World, mistakes: list[MistakeResult]) -> Table:
     table.add_column(f"{odds.SEEDS} seeds" if world == "sim" else "Points lost", justify="right")
     for mistake in mistakes:
         result = mistake.worlds[world]
-        cells: list[RenderableType] = [mistake.name]
+        costs = [(f"\ncosts {cost}", "bold") for cost in result.costs]
+        cells: list[RenderableType] = [Text.assemble(mistake.name, *costs)]
         if has_kinds:
             cells += [mistake.kind, mistake.in_2015]
         cells.append(Text("\n").join(_test(test) for test in result.tests if test.named or test.caught))

@@ -64,6 +64,8 @@ class NoticeCount:
     """The seed with which the test first noticed the mistake."""
     said: str = ""
     """The first line of the failure's message with that seed."""
+    is_added: bool = False
+    """Whether the test's part has a plus."""
 
     @property
     def rate(self) -> float:
@@ -128,6 +130,8 @@ class MeasuredCase:
     """Why the mistake could not be put into the code, or "" if it could."""
     suite: str = ""
     """The suite under which the mistake is listed."""
+    all_tests: bool = False
+    """Whether `tallies` has whole suites."""
     waiting: int = field(default=0, init=False)
     """The number of jobs that are not finished."""
 
@@ -263,7 +267,8 @@ def subjects(
     cases = []
     all_tallies: dict[str, NoticeCount] = {}
     for mistake in mistakes:
-        case = MeasuredCase(lab, package, mistake, world, seeds, {}, suite=suite_of(course, lab, mistake))
+        suite = suite_of(course, lab, mistake)
+        case = MeasuredCase(lab, package, mistake, world, seeds, {}, suite=suite, all_tests=all_tests)
         try:
             case.tallies = _tallies(course, lab, mistake, all_tests)
         except ValueError as error:
@@ -311,12 +316,19 @@ def expected_tests(course: Course, lab: str, mistake: Mistake) -> list[GradedIte
 
 
 def _tallies(course: Course, lab: str, mistake: Mistake, all_tests: bool) -> dict[str, NoticeCount]:
-    """Return an empty count for each test that must notice the mistake. `all_tests` adds the rest of their suites."""
+    """Return an empty count for each test that must notice the mistake.
+
+    `all_tests` adds the other tests that the course has in their suites, and in the mistake's own suite.
+    """
+    tests = course_tests(course)
     expected = expected_tests(course, lab, mistake)
-    suites = dict.fromkeys(item.suite for item in expected) if all_tests else []
-    others = [item for suite in suites for item in graded_items(course, suite).values()]
+    own_suite = next(suite for suite in course.known[lab].suites if suite.name == suite_of(course, lab, mistake))
+    suites = dict.fromkeys([own_suite, *(item.suite for item in expected)]) if all_tests else []
+    others = [item for suite in suites for item in graded_items(course, suite).values() if not tests.is_left_out(item)]
     tallies = {}
     for item in expected + others:
-        points = course_tests(course).grade(item).points
-        tallies[item.key] = NoticeCount(item.name, item.suite.name, named=item in expected, points=points)
+        points = 0.0 if tests.is_left_out(item) else tests.grade(item).points
+        tallies[item.key] = NoticeCount(
+            item.name, item.suite.name, named=item in expected, points=points, is_added=not item.grade.is_original
+        )
     return tallies

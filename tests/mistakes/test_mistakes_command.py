@@ -324,3 +324,22 @@ def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str
     if "--tables" not in words:
         words = [*words, "--tables", str(tables(tmp_path, "GOOD"))]
     assert said in refused("mistakes", *words, folder=tmp_path)
+
+
+def test_all_tests_show_what_a_mistake_costs_in_each_suite_that_was_measured_in_full() -> None:
+    mistake = Mistake("", "a slip", "", (Edit("viewservice/core.py", "", ""),), ())
+    tallies = [
+        NoticeCount("original", "viewservice", named=True, points=2, runs=2, caught=2),
+        NoticeCount("by chance", "viewservice", named=False, points=3, runs=2, caught=1, is_added=True),
+        NoticeCount("passed", "viewservice", named=False, points=5, runs=2, is_added=True),
+        NoticeCount("no verdict", "pbservice", named=False, points=1),
+    ]
+    by_test = {tally.test: tally for tally in tallies}
+    case = MeasuredCase("lab1", "lab1_pbservice", mistake, "sim", 2, by_test, suite="viewservice", all_tests=True)
+    results = matrix([case], {}, False)
+    with StringIO() as shown:
+        Console(file=shown, width=200).print(*tables_of(results))
+        terminal = shown.getvalue()
+    for text in terminal, document(inherited_course(), results, {}, "lab mistakes"):
+        assert "costs 3.5 of 10 in viewservice, 1.5 (15 %) in added tests" in text
+        assert "in pbservice" not in text
