@@ -131,3 +131,12 @@ def test_the_rules_for_views_hold_after_any_events(life: list[tuple[str, str]]) 
             assert before.viewnum == 0 or after.primary in (before.primary, before.backup)
             assert after.primary != after.backup
             acknowledged = False
+
+
+def test_the_restart_of_a_backup_is_announced_once_when_a_silent_primary_returns() -> None:
+    service = service_in(*PAIR)
+    tick(service, DEAD_TICKS, ("b", 1))
+    service.ping("b", 0)
+    assert service.ping("b", 1) == View(2, "a", "b")
+    assert service.ping("a", 2) == View(3, "a", "b")
+    assert service.ping("a", 3) == View(3, "a", "b")

@@ -10,9 +10,10 @@ import (
 
 // A server is what the service knows about a server that is alive.
 type server struct {
-	name     string
-	viewnum  uint // the number in its newest Ping
-	lastPing time.Time
+	name        string
+	viewnum     uint // the number in its newest Ping
+	lastPing    time.Time
+	restartedIn uint // the view in which it last restarted as primary or backup
 }
 
 // ViewServer is the view service.
@@ -45,9 +46,18 @@ func (vs *ViewServer) Ping(args *PingArgs, reply *PingReply) error {
 	}
 	// A restart needs a new view even if the roles stay the same. It tells a lone primary that it had data before, and
 	// it tells a primary that its backup needs the data again.
-	vs.advance(restarted && (args.Me == vs.view.Primary || args.Me == vs.view.Backup))
+	if restarted && vs.acknowledged && (args.Me == vs.view.Primary || args.Me == vs.view.Backup) {
+		vs.find(args.Me).restartedIn = vs.view.Viewnum
+	}
+	vs.advance(vs.hasRestarted(vs.view.Primary) || vs.hasRestarted(vs.view.Backup))
 	reply.View = vs.view
 	return nil
+}
+
+// hasRestarted reports whether a server has restarted since the current view was acknowledged.
+func (vs *ViewServer) hasRestarted(name string) bool {
+	s := vs.find(name)
+	return s != nil && s.restartedIn == vs.view.Viewnum
 }
 
 // Get replies with the current view.

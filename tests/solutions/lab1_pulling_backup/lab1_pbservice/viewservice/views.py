@@ -37,7 +37,8 @@ class Views:
         if self.view.viewnum == 0:
             self.view = View(1, server, "")
         if viewnum > 0:
-            self.restarted.discard(server)  # if it was there, an old Ping(0) had arrived late
+            if server != self.view.backup or viewnum == self.view.viewnum:
+                self.restarted.discard(server)  # if it was there, an old Ping(0) had arrived late
         elif self.acknowledged and server in (self.view.primary, self.view.backup) and self.pings[server].viewnum > 0:
             self.restarted.add(server)
         self.pings[server] = LastPing(self.now(), viewnum)
