@@ -32,8 +32,8 @@ def about(
     or Append, `asked` and `key` are enough. `servers` are other servers that the message names, and `values` the texts
     in dispute. If blocks are nested, the inner one wins for each field.
 
-    A check that watches many tests names the `rules` whose breach it shows, as in "A11 A12". If a test is about none
-    of them, the failure points to these rules, and not to the test's hint.
+    A check that watches many tests names the `rules` whose breach it shows, as in "A11 A12". The failure then names
+    these rules instead of the test's. If the test is about none of them, its "Catches" is left out, too.
 
     `expect_equal` supplies its values itself, and so does an operation that is not answered in time.
     """

@@ -36,6 +36,10 @@ class Suite:
     title: str
     folder: Path
     edition: Path | None = None
+    safety: tuple[str, ...] = ()
+    """The rules that every wrong answer of this service may break, in whichever test."""
+    liveness: tuple[str, ...] = ()
+    """The rules that demand an answer."""
 
     @property
     def files(self) -> tuple[Path, ...]:
@@ -49,9 +53,11 @@ class Suite:
         return suite_files(self.edition, self.name)[1:] if self.edition else ()
 
 
-class _SuiteTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class _SuiteTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     name: str
     title: str
+    safety: tuple[str, ...] = ()
+    liveness: tuple[str, ...] = ()
 
 
 Setting = bool | int | float | str
@@ -128,8 +134,8 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     def suites(self) -> tuple[Suite, ...]:
         """The lab's suites, in the order in which students solve them."""
         return tuple(
-            Suite(table.name, self.name, self.package, table.title, self.tests, self.edition)
-            for table in self.suite_tables
+            Suite(each.name, self.name, self.package, each.title, self.tests, self.edition, each.safety, each.liveness)
+            for each in self.suite_tables
         )
 
     @property

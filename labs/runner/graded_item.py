@@ -51,19 +51,34 @@ class GradedItem:
         return self._in_this_course(Hint(self.grade.catches, self.grade.rules))
 
     def hint_for(self, finding: Finding) -> str:
-        """Return the hint that fits this failure, or "". A sweep uses the hint of the episode, not its own."""
-        if finding.cause or finding.symptom not in ("wrong", "hang"):
+        """Return the rules of the check that has failed, after the test's "Catches" if that fits. It may be empty."""
+        if finding.cause in ("not loaded", "not built", "crash"):
             return ""
+        if finding.symptom not in ("wrong", "hang"):  # a server has stopped or blocks, so no check has failed
+            return self._in_this_course(Hint("", self.grade.rules))
+        catches, rules = self._planned_hint(finding)
+        check_rules = tuple(rule for rule in finding.subject.rules if rule not in self.dropped_rules)
+        if check_rules and self.grade.rules:
+            return self._in_this_course(Hint("" if set(check_rules).isdisjoint(rules) else catches, check_rules))
+        if self.dropped_rules.issuperset(rules) or self._is_general(finding):
+            general_rules = self.suite.liveness if finding.symptom == "hang" else self.suite.safety
+            rules = tuple(dict.fromkeys((*general_rules, *rules)))
+        return self._in_this_course(Hint(catches, rules))
+
+    def _planned_hint(self, finding: Finding) -> Hint:
+        """Return the hint of the test or of its episode, if it was written for such a failure. Else it is empty."""
+        if finding.cause == "no start":
+            return Hint()
         if self.grade.episodes:
-            hint = finding.episode or Hint()
-        elif self.grade.symptom in ("", finding.symptom):
-            hint = Hint(self.grade.catches, self.grade.rules)
-        else:
-            hint = Hint()
-        broken_rules = finding.subject.rules
-        if broken_rules and self.grade.rules and set(broken_rules).isdisjoint(hint.rules):
-            hint = Hint("", broken_rules)  # the hint is about other rules, so only name the broken ones
-        return self._in_this_course(hint)
+            return finding.episode or Hint()
+        return Hint(self.grade.catches, self.grade.rules) if self.grade.symptom in ("", finding.symptom) else Hint()
+
+    def _is_general(self, finding: Finding) -> bool:
+        """Whether a check that all tests share may have failed: of the history, of a value, or of a time limit."""
+        if finding.proof:
+            return True
+        is_planned = self.grade.symptom == finding.symptom
+        return not is_planned and (finding.symptom == "hang" or bool(finding.subject.values))
 
     def _in_this_course(self, hint: Hint) -> str:
         """Return a hint as text, without the rules that the course has dropped."""

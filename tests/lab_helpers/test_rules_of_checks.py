@@ -2,6 +2,7 @@
 
 import ast
 import re
+from itertools import product
 
 import pytest
 from paxos_helpers import Peers
@@ -9,6 +10,9 @@ from shardmaster_helpers import Asked, Masters, check_history
 
 from common.protocol import Config, Join, Leave
 from labs.cluster.subjects import subject_of
+from labs.course import editions, inherited_course, read_course
+from labs.runner.selection import select
+from labs.traces.findings import Finding
 from tests.commands import ROOT
 from tests.simulating import run
 
@@ -78,3 +82,16 @@ def test_a_wrong_step_of_the_history_is_about_the_clerks_whose_changes_it_shows(
         check_history(configs, asked)
     subject = subject_of(failure.value)
     assert (subject.asked, subject.servers, subject.rules) == ("", ("mck-1", "mck-2"), ("A2",))
+
+
+@pytest.mark.parametrize("edition", ["", "mit2015", "eecs491"])
+@pytest.mark.parametrize("lab", ["lab1", "lab2", "lab3"])
+def test_each_kind_of_failure_of_each_test_names_a_rule_of_its_course(lab, edition):
+    course = read_course(str(editions.file_of(edition))) if edition else inherited_course()
+    known = set(re.findall(r"\*\*([A-Z]\d+)\.", (ROOT / ASSIGNMENTS[f"tests/graded/{lab}"]).read_text()))
+    known -= course.dropped_rules(course.known[lab])
+    for item, symptom, cause in product(select(course, [lab]), ("wrong", "hang", "stop", ""), ("", "no start")):
+        hint = item.hint_for(Finding(symptom=symptom, cause=cause))
+        named = set(re.findall(r"\b[AB]\d+\b", hint.rpartition("rule")[2]))
+        assert named, (item.key, symptom, cause)
+        assert named <= known, (item.key, hint)

@@ -422,7 +422,7 @@ def test_one_failure_is_shown_in_full_and_the_others_in_one_line_each(lab: Lab, 
         done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / world, status=1)
         assert "3 tests fail. Begin with this one." in done.stdout
         assert done.stdout.count("╭") == 1
-        assert "This test catches:" not in done.stdout  # no test is written for a crash
+        assert "This test catches: a breach of rule" in done.stdout  # no test is written for a crash
         assert re.search(r"^  viewservice::test_\w+ and 1 more: fails in the same way$", done.stdout, re.MULTILINE)
         assert done.stdout.count("replay  ") == 1
 

@@ -1,4 +1,4 @@
-"""A failed test shows a hint only if the hint fits what happened."""
+"""A failed test shows a hint only if the hint fits what happened, and names the rules of the failed check."""
 
 from dataclasses import replace
 
@@ -21,9 +21,9 @@ async def scenario(cluster):
     pass
 
 
-def item(dropped=(), **changes):
+def item(dropped=(), safety=(), liveness=(), **changes):
     """Return a test with these changes to `GRADE`, in a course without the `dropped` rules."""
-    suite, grade = inherited_course().suites[0], replace(GRADE, **changes)
+    suite, grade = replace(inherited_course().suites[0], safety=safety, liveness=liveness), replace(GRADE, **changes)
     return GradedItem("test_it", suite.files[0], scenario, grade, suite, "test_it", dropped_rules=frozenset(dropped))
 
 
@@ -43,13 +43,30 @@ def test_a_hint_with_a_symptom_fits_only_that_symptom(fitting, other):
     assert test.hint_for(other) == ""
 
 
-def test_a_stopped_server_has_no_hint():
-    assert item().hint_for(Finding(symptom="stop")) == ""
+def test_a_stopped_server_names_only_the_rules_of_the_test():
+    assert item().hint_for(Finding(symptom="stop", subject=Subject(rules=("A9",)))) == "a breach of rules A1 and A2."
 
 
-@pytest.mark.parametrize("rules", [(), ("A12",)])
-def test_a_failure_in_a_fixture_has_no_hint(rules):
-    assert item().hint_for(Finding(cause="no start", symptom="wrong", subject=Subject(rules=rules))) == ""
+@pytest.mark.parametrize("cause", ["not loaded", "not built", "crash"])
+def test_a_test_that_could_not_run_names_no_rule(cause):
+    assert item(safety=("B1",)).hint_for(Finding(cause=cause, symptom="wrong")) == ""
+
+
+def test_a_failure_that_the_test_was_not_written_for_names_the_rules_of_the_suite():
+    assert item(liveness=("B6",), symptom="wrong").hint_for(HANG) == "a breach of rule B6."
+    assert item(safety=("B1",), symptom="hang").hint_for(WRONG) == "a breach of rule B1."
+    assert item(liveness=("B6",), symptom="hang").hint_for(HANG) == HINT
+
+
+def test_the_check_of_the_history_adds_the_rules_of_the_suite():
+    hint = item(safety=("B1",), symptom="wrong").hint_for(Finding(symptom="wrong", proof=(2, 1)))
+    assert hint == "a lost vote. See rules B1, A1 and A2 of the assignment."
+
+
+@pytest.mark.parametrize(("rules", "named"), [((), "B1"), (("A12",), "A12")])
+def test_a_failure_in_a_fixture_names_no_rule_of_the_test(rules, named):
+    finding = Finding(cause="no start", symptom="wrong", subject=Subject(rules=rules))
+    assert item(safety=("B1",)).hint_for(finding) == f"a breach of rule {named}."
 
 
 def test_an_episode_has_its_own_hint():
@@ -64,7 +81,7 @@ def test_a_hint_leaves_out_the_rules_that_the_course_has_dropped():
     assert item(dropped=["A1"]).hint_for(WRONG) == "a lost vote. See rule A2 of the assignment."
     assert item(dropped=["A1", "A2"]).hint_for(WRONG) == "a lost vote."
     assert item(dropped=["A11"]).hint_for(breach("A11", "A12")) == "a breach of rule A12."
-    assert item(dropped=["A11"]).hint_for(breach("A11")) == ""
+    assert item(dropped=["A11"]).hint_for(breach("A11")) == HINT
 
 
 def test_a_check_of_other_rules_replaces_the_hint():
@@ -72,7 +89,7 @@ def test_a_check_of_other_rules_replaces_the_hint():
 
 
 def test_a_check_that_shares_a_rule_with_the_test_keeps_the_hint():
-    assert item().hint_for(breach("A2", "A12")) == HINT
+    assert item().hint_for(breach("A2", "A12")) == "a lost vote. See rules A2 and A12 of the assignment."
 
 
 def test_in_a_sweep_the_rules_of_a_check_are_compared_with_those_of_the_episode():

@@ -1,5 +1,7 @@
 """Each mistake of the labs' tables is noticed by the tests that it names, and the story of its failure is true."""
 
+import re
+
 import pytest
 
 from labs.course import inherited_course
@@ -42,6 +44,8 @@ def test_a_mistake_is_noticed_and_its_story_rests_on_its_trace(lab, mistake, tmp
         outcome = first_failure(worker, first, tmp_path, folder=str(tmp_path), header=header)
         for item in others:
             first_failure(worker, item, tmp_path, failed_twice=False)
+    if lab in ("lab1", "lab2", "lab3"):
+        assert re.search(r"rules? [A-Z]\d", first.hint_for(outcome.finding))
     place = tmp_path / str(outcome.seed)
     if not (place / events.FILE).exists():
         pytest.skip("a run that never ends, or that cannot be simulated, has no trace")
