@@ -46,6 +46,7 @@ from labs.cluster.storm import Storm, expect_dead
 from labs.cluster.subjects import about
 from labs.cluster.sweep import Routine, Stage, StoreStage
 from labs.cluster.traps import Message, Trap
+from labs.cluster.verdicts import contradiction
 from labs.course.freedoms import Freedom
 from labs.course.mistakes import Edit, Mistake, MistakeKind
 from labs.support.text import shown
@@ -108,6 +109,7 @@ __all__ = [  # noqa: RUF022  # the reference page has this order, and these head
     "History",
     "Operation",
     "HarnessCall",
+    "contradiction",
     # State tables
     "StateTable",
     "Cell",

@@ -16,6 +16,8 @@ from labs.cluster.traps import Message
 
 BEAT: Final = 0.01
 """Seconds that a server gets to react to a message, before the next ones arrive."""
+REVERSED_WITHIN: Final = 0.1
+"""Seconds over which `release_newest_first` spreads its requests, so that few of them overtake each other."""
 BLOCKED_AFTER: Final = 1.0
 """If a sweep's action or a server's start takes this many seconds, we assume that it waits for a stopped message."""
 
@@ -89,6 +91,17 @@ class EpisodeTrap:
                 message.release()
             await self._cluster.sleep(BEAT if messages else 0)
         self._trap.release()
+
+    async def release_newest_first(self) -> None:
+        """Let the held requests arrive in reverse order, and then the replies.
+
+        A stalled replica then learns the end of its log first. When the gap closes, it applies many entries at once.
+        """
+        requests = [message for message in self._trap.held if not message.is_reply]
+        for message in reversed(requests):
+            message.release()
+            await self._cluster.sleep(REVERSED_WITHIN / len(requests))
+        await self.release()
 
     def give_up(self) -> None:
         """Release all messages at once."""

@@ -134,9 +134,26 @@ class Links(Recording):
     def cut(self, src: str, dst: str) -> None:
         """Cut the link from src to dst: src cannot start new calls to dst. The other direction is not affected.
 
-        Calls that have already begun go on, and get their replies. Held requests stay held.
+        Calls that have already begun go on, and get their replies. Held requests stay held. A test that relies on a
+        cut to keep news from a server needs `lose_replies_at_cuts`.
         """
         self._change(src, dst, up=False)
+
+    def lose_replies_at_cuts(self) -> None:
+        """Let a call fail if its link is cut when the reply is sent. Call this before the servers start.
+
+        Otherwise a server can keep a request waiting until it has news (a long poll), and answer across a cut.
+        """
+
+        def lose(message: Message) -> bool:
+            is_lost = message.is_reply and not self.link(message.src, message.dst).up
+            if is_lost:
+                message.hold()
+                message.drop()
+            return is_lost
+
+        self.tap_everything()
+        self._catchers.append(lose)
 
     def join(self, src: str, dst: str) -> None:
         """Let src call dst again."""

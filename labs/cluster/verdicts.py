@@ -1,7 +1,7 @@
 """Decide the verdict of one run, and describe its failure. Both real processes and the simulation use this module."""
 
 import traceback
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final, Literal
 
 from msgspec.structs import replace
@@ -15,6 +15,7 @@ from labs.course.tracebacks import is_own_code, own_traceback, place_in_log
 from labs.traces.bodies import BODY_CHARACTERS, cut_text
 from labs.traces.events import Subject, Symptom
 from labs.traces.findings import Cause, Finding, Frame
+from labs.traces.history import Operation
 
 HARNESS_FAILED: Final = "The harness or the test itself failed, so this is no verdict on the solution."
 """The message of a test that has crashed begins with this text."""
@@ -40,6 +41,18 @@ def judge(cluster: Cluster) -> None:
         raise Inconclusive(verdict.explanation)
     if not verdict.ok:
         raise NotLinearizable(verdict)
+
+
+def contradiction(operations: Iterable[Operation]) -> tuple[Operation, ...]:
+    """Return an operation with a wrong answer, and then those that prove it. Return () if all are linearizable.
+
+    A test needs this only for requests other than Get, Put and Append, which it has described as operations on keys.
+    Raises `Inconclusive` if the search gives up.
+    """
+    verdict = linearizability.check(operations)
+    if verdict.ok is None:
+        raise Inconclusive(verdict.explanation)
+    return verdict.operations
 
 
 def status_of(error: Exception) -> Literal["inconclusive", "failed", "error"]:

@@ -110,3 +110,21 @@ def test_a_link_holds_replies(play):
         assert [await calls[2], await begin(cluster)] == ["z", "x"]
 
     play(scenario)
+
+
+@pytest.mark.parametrize(("loses", "result"), [(False, "x"), (True, "failed")])
+def test_a_reply_crosses_a_cut_unless_the_test_loses_such_replies(play, loses, result):
+    async def scenario(cluster):
+        if loses:
+            cluster.lose_replies_at_cuts()
+        await start(cluster)
+        trap = cluster.trap("a", "b")
+        call = begin(cluster)
+        assert await trap.next(SOON)
+        cluster.cut("a", "b")
+        trap.release()
+        assert await call == result
+        cluster.join("a", "b")
+        assert await begin(cluster, "y") == "y"
+
+    play(scenario)

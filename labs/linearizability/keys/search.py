@@ -30,11 +30,14 @@ import math
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate, pairwise
+from random import Random
 from typing import Final, NamedTuple
 
 from labs.traces.history import Operation
 
 PRIME_BYTES: Final = 15
+_SECRET_SEED: Final = os.urandom(32)
+"""Drawn at the import, because a simulated test may check a history, and must not ask the system for random numbers."""
 WITNESSES: Final = (2, 3, 5, 7)
 """Bases for Fermat's test of whether a number is prime. Very few numbers pass this test without being prime."""
 
@@ -336,8 +339,9 @@ class Remaining:
 def _secret_prime() -> int:
     """Return a random prime. It stays the same in one process."""
     highest_bit = 1 << (8 * PRIME_BYTES - 1)
+    random = Random(_SECRET_SEED)
     while True:
-        number = int.from_bytes(os.urandom(PRIME_BYTES), "big") | highest_bit | 1  # large, and odd
+        number = random.getrandbits(8 * PRIME_BYTES) | highest_bit | 1  # large, and odd
         if all(pow(base, number - 1, number) == 1 for base in WITNESSES):
             return number
 
