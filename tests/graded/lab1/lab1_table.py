@@ -26,19 +26,25 @@ class Views(StateTable):
     def forget(self, server: str) -> None:
         super().forget(server)
         self._newest.pop(server, None)
-        if self.roles.get(server) == "viewserver":  # the servers that the test plays begin anew, too
+        if self.roles.get(server) == "viewserver" and not self._is_unrelated(server):
+            # The servers that the test plays begin anew, too.
             for name in self._newest.keys() - self.roles.keys():
                 self.forget(name)
+
+    def _is_unrelated(self, server: str) -> bool:
+        """Whether this is a view server, and the failure is about another one."""
+        asked = self.failure_subject.asked
+        return server != asked and self.roles.get(server) == self.roles.get(asked) == "viewserver"
 
     def questions(self, server: str) -> Iterable[Request[Any]]:
         return [GetView()] if self.roles[server] == "viewserver" else []
 
     def shows_row(self, server: str, story: Collection[str]) -> bool:
         """Always show the view service, which has the current view."""
-        return self.roles[server] == "viewserver" or server in story
+        return (self.roles[server] == "viewserver" and not self._is_unrelated(server)) or server in story
 
     def sent(self, call: SeenCall) -> None:
-        if call.method == "Ping":
+        if call.method == "Ping" and not self._is_unrelated(call.dst):
             match call.request:
                 case {"viewnum": int(number)}:
                     self._pings(self._caller(call), number)
@@ -56,7 +62,7 @@ class Views(StateTable):
             self._show(call.dst, view)
 
     def returned(self, call: SeenCall) -> None:
-        if call.src in self.roles or call.method == "Ping":
+        if call.src in self.roles or (call.method == "Ping" and not self._is_unrelated(call.dst)):
             for view in self._views(call):
                 if view.viewnum >= self.number(self._caller(call), "view"):
                     self._show(self._caller(call), view)

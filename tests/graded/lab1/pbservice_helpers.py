@@ -149,7 +149,7 @@ class Service(Asking):
             try:
                 await self.cluster.until(holds, VIEW_WITHIN, lambda: f"{what} (the view is {view})", PING_INTERVAL / 2)
             except NotInTime:
-                with about_view(view):
+                with _about_overdue(view):
                     raise
             return view
         # On a busy machine, the test's intervals are too long, just like those of the view server.
@@ -160,7 +160,7 @@ class Service(Asking):
             await self.cluster.sleep(PING_INTERVAL)
             view = await self.view()
         if not condition(view):
-            with about_view(view):
+            with _about_overdue(view):
                 raise NotInTime(f"waited {intervals} ping intervals for this: {what} (the view is {view})")
         return view
 
@@ -191,7 +191,8 @@ class Service(Asking):
         It learns of the view from the reply to its first Ping. Its second Ping acknowledges the view. It sends the
         third Ping only after the second was answered.
         """
-        await self.cluster.until_sent(name, "vs", 3, VIEW_WITHIN)
+        with about(rules="A1 B12"):
+            await self.cluster.until_sent(name, "vs", 3, VIEW_WITHIN)
 
     async def _until_acknowledged(self, view: View) -> None:
         """Wait until a primary that first sends its data has acknowledged the view. Give up after `VIEW_WITHIN`."""
@@ -359,6 +360,14 @@ def about_view(view: View) -> AbstractContextManager[None]:
     return about(asked="vs", request="GetView", view=view.viewnum)
 
 
+def _about_overdue(view: View) -> AbstractContextManager[None]:
+    """Like `about_view`, if this view should have ended. The cause may lie in the view service or in the Pings."""
+    rules = "A1 A4 A5" if view.primary else "A1 A3"
+    if view.backup:  # it takes over only with the data
+        rules += " B5 B11"
+    return about(asked="vs", request="GetView", view=view.viewnum, rules=rules)
+
+
 def expect_value(ck: Clerk, key: str, came: str, expected: str, hint: str = "") -> None:
     """Check `came`, the answer to the clerk's latest Get of this key."""
     with about(asked=ck.name, key=key):
@@ -437,10 +446,25 @@ async def two_clerks(cluster: Cluster, servers: int, second_backup: bool = False
     return service, ck_old, ck_new
 
 
+async def clerk_of_old_primary(service: Service) -> Clerk:
+    """Start another clerk like the first of `two_clerks`, for `ask_for_a_new_key`."""
+    ck = await service.clerk("ck-old-2")
+    await service.check(ck, "a", "1")
+    service.corner(ck, "pb-1")
+    return ck
+
+
+async def ask_for_a_new_key(service: Service, ck_old: Clerk, ck_new: Clerk) -> None:
+    """Write a key that pb-1 has never had, and send pb-1 a Get of it. The check of the history judges any answer."""
+    await service.put(ck_new, "new", "1")
+    service.cluster.spawn(ck_old.get("new"))
+    await service.cluster.sleep(PING_INTERVAL / 10)
+
+
 async def not_stale(cluster: Cluster, get: "asyncio.Task[str]", stale: str, hint: str, within: float = A_WHILE) -> None:
     """Raise `AssertionError` if a Get at an old primary returns the stale value. An unanswered Get is correct, too."""
     if await cluster.finishes(get, within) and get.result() == stale:
-        with about(asked="ck-old", key="a", values=[stale]):
+        with about(asked="ck-old", key="a", values=[stale], rules="B3 B4"):
             raise AssertionError(f'Get("a") by ck-old gave "{stale}", which had been overwritten: {hint}')
 
 

@@ -22,6 +22,7 @@ from labs.testing import (
 
 KEY: Final = "k"
 OTHER_KEY: Final = "other"
+NEW_KEY: Final = "new"
 SOON: Final = 1.5 * PING_INTERVAL
 """Seconds to wait for an answer that the stopped step may prevent."""
 DEAD_WITHIN: Final = (DEAD_PINGS + 2) * PING_INTERVAL
@@ -35,6 +36,7 @@ class Pair(StoreStage):
     ck: Clerk
     writer: Clerk
     reader: Clerk
+    second_reader: Clerk | None = None
     episode_rules = MappingProxyType(
         {
             "the_clerks_go_on": "B2 B3 B9",
@@ -89,8 +91,14 @@ class Pair(StoreStage):
             raise NoStartInTime(str(error)) from None
         return stage
 
+    @fixture
+    async def add_second_reader(self) -> None:
+        """Start a clerk that knows pb-1. It will ask for a key that is first written while the step is stopped."""
+        self.second_reader = await self.service.clerk("reader-2")
+        await self.service.get(self.second_reader, OTHER_KEY)
+
     def role(self, name: str) -> str:
-        return "" if name in ("writer", "reader") else name
+        return "" if name in ("writer", "reader", "reader-2") else name
 
     def weight(self, episode: Episode, is_routine: bool) -> float:
         step = episode.step
@@ -290,6 +298,7 @@ class Pair(StoreStage):
         wrong answers count.
         """
         await self.heal()
+        self.abandon("reader-2")
         stops_pings = self.caught is not None and self.caught.dst == "vs"
         may_stop = (self._was_harmed and (stops_pings or not self.is_steady)) or (stops_pings and not self.is_steady)
         if await self._read_all(may_stop):
@@ -363,7 +372,7 @@ class Pair(StoreStage):
 
         await self.service.add_server()
         what = f"{primary} to be primary with {backup or 'no server'} as backup"
-        with about(servers=["vs", *self.service.servers]):
+        with about(servers=["vs", *self.service.servers], rules="A1 A3 A5"):
             await self.cluster.until(has_come, VIEW_WITHIN, what, 0.01)
 
     async def _until_pinged(self, name: str, count: int, within: float = VIEW_WITHIN) -> None:
@@ -392,6 +401,8 @@ class Pair(StoreStage):
         """Write with a clerk that finds the primary. Then read with one that may still ask an old primary."""
         await self.write(self.writer, KEY, 2 * SOON)
         await self.read(self.reader, KEY, SOON / 5)
+        if self.second_reader and await self.write(self.writer, NEW_KEY, SOON):
+            await self.read(self.second_reader, NEW_KEY, SOON / 5)
 
     async def _cut_off(self, name: str) -> None:
         """Cut a server off from the view service, and wait until it has left the view, if it can."""

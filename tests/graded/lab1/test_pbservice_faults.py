@@ -14,6 +14,8 @@ from pbservice_helpers import (
     VIEW_WITHIN,
     Service,
     about_view,
+    ask_for_a_new_key,
+    clerk_of_old_primary,
     concurrent_appends,
     crash_and_restart,
     delayed_get,
@@ -228,14 +230,16 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
 
     pb-1 is cut off from the view service and replaced. Its Pings do not fail: they just get no reply, so pb-1 does not
     notice that it is cut off. (In the other tests the Pings fail, and a server could stop serving because of that.)
-    Catches: a primary that answers Gets without asking its backup.
+    Catches: a primary that answers Gets without asking its backup, even if only for keys that it does not have.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
+    ck_old_2 = await clerk_of_old_primary(service)
     cluster.hold("pb-1", "vs")
     await service.until(
         lambda view: view.primary == "pb-2", "pb-2 to be primary after the Pings of pb-1 stopped arriving"
     )
     await service.put(ck_new, "a", "111")
+    await ask_for_a_new_key(service, ck_old_2, ck_new)
     get = cluster.spawn(ck_old.get("a"))
     await not_stale(cluster, get, "1", OLD_PRIMARY)
     cluster.release("pb-1", "vs")
@@ -445,10 +449,11 @@ async def test_slow_view_server(cluster: Cluster) -> None:
 async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     """No Put is lost if the first primary restarts before it has acknowledged its view.
 
-    One Ping of pb-1 gets through, so pb-1 learns that it is primary. The next Pings are lost, and pb-1 restarts. If it
-    answered a Put before that, the value must not be lost. This service may stop, so a second one must show that the
-    solution can answer at all. Catches: a server that answers clerks before the view service has replied to its
-    acknowledgement. If this server restarts, it is still the primary of view 1, but has lost its data.
+    One Ping of pb-1 gets through, so pb-1 learns that it is primary. Its earlier Pings arrive late, the next ones are
+    lost, and pb-1 restarts. If it answered a Put before that, the value must not be lost. This service may stop, so a
+    second one must show that the solution can answer at all. Catches: a server that answers clerks before the view
+    service has replied to its acknowledgement, or that takes a late reply to Ping(0) for that reply. If this server
+    restarts, it is still the primary of view 1, but has lost its data.
     """
     service = Service(cluster)
     await service.start_view_server()
@@ -466,11 +471,16 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
 
     await cluster.until(lambda: starting.done() or pings.held, math.inf, "pb-1 to start")
     await cluster.finishes(starting, A_WHILE)
+    for _ in range(3):
+        await pings.next(A_WHILE / 3)
+    earlier = pings.held[:-1]
     with about(servers=["pb-1", "vs"]):
         await cluster.until(has_primary, VIEW_WITHIN, "pb-1 to send a Ping and become primary", PING_INTERVAL)
     while not await cluster.finishes(starting, A_WHILE):  # it had stopped waiting for that reply
         for ping in pings.held[-1:]:
             ping.release()
+    for ping in earlier:
+        ping.release()
     put = cluster.spawn(ck.put("a", "1"))
     answered = await cluster.finishes(put, A_WHILE)
     await cluster.kill("pb-1")

@@ -32,6 +32,7 @@ async def test_sweep_of_a_get(cluster: Cluster) -> None:
     that is taken as permission to answer.
     """
     stage = await Pair.start(cluster)
+    await stage.add_second_reader()
     await stage.sweep(stage.read(stage.ck, KEY), *stage.meanwhiles)
     await stage.check()
 

@@ -7,7 +7,18 @@ from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import Final
 
-from viewservice_helpers import NEWEST, QUIET_ROUNDS, ROUNDS, Players, differs, expect_roles, expect_view, play
+from viewservice_helpers import (
+    NEWEST,
+    QUIET_ROUNDS,
+    ROUNDS,
+    Players,
+    Scenario,
+    check_succession,
+    differs,
+    expect_roles,
+    expect_view,
+    play,
+)
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL, View
 from labs.testing import Cluster, Inconclusive, about, expect_equal, graded, live_memory, random_text
@@ -17,6 +28,33 @@ SUITE = "viewservice"
 
 A_TICK: Final = PING_INTERVAL * 1.5
 """A view server checks its servers at least once in this many seconds, even if its clock is slow."""
+
+
+async def play_from_view_1(cluster: Cluster, scenario: Scenario, exact: bool = False) -> None:
+    """Like `play`, after the first Ping of ck1. Only `test_late_first_ping` is about the time before that."""
+
+    async def after_the_first_ping(players: Players) -> None:
+        await players.ping("ck1", 0)
+        await scenario(players)
+
+    await play(cluster, after_the_first_ping, exact)
+
+
+@graded(part="A+", points=0.5, within=20.0, rules="A3 A7", symptom="wrong")
+async def test_late_first_ping(cluster: Cluster) -> None:
+    """There is no view before the first Ping, however late it comes.
+
+    No server pings for a second. Then ck1 must become primary of view 1. Catches: a view server that takes the missing
+    primary for dead; a view server that cannot answer GetView before its first view.
+    """
+
+    async def scenario(players: Players) -> None:
+        none = View(0, "", "")
+        expect_view(await players.rounds({}, differs(none), QUIET_ROUNDS), none, "no server has pinged yet")
+        view = await players.rounds({"ck1": 0}, differs(none))
+        expect_view(view, View(1, "ck1", ""), "the first server to ping becomes primary of view 1")
+
+    await play(cluster, scenario)
 
 
 @graded(part="A+", points=0.5, within=30.0, rules="A2 A10", symptom="wrong")
@@ -92,8 +130,8 @@ async def test_death_after_five_intervals(cluster: Cluster) -> None:
             players, "ck3", 0, lambda view: (view.primary, view.backup) == ("ck2", ""), 0.0, latest + PING_INTERVAL
         )
 
-    await play(cluster, primary_dies, exact=True)
-    await play(cluster, next_backup_dies, exact=True)
+    await play_from_view_1(cluster, primary_dies, exact=True)
+    await play_from_view_1(cluster, next_backup_dies, exact=True)
 
 
 async def expect_death(
@@ -153,7 +191,7 @@ async def test_promotion_and_recruiting_in_one_view(cluster: Cluster) -> None:
                 view = await players.rounds(pinging, differs(before), count)
         expect_view(view, View(before.viewnum + 1, "ck2", "ck3"), "ck3 was alive and idle when ck1 died")
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
 @graded(part="A+", points=1, within=20.0, rules="A1 A4 A11", symptom="wrong")
@@ -183,8 +221,8 @@ async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> Non
             "GetView().primary", view.primary, "ck2", f"ck1 has restarted, and ck2 has sent Ping({before.viewnum})"
         )
 
-    await play(cluster, scenario)
-    await play(cluster, backup_is_late)
+    await play_from_view_1(cluster, scenario)
+    await play_from_view_1(cluster, backup_is_late)
 
 
 @graded(part="A+", points=1, within=20.0, rules="A4", symptom="wrong")
@@ -208,7 +246,7 @@ async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
                 f"tells the primary to send it"
             )
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
 @graded(part="A+", points=1, within=20.0, rules="A4 A5 A6", symptom="wrong")
@@ -221,14 +259,14 @@ async def test_restarted_lone_primary(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        await players.reach({"ck1": 0}, "ck1", "")
+        await players.reach({"ck1": NEWEST}, "ck1", "")
         await players.ping("ck1", 0)
         players.silence("ck1")
         await players.rounds({"ck2": 0}, count=QUIET_ROUNDS)
         await players.rounds({"ck1": 0, "ck2": 0}, count=QUIET_ROUNDS // 2)
         stays_primary(players, "ck1")
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
 @graded(part="A+", points=1, within=20.0, rules="A4 A6", symptom="wrong")
@@ -239,13 +277,13 @@ async def test_dead_lone_primary(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        await players.reach({"ck1": 0}, "ck1", "")
+        await players.reach({"ck1": NEWEST}, "ck1", "")
         players.silence("ck1")
         await cluster.sleep(QUIET_ROUNDS * PING_INTERVAL)
         await players.rounds({"ck2": NEWEST}, count=QUIET_ROUNDS)
         stays_primary(players, "ck1")
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
 def stays_primary(players: Players, name: str) -> None:
@@ -273,7 +311,7 @@ async def test_first_view_waits_too(cluster: Cluster) -> None:
         after = await players.rounds({"ck2": 0}, differs(view), count=QUIET_ROUNDS)
         expect_view(after, view, "ck1 died before it sent Ping(1), so view 1 must stay")
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
 @graded(part="A+", points=1.5, within=20.0, rules="A5", symptom="wrong")
@@ -286,7 +324,7 @@ async def test_old_number_is_no_acknowledgement(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.reach({"ck1": 0}, "ck1", "")
+        before = await players.reach({"ck1": NEWEST}, "ck1", "")
         view = await players.rounds({"ck1": before.viewnum, "ck2": 0}, differs(before))
         expect_view(view, View(before.viewnum + 1, "ck1", "ck2"), "an idle server becomes backup where there is none")
         players.silence("ck2")
@@ -297,7 +335,7 @@ async def test_old_number_is_no_acknowledgement(cluster: Cluster) -> None:
         after = await players.rounds({"ck1": view.viewnum}, differs(view))
         expect_view(after, View(view.viewnum + 1, "ck1", ""), f"ck1 sent Ping({view.viewnum}), and ck2 is dead")
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
 @graded(part="A+", points=1.5, within=20.0, rules="A4 A8 B11", symptom="wrong")
@@ -321,7 +359,7 @@ async def test_backup_without_the_data(cluster: Cluster) -> None:
         view = await players.rounds({"ck2": before.viewnum}, differs(before))
         expect_view(view, View(before.viewnum + 1, "ck2", ""), f"ck2 now sends Ping({before.viewnum}), and ck1 is dead")
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
 @graded(part="A+", points=1, within=20.0, rules="A2 A4 A11", symptom="wrong")
@@ -342,10 +380,10 @@ async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
         view = await players.rounds({"ck1": before.viewnum, "ck4": 0}, differs(before))
         expect_view(view, View(before.viewnum + 1, "ck1", "ck4"), "ck2 and ck3 are dead, ck4 is alive and idle")
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=30.0, rules="A2 A4", symptom="wrong")
+@graded(part="A+", points=0.5, within=30.0, rules="A2 A4", symptom="wrong")
 async def test_died_together(cluster: Cluster) -> None:
     """An idle server that died with the backup does not take its place.
 
@@ -367,7 +405,7 @@ async def test_died_together(cluster: Cluster) -> None:
         view = await players.rounds({"ck1": before.viewnum}, differs(before))
         expect_view(view, View(before.viewnum + 1, "ck1", ""), "ck3 stopped pinging before ck2 did, so it is dead, too")
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
 @graded(part="A+", points=0.5, within=30.0, rules="A9", symptom="wrong")
@@ -399,7 +437,7 @@ async def test_dead_servers_are_forgotten(cluster: Cluster) -> None:
                 f"service grew by more than {allowed:,} bytes: it must forget dead servers that are in no view"
             )
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
 @graded(part="A+", points=1, within=20.0, rules="A7 A8", symptom="wrong")
@@ -428,7 +466,7 @@ async def test_views_are_stable(cluster: Cluster) -> None:
             view = await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum, "ck3": number}, count=2)
         expect_view(view, before, "ck3 has restarted, but it is idle")
 
-    await play(cluster, scenario)
+    await play_from_view_1(cluster, scenario)
 
 
 class Lives:
@@ -505,7 +543,7 @@ class Lives:
         self.known = {name: number or 0 for name, number in self.known.items()}
 
 
-@graded(part="A+", points=1.5, within=60.0, rules="A4 A5 A6")
+@graded(part="A+", points=0.5, within=60.0, rules="A4 A5 A6")
 async def test_random_lives(cluster: Cluster) -> None:
     """Each view follows from the one before, and in the end there are a primary and a backup.
 
@@ -516,7 +554,7 @@ async def test_random_lives(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        expect_equal("GetView() before any Ping", await players.view(), View(0, "", ""))
+        players.views.append(View(0, "", ""))
         lives = Lives(players, ["ck1", "ck2", "ck3", "ck4"])
         for _ in range(40):
             blow: list[str] = cluster.choose("lives", lives.draw, [])
@@ -544,17 +582,3 @@ async def test_random_lives(cluster: Cluster) -> None:
         cluster.sometimes("five views come and go", players.views[-1].viewnum > 5)
 
     await play(cluster, scenario)
-
-
-def check_succession(earlier: View, later: View, acknowledged: set[int]) -> None:
-    """Raise `AssertionError` unless `later` may directly follow `earlier`."""
-    said = f"{earlier} was followed by {later}"
-    if later.viewnum != earlier.viewnum + 1:
-        raise AssertionError(f"{said}, expected number {earlier.viewnum + 1}: views are numbered without gaps")
-    if earlier.viewnum not in acknowledged:
-        raise AssertionError(f"{said}, but {earlier.primary} never sent Ping({earlier.viewnum}) to acknowledge it")
-    if earlier.viewnum and (not later.primary or later.primary not in (earlier.primary, earlier.backup)):
-        holders = " and ".join(filter(None, (earlier.primary, earlier.backup))) or "a server of that view"
-        raise AssertionError(f"{said}, but only {holders} can have the data")
-    if later.primary == later.backup:
-        raise AssertionError(f"{said}: one server cannot be both primary and backup")

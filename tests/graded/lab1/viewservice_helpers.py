@@ -5,9 +5,10 @@ failure does not count (labs/processes/busyness.py). But a late reply to a Ping 
 a wrong view server could answer late on purpose.
 """
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager
 from itertools import pairwise
-from typing import Final
+from typing import Final, NoReturn
 
 from common.protocol import PING_INTERVAL, GetView, Ping, View
 from labs.testing import Cluster, Inconclusive, NoStart, about, expect_equal
@@ -138,15 +139,43 @@ async def play(cluster: Cluster, scenario: Scenario, exact: bool = False) -> Non
         players = Players(cluster, f"vs-{started + 1}")
         await cluster.start("viewserver", players.viewserver)
         try:
-            await scenario(players)
-            players.check_order()
+            with about_newest_view(players):
+                await scenario(players)
+                players.check_order()
             return
         except (AssertionError, Inconclusive):
             if attempt == attempts:
-                newest = players.views[-1].viewnum if players.views else None
-                with about(asked=players.viewserver, request="GetView", view=newest):
-                    raise
+                raise
         await cluster.kill(players.viewserver)
+
+
+@contextmanager
+def about_newest_view(players: Players) -> Iterator[None]:
+    """Say that a failure in this `with` block is about the last reply to GetView."""
+    try:
+        yield
+    except (AssertionError, Inconclusive):
+        newest = players.views[-1].viewnum if players.views else None
+        with about(asked=players.viewserver, request="GetView", view=newest):
+            raise
+
+
+def check_succession(earlier: View, later: View, acknowledged: set[int], context: str = "") -> None:
+    """Raise `AssertionError` unless `later` may directly follow `earlier`. `context` ends the message."""
+
+    def fail(rules: str, problem: str) -> NoReturn:
+        with about(rules=rules):
+            raise AssertionError(f"{earlier} was followed by {later}, {problem}{context}")
+
+    if later.viewnum != earlier.viewnum + 1:
+        fail("A5", f"expected number {earlier.viewnum + 1}: views are numbered without gaps")
+    if earlier.viewnum not in acknowledged:
+        fail("A5", f"but {earlier.primary} never sent Ping({earlier.viewnum}) to acknowledge it")
+    if earlier.viewnum and (not later.primary or later.primary not in (earlier.primary, earlier.backup)):
+        holders = " and ".join(filter(None, (earlier.primary, earlier.backup))) or "a server of that view"
+        fail("A6", f"but only {holders} can have the data")
+    if later.primary == later.backup:
+        fail("A3 A4", "but one server cannot be both primary and backup")
 
 
 def check_number(what: str, view: View) -> None:

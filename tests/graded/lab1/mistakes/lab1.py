@@ -1406,4 +1406,87 @@ LATE_AND_COSTLY = [
     ),
 ]
 
-MISTAKES = [*VIEW_SERVICE, *FORWARDING, *TRANSFER, *DUPLICATES, *CLERKS, *LATE_AND_COSTLY]
+CORNERS = [
+    Mistake(
+        "",
+        "the missing first primary is taken for dead",
+        "If the first Ping comes late, there is a view without a primary before it.",
+        (
+            Edit(
+                VIEWS,
+                "self._advance()",
+                """
+                self.ticks = getattr(self, "ticks", 0) + 1
+                if self.ticks == DEAD_TICKS and not self.view.primary:
+                    self.view = View(1, "", "")
+                self._advance()
+                """,
+            ),
+        ),
+        ("test_late_first_ping",),
+    ),
+    Mistake(
+        "",
+        "the restart of a backup is forgotten while the primary is silent",
+        "No new view tells the primary to send the data again.",
+        (Edit(VIEWS, "if restarted == backup or self._backup_has_restarted:", "if restarted == backup:"),),
+        ("test_short_orders",),
+    ),
+    Mistake(
+        "",
+        "a silent backup is dropped when the primary restarts",
+        "The only server with the data can never become primary.",
+        (
+            Edit(
+                VIEWS,
+                "elif backup:",
+                """
+                elif restarted == primary and backup not in self._servers:
+                    backup = ""
+                elif backup:
+                """,
+            ),
+        ),
+        ("test_short_orders",),
+    ),
+    Mistake(
+        "",
+        "a Get of an unknown key needs no backup",
+        "A replaced primary denies a key that the new primary has written.",
+        (
+            Edit(
+                SERVER,
+                "key = request.key if isinstance(request, Read) else (request.client, request.seq)",
+                """
+                if isinstance(request, Read) and request.key not in self.replica.values:
+                    return Value("")
+                key = request.key if isinstance(request, Read) else (request.client, request.seq)
+                """,
+            ),
+        ),
+        ("test_pings_that_hang", "test_sweep_of_a_get"),
+    ),
+    Mistake(
+        "",
+        "a late reply to Ping(0) counts for the acknowledgement",
+        "The first primary answers, restarts, and serves view 1 again without its data.",
+        (
+            Edit(
+                SERVER,
+                "view = await self._pings[number].call(self.viewserver, Ping(self.host.name, number), PING_TIMEOUT)",
+                "view = await self._pings[0].call(self.viewserver, Ping(self.host.name, number), PING_TIMEOUT)",
+            ),
+            Edit(
+                SERVER,
+                "self._pings.clear()",
+                """
+                if number:
+                    self._pings.clear()
+                """,
+            ),
+        ),
+        ("test_restart_before_acknowledgement",),
+    ),
+]
+
+MISTAKES = [*VIEW_SERVICE, *FORWARDING, *TRANSFER, *DUPLICATES, *CLERKS, *LATE_AND_COSTLY, *CORNERS]

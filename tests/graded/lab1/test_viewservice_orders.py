@@ -1,0 +1,95 @@
+"""The view service: short orders of Pings, silences and restarts. `viewservice_orders.py` checks their views."""
+
+import asyncio
+from collections.abc import Iterator
+from functools import cache
+from typing import Final
+
+from viewservice_helpers import Players, about_newest_view
+from viewservice_orders import ENDS_WITH_A_LATE_PING, FALLS_SILENT, LAGS, RECOVERS, RESTARTS, STARTS, Event, Order
+
+from labs.testing import Cluster, graded
+
+SUITE = "viewservice"
+
+PAIR: Final = [("ck2", STARTS)]
+PAIR_WITHOUT_DATA: Final = [("ck2", LAGS)]
+UNACKNOWLEDGED: Final = [("ck1", LAGS), ("ck2", STARTS)]
+
+GRADED: Final = [
+    [("ck1", RESTARTS), ("ck2", STARTS)],
+    [("ck1", FALLS_SILENT), ("ck1", RESTARTS)],
+    [("ck1", FALLS_SILENT), ("ck2", STARTS)],
+    [*PAIR, ("ck1", ENDS_WITH_A_LATE_PING)],
+    [*PAIR, ("ck1", RESTARTS), ("ck2", RESTARTS), ("ck2", RESTARTS), ("ck1", FALLS_SILENT)],
+    [*PAIR, ("ck2", FALLS_SILENT), ("ck1", RESTARTS)],
+    [*PAIR, ("ck1 ck2", FALLS_SILENT), ("ck1", RESTARTS)],
+    [*PAIR, ("ck1 ck2", FALLS_SILENT), ("ck3", STARTS), ("ck2", RESTARTS)],
+    [*PAIR, ("ck3", STARTS), ("ck3", FALLS_SILENT), ("ck1", FALLS_SILENT)],
+    [*PAIR, ("ck3", STARTS), ("ck2", FALLS_SILENT), ("ck2", RECOVERS), ("ck3", RESTARTS), ("ck1", RESTARTS)],
+    [*PAIR, ("ck2", LAGS), ("ck1", FALLS_SILENT), ("ck1", RECOVERS)],
+    [*PAIR_WITHOUT_DATA, ("ck1", FALLS_SILENT), ("ck2", RESTARTS), ("ck1", RECOVERS)],
+    [*PAIR_WITHOUT_DATA, ("ck1", FALLS_SILENT), ("ck2", FALLS_SILENT), ("ck1", RESTARTS)],
+    [*PAIR_WITHOUT_DATA, ("ck1", FALLS_SILENT), ("ck3", STARTS), ("ck1", RECOVERS)],
+    [*PAIR_WITHOUT_DATA, ("ck1", RESTARTS), ("ck2", FALLS_SILENT), ("ck3", STARTS)],
+    [*UNACKNOWLEDGED, ("ck2", RESTARTS), ("ck1", RECOVERS), ("ck1", FALLS_SILENT)],
+    [*UNACKNOWLEDGED, ("ck2", FALLS_SILENT), ("ck3", STARTS), ("ck1", RECOVERS)],
+    [*UNACKNOWLEDGED, ("ck1", FALLS_SILENT), ("ck1", RESTARTS)],
+]
+"""The orders of every run."""
+LENGTH: Final = 3
+SEEDS: Final = 20
+"""This many seeds in a row play all orders of `LENGTH` events."""
+
+
+def next_events(order: list[Event]) -> Iterator[Event]:
+    """Yield what can happen after these events."""
+    latest = {"ck1": STARTS} | dict(order)
+    for name, action in latest.items():
+        yield name, RESTARTS
+        if action != FALLS_SILENT:
+            yield name, FALLS_SILENT
+        if action in (FALLS_SILENT, LAGS):
+            yield name, RECOVERS
+    if len(latest) < 3:
+        yield f"ck{len(latest) + 1}", STARTS
+
+
+@cache
+def all_orders() -> list[list[Event]]:
+    """Return each order of `LENGTH` events, after each of four beginnings."""
+    orders = [[], PAIR, PAIR_WITHOUT_DATA, UNACKNOWLEDGED]
+    for _ in range(LENGTH):
+        orders = [[*order, event] for order in orders for event in next_events(order)]
+    return orders
+
+
+async def play_side_by_side(cluster: Cluster, orders: list[list[Event]]) -> None:
+    """Play each order on a view server of its own."""
+    starting = asyncio.Lock()
+
+    async def play(name: str, order: list[Event]) -> None:
+        async with starting:  # many starts at once would delay the Pings of the others
+            await cluster.start("viewserver", name)
+        players = Players(cluster, name)
+        with about_newest_view(players):
+            await Order.play(players, order)
+        await cluster.kill(name)
+
+    names = [f"order{number}-vs" for number, _ in enumerate(orders, len(cluster.names) + 1)]
+    await cluster.gather(*map(play, names, orders))
+
+
+@graded(part="A+", points=1, within=90.0, rules="A4 A5 A6 A7", symptom="wrong")
+async def test_short_orders(cluster: Cluster) -> None:
+    """The views follow the rules in each short order of Pings, silences and restarts.
+
+    Up to three servers start, restart, fall silent and recover. A server that "lags" pings with an old number: as
+    primary it acknowledges nothing, and as backup it does not report the data. Each run plays the same eighteen orders.
+    In the simulation, twenty seeds together also play all orders of three events, which do not count for points.
+    Catches: a view server that handles each event alone, but not a second one while it still waits because of the
+    first.
+    """
+    await play_side_by_side(cluster, GRADED)
+    if cluster.world == "sim":
+        await play_side_by_side(cluster, all_orders()[cluster.seed % SEEDS :: SEEDS])
