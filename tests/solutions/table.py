@@ -170,6 +170,50 @@ UNPLANNED = [
         "del groups[op.gid]\nshards = rebalance(shards, groups) if op.gid in shards else shards",
     ),
 ]
+PAXOS = HERE.parents[1] / "examples/lab2-textbook"
+IN_TEXTBOOK = [
+    Variant(
+        "restarted peers are left out of the majority",
+        "paxos",
+        [
+            Edit("paxos/paxos.py", "votes: list[Vote] = []", "votes, voters = [], len(self.peers)"),
+            Edit(
+                "paxos/paxos.py",
+                "if len(votes) > len(self.peers) // 2:",
+                "voters -= isinstance(reply, Refused)\nif len(votes) > voters // 2:",
+            ),
+        ],
+        {"test_peer_that_lost_its_memory": "failed"},
+        "py-",
+        source=PAXOS,
+    ),
+    Variant(
+        "an acceptor keeps its first value under a new ballot",
+        "paxos",
+        [Edit("paxos/acceptor.py", "self.value = value", "self.value = self.value or value")],
+        {"test_ballots_in_a_row": "failed"},
+        "py-",
+        source=PAXOS,
+    ),
+    Variant(
+        "a value that all promises report counts as decided",
+        "paxos",
+        [
+            Edit(
+                "paxos/paxos.py",
+                "if highest.accepted != NO_BALLOT:",
+                """
+                if all(each.accepted and each.value == highest.value for each in promises):
+                    self._decide(seq, highest.value)
+                if highest.accepted != NO_BALLOT:
+                """,
+            )
+        ],
+        {"test_ballots_in_a_row": "failed"},
+        "pz-",
+        source=PAXOS,
+    ),
+]
 LOST, LATE = "test_a_lost_reply_counts_once", "test_a_late_copy_counts_once"
 TUTORIAL = [
     counter("server.py", "if request.number > newest:", "if True:", LOST, LATE),
@@ -186,11 +230,19 @@ INDEPENDENT = [
         "durability" if folder.name == "lab2_registers" else folder.name.partition("_")[0]
     )
 ]
-TEXTBOOK = [
-    Variant("textbook", suite.name, source=HERE.parents[1] / "examples/lab2-textbook")
-    for suite in inherited_course().find_suites("lab2")
+TEXTBOOK = [Variant("textbook", suite.name, source=PAXOS) for suite in inherited_course().find_suites("lab2")]
+VARIANTS = [
+    *NOT_REPLICATED,
+    *WRONG,
+    *UNUSUAL,
+    *UNPLANNED,
+    *IN_TEXTBOOK,
+    *TUTORIAL,
+    *INDEPENDENT,
+    *TEXTBOOK,
+    *RAFT,
+    *SWEPT,
 ]
-VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *UNPLANNED, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *RAFT, *SWEPT]
 QUICK = [*NOT_REPLICATED, *UNPLANNED]
 QUICK += [group[0] for group in (WRONG, UNUSUAL, TUTORIAL, INDEPENDENT)]
 """The variants that run without `--full`."""

@@ -45,6 +45,12 @@ class Service(Asking):
             self._at = [await self.clerk(f"ck-at-{number}", number) for number in range(len(self.servers))]
         return self._at
 
+    async def read_at_each_server(self, *keys: str) -> None:
+        """Read these keys at each server. The check of the history judges the answers."""
+        for ck in await self.clerk_each():
+            for key in keys:
+                await self.get(ck, key)
+
     async def dismiss(self, *clerks: Clerk) -> None:
         """End clerks that are no longer needed."""
         await self.cluster.gather(*(self.cluster.dismiss(ck.name) for ck in clerks))

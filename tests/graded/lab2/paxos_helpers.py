@@ -97,7 +97,8 @@ class Peers:
     async def propose(self, number: int, seq: int, value: str) -> None:
         """Call Start(seq, value) at a peer."""
         self.proposed.setdefault(seq, []).append(value)
-        await self.cluster.call(self.names[number], Start(seq, value))
+        with self._breach(rules="A10"):
+            await self.cluster.call(self.names[number], Start(seq, value))
 
     async def propose_everywhere(self, seq: int, value: str = "") -> None:
         """Propose at every running peer. If `value` is not given, propose a different value at each peer."""
@@ -174,7 +175,8 @@ class Peers:
         """Check that the value which a peer reports as decided was proposed, and that no peer has reported another."""
         first, who = self.decided.setdefault(seq, (value, name))
         if value != first:
-            with about(asked=name, request="Status", instance=seq, servers=[who], values=[value, first]):
+            breach = self._breach(rules=self._rules_of_agreement(seq))
+            with about(asked=name, request="Status", instance=seq, servers=[who], values=[value, first]), breach:
                 raise AssertionError(
                     f"{name} decided {shown(value)} for instance {seq}, but {who} had decided {shown(first)}"
                 )
@@ -184,6 +186,17 @@ class Peers:
                 raise AssertionError(
                     f"{name} decided {shown(value)} for instance {seq}, which nobody had proposed there"
                 )
+
+    def _rules_of_agreement(self, seq: int) -> str:
+        """Return the rules that prevent a second value in this instance, after what the test has done."""
+        rules = "A1 A2 A3 A8"
+        if "" in self.proposed.get(seq, []):
+            rules += " A10"
+        if seq <= max(self.done.values()):
+            rules += " A12"
+        if self.killed:
+            rules += " B6"
+        return rules
 
     async def expect_status(self, name: str, seq: int, expected: Pending | Forgotten, hint: str) -> None:
         """Check the reply of a peer to Status(seq)."""
@@ -314,7 +327,7 @@ class Peers:
         try:
             await self.cluster.until(holds, within, what, 0.1)
         except NotInTime:
-            with about_replies(list(wrong()), "Min"):
+            with about_replies(list(wrong()), "Min"), self._breach(rules="A6 A12 A14"):
                 raise
 
     async def spread_done(self, first: int) -> None:

@@ -194,11 +194,12 @@ async def test_server_that_slept(cluster: Cluster) -> None:
     """A server that was paused returns no old values.
 
     At first, kv-0 answers all requests. Then it is paused (SIGSTOP) for three seconds, and a=2 is written at the other
-    servers. When kv-0 resumes, a Get is waiting for it, and the other servers cannot call it yet.
-    Catches: a server that answers from its own data because it does not notice the pause.
+    servers. So is a new key. When kv-0 resumes, a Get of each is waiting for it, and the other servers cannot call it
+    yet. Catches: a server that answers from its own data because it does not notice the pause.
     """
     service = await Service.start(cluster, 3)
     old, new = await service.clerk("ck-old", 0), await service.clerk("ck-new", 1, 2)
+    second = await service.clerk("ck-old-2", 0)
     await service.put(old, "a", "1")
     await service.check(old, "a", "1")
     for name in ("kv-1", "kv-2"):
@@ -207,7 +208,9 @@ async def test_server_that_slept(cluster: Cluster) -> None:
         await cluster.sleep(A_WHILE / 5)  # a call that is under way would hang for the whole pause
     cluster.pause("kv-0")
     await service.put(new, "a", "2")
+    await service.put(new, "new", "1")
     await cluster.sleep(3 * A_WHILE)
+    cluster.spawn(second.get("new"))  # the check of the history judges any answer
     get = cluster.spawn(old.get("a"))
     await cluster.sleep(A_WHILE / 5)
     cluster.resume("kv-0")
@@ -223,8 +226,8 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     """A server that lost its memory does not count towards a majority.
 
     kv-0 and kv-2 write a=2 while kv-1 is cut off. Then kv-2 restarts without memory, and kv-0 is cut off. Neither kv-1
-    nor kv-2 knows about a=2. Catches: a server that votes again in an instance where it may have voted before its
-    restart.
+    nor kv-2 knows about a=2. In the end, a new clerk asks kv-2 first. Catches: a server that votes again in an instance
+    where it may have voted before its restart; a clerk that stays with a restarted server that refuses.
     """
     service = await Service.start(cluster, 3)
     at = await service.clerk_each()
@@ -242,7 +245,8 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     service.part("012")
     value = await service.finish(get, 'Get("a") by ck-at-1, after the partition had ended,')
     expect_value(at[1], "a", value, "2", "the Get started after Put 2 was answered")
-    await service.put(at[1], "a", "3")
+    has_timeouts = cluster.parameters.get("timeouts", True)
+    await service.put(await service.clerk("ck-1", 2, 1, 0) if has_timeouts else at[1], "a", "3")
     await service.check(at[0], "a", "3")
 
 
@@ -375,6 +379,7 @@ async def test_many_wait_at_one_server(cluster: Cluster) -> None:
     for client, append in enumerate(appends):
         await service.finish(append, f'Append("k", …) by ck-at-2-{client}, after the partition had ended,')
     expect_tokens(ck, "k", await service.get(ck, "k"), [1] * 10 + [40])
+    await service.read_at_each_server("k")
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="A14 B4 B5", symptom="hang")
@@ -526,6 +531,7 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
         await service.finish(operation, f"the request that {ck.name} first sent to kv-0, and now to kv-1,")
     await service.check(others[0], "k", "D" + 24 * "e", "ck-1 appended D once, and ck-3 had read it before every e")
     await service.check(others[0], "p", "new", 'ck-2 put "" once, and ck-3 had read it before "new" was put')
+    await service.read_at_each_server("k", "p")
 
 
 @graded(part="B+", points=1, within=90.0, rules="B8", symptom="wrong")
@@ -559,6 +565,7 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
             await service.get(other, "k")
             await cluster.sleep(A_WHILE / 2)
             expect_tokens(other, "k", await service.get(other, "k"), [number + 1])
+    await service.read_at_each_server("k")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B3 B8")
@@ -636,6 +643,8 @@ async def test_shared_keys_evil(cluster: Cluster) -> None:
     over.set()
     for ck, task in zip(clerks, busy, strict=True):
         await service.finish(task, f"the last request of {ck.name}", within=3 * ANSWER_WITHIN)
+    service.tap(Faults())
+    await service.read_at_each_server(*"abc")
 
 
 @graded(part="B+", points=0.5, within=180.0, rules="B7 B8 B10")

@@ -10,7 +10,7 @@ from types import MappingProxyType
 from typing import Self
 
 from kvpaxos_helpers import Service
-from replica_stage import CLERK, Operation, Replicas
+from replica_stage import CLERK, MOMENT, SOON, Operation, Replicas
 
 from labs.testing import Clerk, Cluster, fixture, graded
 
@@ -18,7 +18,7 @@ SUITE = "kvpaxos"
 
 
 class Store(Replicas):
-    """Three servers. A change is an Append to the only key."""
+    """Three servers. A change is an Append to the key "k"."""
 
     episode_rules = MappingProxyType(
         {
@@ -54,6 +54,23 @@ class Store(Replicas):
         return Clerk(self.cluster, clerk).get("k")
 
 
+class StoreWithNewKey(Store):
+    """Like `Store`, but the slow server is also asked for a key that it has never had."""
+
+    async def others_write_and_read(self) -> None:
+        """Write at another server, also to a new key. Then read both keys at the slow one.
+
+        Catches: a server that answers from an old state, even if only for a key that it does not have; a server that
+        skips or repeats an operation when another one takes its instance.
+        """
+        await super().others_write_and_read()
+        slow, rival, _ = self._cast
+        writer = Clerk(self.cluster, self.at[rival])
+        if self.is_free(writer.name) and await self.attempt(writer.name, writer.put("new", "1"), "a Put", SOON):
+            reader = await self.cluster.clerk("reader", servers=[slow])
+            await self.cluster.finishes(self.cluster.spawn(reader.get("new")), MOMENT)
+
+
 @graded(part="B+", points=1, within=60.0, rules="B1 B8", episodes=30)
 async def test_sweep_of_an_append(cluster: Cluster) -> None:
     """Each step of an Append may be stopped while the other servers go on.
@@ -73,7 +90,7 @@ async def test_sweep_of_a_get(cluster: Cluster) -> None:
     ck-1 reads at kv-0. Meanwhile, a server may also restart. Catches: a Get that is answered from a state that is older
     than the Get; a server that votes although it has lost its memory, or that the others go on waiting for.
     """
-    stage = await Store.start(cluster)
+    stage = await StoreWithNewKey.start(cluster)
     await stage.sweep(stage.read(CLERK), *stage.meanwhiles, *stage.restarts)
     await stage.check()
 

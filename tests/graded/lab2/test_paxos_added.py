@@ -423,21 +423,27 @@ async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     """A peer that lost its memory does not vote.
 
     px-0 and px-2 decide while px-1 is cut off. Then px-2 restarts without memory, and px-0 is cut off. First px-1
-    proposes, then px-2. Catches: a peer that votes after a restart, although it may have voted in the same instance
-    before. With this mistake, px-1 and px-2 decide a second value.
+    proposes, then px-2. Five more peers, py-0 to py-4, do the same with two restarts. Catches: a peer that votes after
+    a restart, although it may have voted in the same instance before; a proposer that needs fewer votes when peers have
+    restarted. With these mistakes, a second value is decided.
     """
-    peers = await Peers.start(cluster, 3)
-    part(cluster, "02", "1")
-    await peers.propose(0, 0, "old")
-    await peers.until_decided(0, count=2)
-    await peers.restart(2)
-    part(cluster, "12", "0")
-    for number in (1, 2):
-        await peers.propose(number, 0, f"new by px-{number}")
-        await cluster.sleep(A_WHILE)
-        await peers.knowing(0)
-    part(cluster, "012")
-    await peers.until_decided(0, among=["px-0", "px-1"])
+
+    async def play(peers: Peers, unaware: str, restarting: str) -> None:
+        peers.part(f"0{restarting}", unaware)
+        await peers.propose(0, 0, "old")
+        await peers.until_decided(0, count=1 + len(restarting))
+        for number in restarting:
+            await peers.restart(int(number))
+        peers.part(unaware + restarting, "0")
+        for number in unaware[0], restarting[0]:
+            await peers.propose(int(number), 0, f"new by {peers.names[int(number)]}")
+            await cluster.sleep(A_WHILE)
+            await peers.knowing(0)
+        cluster.partition(peers.names)
+        await peers.until_decided(0, among=peers.names[:2])
+
+    three, five = await Peers.start(cluster, 3), await Peers.start(cluster, 5, prefix="py")
+    await cluster.gather(play(three, "1", "2"), play(five, "12", "34"))
 
 
 @graded(part="A+", points=2, within=90.0, rules="A8")
@@ -547,7 +553,7 @@ async def test_many_agreements_at_once(cluster: Cluster) -> None:
             )
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A5 A8", symptom="hang")
+@graded(part="A+", points=0.25, within=120.0, rules="A5 A8", symptom="hang")
 async def test_one_way_ring(cluster: Cluster) -> None:
     """A peer can decide if it can call two of the four others.
 
@@ -570,7 +576,7 @@ async def test_one_way_ring(cluster: Cluster) -> None:
 # --- random faults ---------------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A2 A8", symptom="wrong")
+@graded(part="A+", points=0.25, within=120.0, rules="A2 A8", symptom="wrong")
 async def test_many_instances_evil(cluster: Cluster) -> None:
     """Many instances; lost, doubled and reordered messages.
 
@@ -583,7 +589,7 @@ async def test_many_instances_evil(cluster: Cluster) -> None:
     await many_instances(peers, 30, active=5)
 
 
-@graded(part="A+", points=0.5, within=150.0, rules="A2 A3 A5")
+@graded(part="A+", points=0.25, within=150.0, rules="A2 A3 A5")
 async def test_peers_in_a_storm(cluster: Cluster) -> None:
     """All surviving peers agree, whatever happens to five peers of which two die.
 
@@ -757,7 +763,7 @@ async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
 # --- random failures -------------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=0.5, within=150.0, rules="A2 A3 B6")
+@graded(part="A+", points=0.25, within=150.0, rules="A2 A3 B6")
 async def test_attack_on_peers(cluster: Cluster) -> None:
     """No failure at any moment makes two decisions differ.
 

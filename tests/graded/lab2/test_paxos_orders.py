@@ -6,7 +6,7 @@ a busy machine. A correct solution need not send a message that a test expects, 
 
 import math
 from contextlib import suppress
-from typing import Final
+from typing import Final, NamedTuple
 
 from paxos_helpers import READ_WITHIN, SENT_WITHIN, Peers, hand_over, part, sent
 
@@ -136,6 +136,48 @@ async def test_highest_accepted_value_wins(cluster: Cluster) -> None:
     peers.part("014", "2", "3")
     await peers.propose(0, 1, "newest")
     await peers.until_decided(1, among=["px-0"])
+
+
+class Ballot(NamedTuple):
+    """A proposer, and the other peers that its Prepare and its Accept reach. See `ballot`."""
+
+    proposer: int
+    promises: str
+    votes: str
+
+
+BALLOTS_IN_A_ROW: Final = {
+    # Peer 1 accepts the first value twice, and must report the third ballot, which has decided it.
+    "px": ([Ballot(0, "12", "1"), Ballot(3, "24", ""), Ballot(4, "12", "12")], "013"),
+    # Peer 4 has accepted the second value when the third ballot decides the first. It must replace both.
+    "py": ([Ballot(0, "12", "1"), Ballot(3, "24", "4"), Ballot(2, "01", "14")], "034"),
+    # A majority accepts the first value, but under different ballots. It is not decided, and the second value can win.
+    "pz": ([Ballot(0, "12", "1"), Ballot(3, "24", ""), Ballot(4, "12", ""), Ballot(1, "04", "")], "023"),
+}
+"""For each group of peers: its ballots, and the majority that finishes the instance."""
+
+
+@graded(part="A+", points=1, within=90.0, rules="A2 A3", symptom="wrong")
+async def test_ballots_in_a_row(cluster: Cluster) -> None:
+    """Three ballots in a row that each reach only some peers decide at most one value.
+
+    The first ballot leaves one value at two of five peers, and the second leaves another value at others. The third
+    proposes the first value again. Then a majority without the last proposer finishes the instance. Three groups of
+    peers each play such an order. Catches: an acceptor that keeps the old ballot when it accepts a value again, or the
+    old value under a new ballot; a value that counts as decided because a majority has it under different ballots.
+    """
+
+    async def play(peers: Peers, ballots: list[Ballot], majority: str) -> None:
+        for number, promises, votes in ballots:
+            await ballot(peers, number, 0, f"by {peers.names[number]}", promises, votes)
+        peers.part(majority)
+        last = [peers.names[int(number)] for number in majority]
+        for number in map(int, majority):
+            await peers.propose(number, 0, "last")
+        await peers.until_decided(0, among=last, count=1)
+
+    groups = {prefix: await isolated_peers(cluster, prefix) for prefix in BALLOTS_IN_A_ROW}
+    await cluster.gather(*(play(peers, *BALLOTS_IN_A_ROW[prefix]) for prefix, peers in groups.items()))
 
 
 @graded(part="A+", points=1, within=90.0, rules="A2", symptom="wrong")

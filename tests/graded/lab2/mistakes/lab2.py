@@ -1569,4 +1569,68 @@ SITUATIONS = [
     ),
 ]
 
-MISTAKES = [*ACCEPTORS, *PROPOSERS, *LEARNERS, *FORGETTING, *REPLICAS, *SERVICE, *SITUATIONS]
+CORNERS = [
+    Mistake(
+        "",
+        "a value that is accepted again keeps its old ballot",
+        "A value from a ballot in between then looks newer than the decided one.",
+        (
+            Edit(
+                CORE,
+                "self.accepted[seq] = (ballot, value)",
+                """
+                if seq not in self.accepted or self.accepted[seq][1] != value:
+                    self.accepted[seq] = (ballot, value)
+                """,
+            ),
+        ),
+        ("test_ballots_in_a_row",),
+    ),
+    Mistake(
+        "",
+        "a Get of an unknown key skips the log",
+        "A server that is behind denies a key that the others have written.",
+        (
+            Edit(
+                SERVER,
+                "return self.ops.execute(request)",
+                """
+                if request.op.kind == "get" and request.op.key not in self.store.values:
+                    return self.store.apply(request.op)
+                return self.ops.execute(request)
+                """,
+            ),
+        ),
+        ("test_server_that_slept", "kvpaxos::test_sweep_of_a_get"),
+    ),
+    Mistake(
+        "",
+        "a clerk stays with a restarted server that refuses",
+        "It tries the next server only when a call fails.",
+        (
+            Edit(
+                SERVER,
+                "return self.ops.execute(request)",
+                """
+                if self.host.lives:
+                    from lab2_kvpaxos.paxosrsm.messages import Leader
+
+                    return Leader("")
+                return self.ops.execute(request)
+                """,
+            ),
+            Edit(
+                CLERK,
+                "if reply.server in self.servers:",
+                """
+                if not reply.server:
+                    await self.host.sleep(PAUSE)
+                if reply.server in self.servers:
+                """,
+            ),
+        ),
+        ("test_server_that_lost_its_memory",),
+    ),
+]
+
+MISTAKES = [*ACCEPTORS, *PROPOSERS, *LEARNERS, *FORGETTING, *REPLICAS, *SERVICE, *SITUATIONS, *CORNERS]
