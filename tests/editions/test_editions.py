@@ -27,12 +27,14 @@ def test_each_lab_has_100_points(name):
     assert [round(sum(points(edition(name), each).values()), 2) for each in LABS] == [100] * 3
 
 
-@pytest.mark.parametrize("name", ["eecs491", "mit2015"])
-def test_each_suite_has_whole_points(name):
+@pytest.mark.parametrize(
+    ("name", "released"), [("eecs491", [32, 68, 44, 19, 37, 36, 64]), ("mit2015", [28, 72, 55, 45, 40, 60])]
+)
+def test_each_suite_keeps_its_whole_points(name, released):
     totals = Counter()
     for test in catalogue(edition(name), LABS):
         totals[test.suite] += test.points
-    assert all(round(total, 2).is_integer() for total in totals.values()), totals
+    assert [round(total, 2) for total in totals.values()] == released
 
 
 def test_the_tests_of_2015_keep_their_points():
@@ -61,7 +63,7 @@ def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_pa
     assert not [*tmp_path.glob("**/shardmaster/core.py"), *tmp_path.glob("**/shardkv/server.go")]
     said = lab_of(tmp_path, "test", "shardkv::test_change_is_complete_when_it_returns", "--world", "sim").stdout
     assert "could not reach the starting state" in said
-    assert "This test catches" not in said
+    assert "This test catches: a breach of rule B3." in said
 
 
 @pytest.mark.parametrize("name", ["eecs491", "mit2015"])

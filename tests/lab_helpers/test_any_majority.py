@@ -1,4 +1,4 @@
-"""The check that many tests of the shard master share notices a configuration that changes afterwards."""
+"""`check_any_majority`, which staff's tests use, notices a configuration that changes afterwards."""
 
 import pytest
 from shardmaster_helpers import Masters
@@ -13,6 +13,7 @@ def test_an_old_configuration_must_stay_as_it_was(monkeypatch: pytest.MonkeyPatc
     async def test(cluster: Cluster) -> None:
         masters = await Masters.start(cluster, 3)
         await masters.check_any_majority()
+        await masters.check_all()
 
     def newest_groups(self: Configurations, num: int) -> Config | None:
         return Config(num, self.configs[-1].shards, self.configs[-1].groups) if 0 <= num < len(self.configs) else None

@@ -2,6 +2,7 @@
 
 import pytest
 from msgspec.structs import replace
+from shardkv_helpers import A, Service
 
 from common.host import BadRequest
 from common.protocol import GetShards, Shards
@@ -71,3 +72,14 @@ def test_a_shard_that_is_called_gone_too_early_costs_points(report):
     report(renaming("leaving", "gone"))
     names = {"test_kept_until_received", "test_group_is_switched_off"}
     assert failed(names) == names
+
+
+def test_the_final_reads_reach_each_replica():
+    async def test(cluster):
+        service = await Service.start(cluster, 1, A)
+        ck = await service.clerk("ck")
+        replies = cluster.trap(ck.name, service.groups[A], replies=True, count=100, holds=False)
+        await service.read_at_each_replica(ck, "k")
+        assert {reply.dst for reply in replies.caught} == set(service.groups[A])
+
+    assert run(test, "lab3_shardkv").status == "passed"

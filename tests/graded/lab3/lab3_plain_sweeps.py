@@ -16,8 +16,8 @@ from labs.testing import Cluster, graded
 async def test_sweep_of_a_join(cluster: Cluster) -> None:
     """Each step of a Join may be stopped while the other masters go on.
 
-    ck-1 lets group 99 join, and other clerks let other groups join. Catches: a Join that is answered although another
-    operation has taken its place in the log.
+    ck-1 lets group 99 join, and other clerks let other groups join and leave. Catches: a Join that is answered although
+    another operation has taken its place in the log.
     """
     stage = await Configurations.start(cluster, last=1)
     await stage.sweep(stage.ask(Join(99, ["kv-99"])), *stage.meanwhiles)
@@ -32,12 +32,11 @@ async def test_sweep_of_a_query(cluster: Cluster) -> None:
     Query.
     """
     stage = await Configurations.start(cluster)
-    stage.newest = NEWEST
     await stage.sweep(stage.ask(NEWEST), *stage.meanwhiles)
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B4", episodes=28, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B3 B4", episodes=30, long=True)
 async def test_sweep_of_giving_a_shard(cluster: Cluster) -> None:
     """Each step of a shard's old group may be stopped while the shard moves on.
 
@@ -49,7 +48,7 @@ async def test_sweep_of_giving_a_shard(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B4 B8", episodes=28, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B4 B8", episodes=30, long=True)
 async def test_sweep_of_receiving_a_shard(cluster: Cluster) -> None:
     """Each step of a shard's new group may be stopped while the shard moves on.
 

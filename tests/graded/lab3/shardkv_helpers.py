@@ -149,9 +149,13 @@ class Service(Asking):
         await service.start_all(asleep=asleep)
         for gid in joined:
             await service.join(gid)
-        if joined:
-            await service.settle()
+            await service.settle()  # other tests are about configurations that pile up
         return service
+
+    @property
+    def known_masters(self) -> list[str]:
+        """The masters that groups and clerks are told about."""
+        return self.masters
 
     async def start_all(self, shards: int | None = None, asleep: tuple[int, ...] = ()) -> None:
         """Start the masters, all groups except those in `asleep`, and the master clerk mck."""
@@ -167,16 +171,16 @@ class Service(Asking):
         """Start the servers of a group."""
         for name in self.groups[gid]:
             await self.cluster.start(
-                "shardkv", name, disk=self.disks, gid=gid, masters=self.masters, servers=self.groups[gid]
+                "shardkv", name, disk=self.disks, gid=gid, masters=self.known_masters, servers=self.groups[gid]
             )
 
     async def clerk(self, name: str) -> Clerk:
         """Start a clerk that reads and writes keys."""
-        return await self.cluster.clerk(name, masters=self.masters)
+        return await self.cluster.clerk(name, masters=self.known_masters)
 
     async def master_clerk(self, name: str) -> None:
         """Start a clerk that reads and changes configurations."""
-        await self.cluster.start("masterclerk", name, servers=self.masters)
+        await self.cluster.start("masterclerk", name, servers=self.known_masters)
 
     async def kill_one_each(self) -> None:
         """Kill one random master, and one random server of each group."""
@@ -374,7 +378,8 @@ class Service(Asking):
             nonlocal said, silent
             said = await self.look(*away)
             if self._refusal:
-                raise AssertionError(f"this test needs GetShards, but {self._refusal}")
+                with self._breach(rules="B9"):
+                    raise AssertionError(f"this test needs GetShards, but {self._refusal}")
             silent = [name for name in self._running(*away) if name not in said]
             return not silent and holds(said)
 
@@ -456,7 +461,7 @@ class Service(Asking):
             if config.shards[shard] == gid:
                 what = f'Get("{key}") by {name} (configuration {config.num} assigns its shard to group {gid})'
                 self._probed[name] = shard
-                with about(key=key, shard=shard):
+                with about(key=key, shard=shard), self._breach(rules="B3 B4 B8"):
                     await self.answer(self.cluster.call(name, Get(key), timeout=None), what, self.limit(within))
         self.corner(probe, *self.masters, *self.servers())  # or reports about later failures would list its cut links
 
@@ -534,7 +539,7 @@ class Service(Asking):
         """Check that no server of a group reports a shard as gone. `hint` says why no other group can have it yet."""
         for name, said in (await self.look(*self.servers(*self.groups[gid]))).items():
             if state_of(said, shard) == "gone":
-                with about(asked=name, request="GetShards", shard=shard):
+                with about(asked=name, request="GetShards", shard=shard), self._breach(rules="B6 B9"):
                     raise AssertionError(f"{name} reports that shard {shard} is gone, although {hint}")
 
     async def expect_keys(self, counts: list[int]) -> None:
@@ -685,11 +690,40 @@ class Service(Asking):
         for key, value in (values or dict(zip(self.keys, self.keys, strict=True))).items():
             await self.check(ck, key, value, hint or "all writes to that key had been answered")
 
+    async def read_at_each_replica(self, ck: Clerk, *keys: str, within: float = 2 * A_WHILE) -> None:
+        """Read these keys at each server of their groups, after all faults. The check of the history judges them.
+
+        If a server does not answer within `within` seconds, the clerk may ask the others: other tests demand that.
+        """
+
+        async def read() -> None:
+            for key in keys:
+                await ck.get(key)
+
+        groups = [[name for name in group if name in self._running()] for group in self.groups.values()]
+        for number in range(max(map(len, groups))):
+            self.corner(ck, *self.masters, *(group[number % len(group)] for group in groups if group))
+            reading = self.cluster.spawn(read())
+            await self.cluster.finishes(reading, within)
+            self.free(ck)
+            await self.finish(reading, f"a last Get by {ck.name}")
+
     async def check_tokens(self, ck: Clerk, key: str, counts: Sequence[int]) -> None:
         """Do a Get that must be answered soon, with exactly the appended tokens. See `check_appends`."""
         value = await self.get(ck, key)
         with about(asked=ck.name, key=key):
             check_appends(f'Get("{key}") by {ck.name}', value, counts)
+
+
+class ServiceWithoutTies(Service):
+    """A service whose groups and clerks ask only the first master.
+
+    With three groups, the masters have ties to break. Whether all do that in the same way is a question of part A.
+    """
+
+    @property
+    def known_masters(self) -> list[str]:
+        return self.masters[:1]
 
 
 def expect_value(ck: Clerk, key: str, value: str, expected: str, hint: str = "") -> None:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from types import MappingProxyType
 from typing import Final, Self
 
-from shardkv_helpers import A, B, Service, has_state, shards_of
+from shardkv_helpers import A, B, Reports, Service, has_state, shards_of
 
 from labs.testing import Clerk, Cluster, Episode, Routine, Step, StoreStage, fixture
 
@@ -35,6 +35,7 @@ class Groups(StoreStage):
             "the_shard_begins_to_move_back": "B3 B4 B6",
             "the_shard_moves_back_and_begins_to_leave_again": "B3 B4 B6",
             "the_last_group_leaves_and_one_joins": "B4 B7",
+            "shards_move_and_the_news_arrives_all_at_once": "B2 B3 B4",
             "a_server_restarts": "B6 B11",
             "ten_seconds_pass": "B4 B5 B12",
             "the_caller_is_cut_off_for_ten_seconds": "B5 B6 B12",
@@ -110,6 +111,11 @@ class Groups(StoreStage):
 
     def weight(self, episode: Episode, is_routine: bool) -> float:
         step = episode.step
+        if episode.meanwhile == self.shards_move_and_the_news_arrives_all_at_once.__name__:
+            is_useful = episode.trap == "caller_stalls" and step.is_reply and not is_routine
+            if self.is_moving and step.caller == step.callee:  # a move has many such steps, which would push out others
+                return 0.2 if is_useful else 0.0
+            return 4.0 if is_useful else 0.0
         is_mid_move = "begins" in episode.meanwhile or "stays" in episode.meanwhile
         factor = 2.0 if is_mid_move else 0.6 if "restarts" in episode.meanwhile else 1.0
         if step.callee == "the_master":  # a server that stalls here falls behind the configurations
@@ -134,6 +140,7 @@ class Groups(StoreStage):
             self.the_shard_moves_and_its_old_copy_stays,
             self.the_clerk_goes_on_and_the_shard_moves_away_and_back,
             self.the_clerk_goes_on_with_other_shards,
+            self.shards_move_and_the_news_arrives_all_at_once,
         ]
 
     @property
@@ -144,6 +151,7 @@ class Groups(StoreStage):
             self.the_shard_begins_to_move_back,
             self.the_shard_moves_back_and_begins_to_leave_again,
             self.the_clerk_goes_on_with_other_shards,
+            self.shards_move_and_the_news_arrives_all_at_once,
         ]
 
     async def append_unheard(self) -> None:
@@ -237,6 +245,29 @@ class Groups(StoreStage):
         await self._write(self.key)
         requests.repeat()
 
+    async def shards_move_and_the_news_arrives_all_at_once(self) -> None:
+        """Move three shards without the stalled server. Then it gets its group's messages, the newest first.
+
+        Catches: a server that waits for an entry of its log, and then looks at a state that later entries have changed.
+        """
+        service = self.service
+
+        def has_left(said: Reports) -> bool:
+            return not has_state(said, self.shard, "leaving")
+
+        self._keys.append(service.keys[self.neighbour])
+        # The moves must be over before ck-1 gives up its call. So the other group must not wait for the slow server,
+        # and a write makes its own group choose another leader.
+        service.part([self._slow], service.servers(*self.group(self._slow)))
+        await self._move()
+        await self._write(service.keys[self.neighbour], A)
+        await service.begin_move(self.neighbour, B)
+        await service.begin_move(self.other, A)
+        await self._write(self.key)
+        await self._write(service.keys[self.other], A)
+        await service.hope_for(has_left, 2 * POLL, self._slow)
+        await self.release(newest_first=True)
+
     async def go_on(self) -> None:
         await self.others_write_and_read()
 
@@ -320,7 +351,7 @@ class Groups(StoreStage):
     # --- afterwards --------------------------------------------------------------------------------------------------
 
     async def check(self) -> None:
-        """End all faults, wait for all operations, and read all keys. Then read at the server that was slow."""
+        """End all faults, wait for all operations, and read all keys. Then read at each replica, the slow one first."""
         await self.heal()
         for ck in self.ck, self.writer, self.reader:
             self.confine(ck.name, *self.service.masters, *self.service.servers(self._restarted))
@@ -334,3 +365,5 @@ class Groups(StoreStage):
             await self._read_at_slow_server()
             await self.is_answered(self.reader.name, POLL)
         self.abandon()
+        if not self._restarted and self._home == self.replicated:
+            await self.service.read_at_each_replica(self.writer, self.key, within=POLL)

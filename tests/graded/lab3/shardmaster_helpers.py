@@ -1,10 +1,15 @@
 """The shard master for the graded tests: replicas sm-0, sm-1 … with one common history of configurations.
 
-Each test starts its own masters. A clerk may know one master, some, or all. A test can check the whole history: all
-masters must have the same configurations, and each step must be a single change that a clerk has asked for.
+Each test starts its own masters. A clerk may know one master, some, or all.
 
-Only `Clerk.change` checks that as few shards as possible move (rule A3), and that a change without an effect makes no
-configuration (rule A7). So a mistake in these rules does not fail the tests of other rules.
+A test asks only what its title needs, so that a small mistake fails few tests:
+
+* `Clerk.check` and `Clerk.change` ask how the shards are divided (rule A3). `check_groups` and `step` do not.
+* Only tests of rules A2 and A6 ask for older configurations, or compare the shards of several masters. The tests of
+  replication use `shardmaster_answers.py`.
+* Tests that replicate Moves have only two groups, so that there is no tie to break.
+
+`Masters.agreed`, `check_all` and `check_any_majority` ask for everything at once. They are for staff's own tests.
 """
 
 import asyncio
@@ -12,9 +17,10 @@ import math
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from contextlib import AbstractContextManager, suppress
 from itertools import count, pairwise
+from random import Random
 from typing import Final, NamedTuple
 
-from lab3_parameters import calls_time_out, is_unhurried, master_arguments, plain_changes, shard_count
+from lab3_parameters import calls_time_out, is_unhurried, master_arguments, shard_count
 from majority_scenarios import Scenarios
 
 from common.host import CallRefused
@@ -48,6 +54,8 @@ One pause may take a second. The rest allows for two loops that each pause, and 
 
 Change = Join | Leave | Move
 NEWEST: Final = Query(-1)
+STAYING: Final = 100_000
+"""The number of the group that `Turns` never lets leave."""
 
 
 # --- checking configurations -----------------------------------------------------------------------------------------
@@ -202,15 +210,16 @@ def _check_step(before: Config, change: Change, after: Config) -> None:
     """Check the newest configuration after a change."""
     what = f"Query(-1) after {said(change)}"
     if changes_nothing(before, change):
-        expect_config(what, after, before, "that request must change nothing (rule A7)")
+        with about(rules="A7"):
+            expect_config(what, after, before, "that request must change nothing (rule A7)")
         return
     if after.num != before.num + 1:
-        raise AssertionError(f"{what} gave configuration {after.num}, expected {before.num + 1}")
+        with about(rules="A1 A2"):
+            raise AssertionError(f"{what} gave configuration {after.num}, expected {before.num + 1}")
     if (found := explain(before, after)) != change:
         difference = "only in its number" if found is None else f"by {said(found)}"
-        raise AssertionError(f"{what} gave configuration {after.num}, which differs from {before.num} {difference}")
-    if not isinstance(change, Move):
-        check_fewest_moves(before, after)
+        with about(rules="A1"):
+            raise AssertionError(f"{what} gave configuration {after.num}, which differs from {before.num} {difference}")
 
 
 def _about_division(came: Config, configs: Sequence[Config], num: int) -> AbstractContextManager[None]:
@@ -219,7 +228,7 @@ def _about_division(came: Config, configs: Sequence[Config], num: int) -> Abstra
     Masters that disagree about the change itself may have any mistake in their log. Then no rule is named.
     """
     expected = configs[num]
-    is_join_or_leave = expected.num > 0 and expected.groups != configs[num - 1].groups
+    is_join_or_leave = expected.num > 0 and len(configs) > 1 and expected.groups != configs[num - 1].groups
     is_same_change = (came.num, came.groups) == (expected.num, expected.groups)
     return about(rules="A6" if is_join_or_leave and is_same_change else "")
 
@@ -273,7 +282,8 @@ class Asked:
     def about(self, *others: str) -> AbstractContextManager[None]:
         """Say that a failure in this `with` block is about this request. `others` are further clerks that it names."""
         shard = self.request.shard if isinstance(self.request, Move) else None
-        return about(asked=self.by, request=type(self.request).__name__, sent=self.start, shard=shard, servers=others)
+        sent = self.start - 1e-9  # a stamp may be slightly later than the request in the trace
+        return about(asked=self.by, request=type(self.request).__name__, sent=sent, shard=shard, servers=others)
 
 
 class Clerk:
@@ -294,7 +304,7 @@ class Clerk:
         Raises `NotInTime` if the answer takes longer than `within` seconds. If `within` is None, there is no time
         limit.
         """
-        asked = Asked(request, self.name, self.cluster.now())
+        asked = Asked(request, self.name, self.masters.stamp())
         self.masters.asked.append(asked)
         try:
             reply = await self.cluster.call(self.name, request, timeout=within)
@@ -302,9 +312,9 @@ class Clerk:
             self.cluster.check()
             with asked.about():
                 raise NotInTime(f"{asked} was not answered" + (f" within {within:g} s" if within else "")) from None
-        asked.end = self.cluster.now()
+        asked.end = self.masters.stamp()
         if isinstance(reply, Config):
-            with self.about_config():
+            with self.about_config(), about(rules="A2 A15"):
                 if reply.num < 0:
                     raise AssertionError(f"{asked} gave configuration {reply.num}, but they are numbered from 0")
                 if self.masters.shards not in (None, len(reply.shards)):
@@ -334,12 +344,34 @@ class Clerk:
         assert config is not None
         return config
 
+    async def history(self) -> list[Config]:
+        """Return all configurations from number 1 on."""
+        configs = []
+        for num in range(1, (await self.query()).num + 1):
+            configs.append(await self.query(num))
+            with about(rules="A1 A2"):
+                self.expect_number(configs[-1], num, num=num)
+        return configs
+
     async def check(self, *gids: int) -> Config:
         """Return the newest configuration, after checking that it has these groups and evenly divided shards."""
         config = await self.query()
         with self.about_config():
             check_shared_out(config, gids)
         return config
+
+    async def check_groups(self, *gids: int) -> Config:
+        """Like `check`, however the shards are divided."""
+        config = await self.query()
+        with self.about_config():
+            expect_groups(config, gids)
+        return config
+
+    async def check_shard(self, shard: int, gid: int, hint: str) -> None:
+        """Check that the newest configuration has this shard at this group."""
+        config = await self.query()
+        with self.about_config(shard):
+            expect_shards(config, [*config.shards[:shard], gid, *config.shards[shard + 1 :]], hint)
 
     async def expect(self, num: int, expected: Config, hint: str) -> None:
         """Check that Query(num) returns this configuration."""
@@ -348,11 +380,11 @@ class Clerk:
             expect_config(f"Query({num}) by {self.name}", config, expected, hint)
 
     async def expect_history(self, configs: Sequence[Config], hint: str) -> None:
-        """Check that this clerk gets these configurations, which begin with configuration 0."""
-        for num, expected in enumerate(configs):
-            config = await self.query(num)
-            with self.about_config(), _about_division(config, configs, num):
-                expect_config(f"Query({num}) by {self.name}", config, expected, hint)
+        """Check that this clerk gets these configurations, whose numbers follow each other."""
+        for index, expected in enumerate(configs):
+            config = await self.query(expected.num)
+            with self.about_config(), _about_division(config, configs, index):
+                expect_config(f"Query({expected.num}) by {self.name}", config, expected, hint)
 
     def expect_number(self, config: Config, expected: int, hint: str = "", num: int = -1) -> None:
         """Check the number of the configuration that this clerk has just returned for Query(num)."""
@@ -364,13 +396,21 @@ class Clerk:
 
         No other clerk may make a change at the same time.
         """
+        before, after = await self.step(change)
+        if before.groups != after.groups:
+            with self.about_config():
+                check_fewest_moves(before, after)
+        return after
+
+    async def step(self, change: Change) -> tuple[Config, Config]:
+        """Like `change`, however the shards are divided. Return the configurations before and after."""
         before = await self.query()
         await self.do(change)
         after = await self.query()
         with self.about_config(change.shard if isinstance(change, Move) else None):
             _check_step(before, change, after)
         await self.masters.keep_up()
-        return after
+        return before, after
 
 
 class SharedClerk:
@@ -424,6 +464,10 @@ class Masters(Waiting):
         for name in masters.names:
             await cluster.start("shardmaster", name, servers=masters.names, **arguments)
         return masters
+
+    def stamp(self) -> float:
+        """Return the time for a request or an answer. It is later than all earlier ones, even in the simulation."""
+        return self.cluster.history.stamp(self.cluster.now())
 
     async def clerk(self, name: str, *numbers: int) -> Clerk:
         """Start a clerk that knows the masters with these numbers, in this order. By default it knows all.
@@ -504,6 +548,13 @@ class Masters(Waiting):
         await cluster.finishes(query, A_LONG_WHILE * cluster.patience)
         cluster.cancel(query)
 
+    async def query_restarted(self, number: int) -> None:
+        """Ask a restarted master for the newest configuration. Any answer is recorded in `asked`."""
+        ck = await self._cornered_clerk(f"mck-after-restart-{len(self.cluster.names)}", number)
+        query = self.cluster.spawn(ck.ask(NEWEST))
+        await self.cluster.finishes(query, 2 * A_WHILE)
+        self.cluster.cancel(query)
+
     async def query_after_missing(self, number: int, change: Awaitable[object], num: int = -1) -> Config:
         """Make a change while no other master can call this one, and return its answer to a Query that comes after it.
 
@@ -560,7 +611,7 @@ class Masters(Waiting):
             lowest = await self.lowest(name)
             return lowest > instances
 
-        with about(asked=name, request="Min"):
+        with about(asked=name, request="Min", rules="A8"):
             await self.cluster.until(
                 forgotten, within, lambda: f"Min() at {name} to be above {instances} (it is {lowest}): {why}", 0.1
             )
@@ -572,15 +623,21 @@ class Masters(Waiting):
     async def check_any_majority(self) -> None:
         """Check that any majority of masters can go on, and that no minority can. No master may have died."""
         await (await self.scenarios()).play_all()
+        newest = await self._at[0].query()
         for gid in self._scenario_groups:
             await self._at[0].leave(gid)
+        for ck in await self.clerk_each():
+            # This Query is not recorded, because `check_order` expects only the newest configurations.
+            what = f"Query({newest.num}) by {ck.name}"
+            again = await self.answer(self.cluster.call(ck.name, Query(newest.num), timeout=None), what)
+            with ck.about_config(), about(rules="A2 A6"):
+                expect_config(what, again, newest, "a configuration never changes")
 
     async def scenarios(self) -> Scenarios:
         """Return the scenarios of majorities for the masters. Each change is the Join of a new group."""
         at = await self.clerk_each()
         gids = count(10_000)
         answered = self._scenario_groups = []
-        seen: list[Config] = []
 
         async def join(number: int) -> None:
             gid = next(gids)
@@ -591,18 +648,10 @@ class Masters(Waiting):
             expected = set(answered)
             newest = await at[number].query()
             for gid in expected.difference(newest.groups):
-                with at[number].about_config():
+                with at[number].about_config(), about(rules="A5 A10"):
                     raise AssertionError(
                         f"Query(-1) by {at[number].name} gave configuration {newest.num} without group {gid}: {hint}"
                     )
-            if seen:  # this Query is not recorded, because `check_order` expects only the newest configurations
-                what = f"Query({seen[-1].num}) by {at[number].name}"
-                again = await self.answer(self.cluster.call(at[number].name, Query(seen[-1].num), timeout=None), what)
-                # If a group is missing, two Joins got the same number. Any mistake in the log can cause that.
-                has_same_joins = again.num == seen[-1].num and again.groups.keys() >= seen[-1].groups.keys()
-                with at[number].about_config(), about(rules="A2 A6" if has_same_joins else ""):
-                    expect_config(what, again, seen[-1], "a configuration never changes")
-            seen.append(newest)
 
         return Scenarios(self.cluster, self.names, join, check)
 
@@ -616,7 +665,7 @@ class Masters(Waiting):
         voters = [name for name in self.names if self.cluster.running(name) and name not in restarted]
         configs = await self.agreed_by([await self.clerk_at(self.names.index(name)) for name in voters])
         for name in sorted(restarted):
-            await self._check_restarted(name, configs)
+            await self.check_restarted(name, configs)
         return configs
 
     async def agreed_by(self, at: Sequence[Clerk], may_grow: bool = False) -> list[Config]:
@@ -628,10 +677,11 @@ class Masters(Waiting):
         configs = []
         for num in range(newest.num + 1):
             configs.append(await at[0].query(num))
-            at[0].expect_number(configs[-1], num, num=num)
+            with about(rules="A1 A2"):
+                at[0].expect_number(configs[-1], num, num=num)
         with about(servers=[at[0].name]):  # its last Query need not be the one with the wrong answer
             check_history(configs, self.asked)
-        with at[0].about_config():
+        with at[0].about_config(), about(rules="A1 A2"):
             expect_config(f"Query({newest.num}) by {at[0].name}", configs[-1], newest, "its Query(-1) gave that")
         unordered = "a dict or set" if self.cluster.language == "python" else "a map"
         hint = f"{at[0].name} got that"
@@ -659,15 +709,17 @@ class Masters(Waiting):
         await ck.expect_history(configs, hint)
         self.cluster.partition(self.names)
 
-    async def _check_restarted(self, name: str, configs: Sequence[Config]) -> None:
+    async def check_restarted(self, name: str, configs: Sequence[Config]) -> None:
         """Check that a restarted master returns these configurations, as long as it answers."""
         ck = await self._cornered_clerk(f"mck-after-restart-{len(self.cluster.names)}", self.names.index(name))
-        for num, config in [(-1, configs[-1]), *enumerate(configs)]:
+        for index in range(-1, len(configs)) if configs else ():
+            config = configs[index]
+            num = -1 if index == -1 else config.num
             query = self.cluster.spawn(self.cluster.call(ck.name, Query(num), timeout=None))
             if not await self.cluster.finishes(query, 2 * A_WHILE):
                 self.cluster.cancel(query)
                 return
-            with ck.about_config(), about(servers=[name]), _about_division(query.result(), configs, num):
+            with ck.about_config(), about(servers=[name]), _about_division(query.result(), configs, index):
                 what = f"Query({num}) by {ck.name}, which reaches only the restarted {name},"
                 expect_config(what, query.result(), config, "the clerks of the other masters got that")
 
@@ -768,36 +820,44 @@ def _place(configs: Sequence[Config], made: dict[str, int], placed: Sequence[Pla
 class Turns:
     """Series of requests, called turns, for clerks that work at the same time.
 
-    In each turn, a clerk lets a new group join, moves some shards to it, and usually lets it leave again.
+    In each turn, a clerk lets a new group join, and lets the newest group that it sees leave. That group's own clerk
+    may still be retrying its Join, so a second execution would show. No two changes are the same.
     """
 
     def __init__(self, masters: Masters) -> None:
         self.masters = masters
         self.gid = 0
+        self._leaving: set[int] = set()
 
     async def prepare(self, ck: Clerk) -> None:
-        """Let a group join that stays, if the last group must not leave in this course."""
-        if plain_changes(self.masters.cluster.parameters):
-            await ck.join(1000)
+        """Let a group join that stays, so that the last group never leaves."""
+        await ck.join(STAYING)
 
     async def take(self, ck: Clerk, within: float | None = None) -> None:
-        """Take one turn. It uses a new group, so that no two changes are the same."""
-        random = self.masters.cluster.random
+        """Take one turn."""
         self.gid += 1
-        gid = self.gid
-        await ck.ask(Join(gid, [f"kv-{gid}"]), within)
-        for shard in random.sample(range(shard_count(self.masters.cluster.parameters)), random.randrange(3)):
-            await ck.ask(Move(shard, gid), within)
-        if random.random() < 0.5:
-            await ck.ask(NEWEST, within)
-        if random.random() < 0.8:
-            await ck.ask(Leave(gid), within)
+        await ck.ask(Join(self.gid, [f"kv-{self.gid}"]), within)
+        config = await ck.ask(NEWEST, within)
+        assert config is not None
+        if gids := config.groups.keys() - self._leaving - {STAYING}:
+            self._leaving.add(max(gids))
+            await ck.ask(Leave(max(gids)), within)
 
     async def go_on(self, ck: Clerk, over: asyncio.Event) -> None:
         """Take turns until `over` is set, without a time limit for each request."""
         while not over.is_set():
             await self.take(ck)
             await self.masters.cluster.sleep(self.masters.cluster.random.uniform(0.0, 0.3))
+
+
+async def make_ties(ck: Clerk) -> None:
+    """Let two more groups than shards join, and most of them leave again. Most of these changes have a tie to break."""
+    gids = Random("the same in each run").sample(range(10, 10_000), shard_count(ck.cluster.parameters) + 2)
+    changes: list[Change] = [Join(gid, [f"kv-{gid}"]) for gid in gids]
+    changes += [Leave(gid) for gid in gids[:-2]]
+    for change in changes:
+        await ck.do(change)
+        await ck.masters.keep_up()
 
 
 async def expect_retries(cluster: Cluster, name: str, servers: Collection[str], seconds: float) -> None:

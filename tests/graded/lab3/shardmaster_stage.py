@@ -1,28 +1,37 @@
 """The shard masters as the stage of a sweep."""
 
-from collections.abc import Sequence
-from itertools import count
+from collections.abc import Iterator, Sequence
+from itertools import count, cycle
 from types import MappingProxyType
 from typing import Self
 
-from replica_stage import CLERK, SOON, Operation, Replicas
-from shardmaster_helpers import Change, Clerk, Masters, check_order, said
+from replica_stage import CLERK, MOMENT, SOON, Operation, Replicas
+from shardmaster_answers import check_answers
+from shardmaster_helpers import NEWEST, Change, Clerk, Masters, said
 
-from common.protocol import Join, Query
+from common.protocol import Join, Leave, Move, Query
 from labs.testing import A_WHILE, Cluster, fixture
 
 
+def joins_and_leaves() -> Iterator[Change]:
+    """Yield Joins of new groups. From the eighth on, the oldest group leaves after each, so that all have shards."""
+    for gid in count(1):
+        yield Join(gid, [f"kv-{gid}"])
+        if gid > 7:
+            yield Leave(gid - 7)
+
+
 class Configurations(Replicas):
-    """Three masters. A change is the Join of a new group, except for one that undoes the swept request."""
+    """Three masters. Their clerks make `joins_and_leaves`, or Moves. One change may undo the swept request."""
 
     episode_rules = MappingProxyType(
         {
-            "others_write_and_read": "A5 A6",
+            "others_write_and_read": "A5 A10",
             "the_clerk_reads_elsewhere": "A5 A9",
             "the_clerk_writes_elsewhere_and_returns": "A5 A9",
             "the_clerk_restarts": "A9",
             "the_slow_server_restarts": "A10 A11",
-            "many_requests_pile_up": "A5 A6 A9",
+            "many_requests_pile_up": "A5 A9",
             "a_rival_answers_and_is_cut_off": "A5 A10",
             "a_rival_answers_with_the_slow_servers_vote": "A5 A10",
             "a_rival_answers_and_its_voter_restarts": "A11",
@@ -34,9 +43,9 @@ class Configurations(Replicas):
     def __init__(self, masters: Masters) -> None:
         super().__init__(masters.cluster, masters.names)
         self.masters = masters
-        self.newest = Query(1000)
-        """The request with which clerks read. A number that is too high means the newest configuration, as -1 does."""
-        self._gids = count(1)
+        self.newest = NEWEST
+        """The request with which clerks read."""
+        self._changes = joins_and_leaves()
         self._undo: list[Change] = []
 
     @classmethod
@@ -50,10 +59,25 @@ class Configurations(Replicas):
     async def start_clerk(self, name: str, servers: Sequence[str]) -> None:
         await self.masters.clerk(name, *map(self.names.index, servers))
 
+    @fixture
+    async def move_from_now_on(self) -> None:
+        """Let sm-1 move shard 0 to group 1. Later changes move the other shards between groups 1 and 2."""
+        ck = Clerk(self.masters, self.at["sm-1"])
+        owners = (await ck.query()).shards
+        self._changes = cycle(Move(shard, 1 if owners[shard] == 2 else 2) for shard in reversed(range(len(owners))))
+        await ck.move(0, 1)
+        await self.cluster.sleep(MOMENT)  # the others hear of the decision
+
     def change(self, clerk: str) -> Operation:
-        gid = next(self._gids)
-        change = self._undo.pop() if self._undo and clerk != CLERK else Join(gid, [f"kv-{gid}"])
-        return Clerk(self.masters, clerk).ask(change)
+        ck = Clerk(self.masters, clerk)
+        if self._undo and clerk != CLERK:
+            return self._look_and_undo(ck, self._undo.pop())
+        return ck.ask(next(self._changes))
+
+    async def _look_and_undo(self, ck: Clerk, undo: Change) -> None:
+        """Without the Query, a second execution of the swept request would look like a late first one."""
+        await ck.ask(NEWEST)
+        await ck.ask(undo)
 
     def look(self, clerk: str) -> Operation:
         return Clerk(self.masters, clerk).ask(self.newest)
@@ -79,6 +103,4 @@ class Configurations(Replicas):
     async def check(self) -> None:
         """Check that each request was executed once, between its start and its answer."""
         await super().check()
-        asked = list(self.masters.asked)
-        clerks = [Clerk(self.masters, self.at[name]) for name in self.voters]
-        check_order(await self.masters.agreed_by(clerks, may_grow=True), asked)
+        check_answers(self.masters.asked)

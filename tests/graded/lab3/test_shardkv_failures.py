@@ -64,22 +64,28 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     """A server that was cut off while its shard moved returns no old values.
 
     kv-100-0 cannot reach any other server, but a clerk can reach kv-100-0. The rest of its group hands the shard over,
-    and the new group executes a Put. Catches: a server that answers Gets from its own data; a server that relies on its
-    own view of the configuration, instead of its group's log.
+    and the new group writes an old and a new key. Catches: a server that answers Gets from its own data, even if only
+    for keys that it does not have; a server that relies on its own view of the configuration, instead of its group's
+    log.
     """
     service = await Service.start(cluster, 2, A, B)
     old, new = await service.clerk("ck-old"), await service.clerk("ck-new")
     shard = await service.shard_at(A)
     key, alone = service.keys[shard], service.groups[A][0]
     await service.put(old, key, "1")
-    service.corner(old, alone, *service.masters)
-    await service.check(old, key, "1")
+    second = await service.clerk("ck-old-2")
+    for ck in second, old:
+        service.corner(ck, alone, *service.masters)
+        await service.check(ck, key, "1")
+    service.corner(second, alone)  # so it keeps the old configuration
     service.part([alone], [*service.masters, *service.servers(alone)])
     await service.move(shard, B)
     await service.settle(alone)
     if not calls_time_out(cluster.parameters):  # ck-new may know the old configuration, and would wait there forever
         cluster.cut(new.name, alone)
     await service.put(new, key, "2")
+    await service.put(new, f"{key} new", "1")
+    cluster.spawn(second.get(f"{key} new"))  # the check of the history judges any answer
     get = cluster.spawn(old.get(key))
     hint = f"it reaches only {alone} and the masters, and {alone} reaches no other server"
     await service.unanswered(get, f'Get("{key}") by ck-old', hint)
@@ -159,6 +165,7 @@ async def test_kept_until_received(cluster: Cluster) -> None:
     group 100 must not report the shard as gone. Catches: a group that takes a refusal for a confirmation; a server that
     confirms a shard before the shard is in its group's log, so that the data can be lost.
     """
+    cluster.lose_replies_at_cuts()
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     await service.put_all(ck)
@@ -212,7 +219,7 @@ async def move_without_one(cluster: Cluster, gid: int) -> None:
     await service.check_all(ck, values)
 
 
-@graded(part="B+", points=1, within=150.0, rules="A13 B8 B16")
+@graded(part="B+", points=0.5, within=150.0, rules="A13 B8 B16")
 async def test_giver_without_one(cluster: Cluster) -> None:
     """A group hands a shard over while one of its servers is paused or dies.
 
@@ -223,7 +230,7 @@ async def test_giver_without_one(cluster: Cluster) -> None:
     await move_without_one(cluster, A)
 
 
-@graded(part="B+", points=1, within=150.0, rules="A13 B6 B8 B16")
+@graded(part="B+", points=0.5, within=150.0, rules="A13 B6 B8 B16")
 async def test_receiver_without_one(cluster: Cluster) -> None:
     """A group takes a shard over while one of its servers is paused or dies.
 
@@ -634,6 +641,7 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     await service.settle()
     with about(servers=[giver, taker]):
         await service.check(ck, service.keys[shard], "new", "that was put between the first move and the last")
+    await service.read_at_each_replica(ck, service.keys[shard])
 
 
 @graded(part="B+", points=1, within=90.0, rules="B3 B4", symptom="wrong")
@@ -674,6 +682,7 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
     await service.finish_moves()
     value = await service.finish(get, f'Get("{key}") by ck-1')
     expect_value(ck, key, value, "new", f"ck-2 put that between the Move to group {B} and the Move back")
+    await service.read_at_each_replica(ck, key)
 
 
 @graded(part="B+", points=1, within=90.0, rules="A13 B1 B4 B16", symptom="wrong")
@@ -702,6 +711,7 @@ async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     await service.check(ck, key, "new", hint)
     await cluster.sleep(A_WHILE / 2)
     await service.check(ck, key, "new", hint)
+    await service.read_at_each_replica(ck, key)
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
@@ -785,7 +795,8 @@ async def test_shared_keys(cluster: Cluster) -> None:
     shard slightly too long, or before it has all the data.
     """
     service = await Service.start(cluster, 2, A, B)
-    await share_keys(service, 1, lambda: cluster.sleep(4.0))
+    clerks = await share_keys(service, 1, lambda: cluster.sleep(4.0))
+    await service.read_at_each_replica(clerks[0], *service.keys[:4])
 
 
 @graded(part="B+", points=0.5, within=150.0, rules="B1 B5", symptom="wrong")

@@ -1,6 +1,6 @@
 """Each group of the sharded service is a replicated key/value service, and needs nobody else for its own shards."""
 
-from shardkv_helpers import LARGE, A, B, C, Service
+from shardkv_helpers import LARGE, A, B, C, Service, ServiceWithoutTies
 
 from labs.testing import A_WHILE, Cluster, about, graded, random_text
 
@@ -33,7 +33,7 @@ async def test_any_server_may_die(cluster: Cluster) -> None:
     masters. Catches: data that only one server has, or that the masters keep; a group or clerk that cannot go on
     without a certain server.
     """
-    service = await Service.start(cluster, 3, A, B, C)
+    service = await ServiceWithoutTies.start(cluster, 3, A, B, C)
     ck = await service.clerk("ck-1")
     await service.put_all(ck)
     for name in service.masters:

@@ -5,7 +5,19 @@ from contextlib import suppress
 
 from lab3_parameters import plain_changes
 from paxosrsm_helpers import CATCH_UP_WITHIN
-from shardkv_helpers import MEGABYTE, SETTLE_WITHIN, A, B, C, Service, about_config, expect_value, owners, shards_of
+from shardkv_helpers import (
+    MEGABYTE,
+    SETTLE_WITHIN,
+    A,
+    B,
+    C,
+    Service,
+    ServiceWithoutTies,
+    about_config,
+    expect_value,
+    owners,
+    shards_of,
+)
 
 from common.protocol import Join, Move, Shards, shard_of
 from labs.testing import (
@@ -30,7 +42,7 @@ SUITE = "shardkv"
 # --- where the data is -----------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2", symptom="wrong")
+@graded(part="B+", points=0.5, within=60.0, rules="B2", symptom="wrong")
 async def test_nobody_serves_at_first(cluster: Cluster) -> None:
     """Operations wait until a group joins.
 
@@ -119,7 +131,7 @@ async def test_any_key(cluster: Cluster) -> None:
     """
     service = await Service.start(cluster, 2, A)
     clerks = {gid: await service.clerk(f"ck-at-{gid}") for gid in (A, B)}
-    values = {key: f"of {key}" for key in ("", "\0", "\n", " ", "~", "\x7f", "é", "ÿ", "Ω", "ключ", "日本", "🦜")}
+    values = {key: f"of {key}" for key in ("", "\0", "\n", " ", "~", "\x7f", "é", "è", "Ω", "ключ", "日本", "🦜")}
     for key, value in values.items():
         await service.put(clerks[A], key, value)
     await service.join(B)
@@ -154,6 +166,7 @@ async def test_group_comes_back(cluster: Cluster) -> None:
             await change(B)
             await service.settle()
             await service.check_all(ck, values)
+    await service.read_at_each_replica(ck, *service.keys)
 
 
 @graded(part="B+", points=1, within=90.0, rules="A16 B7")
@@ -190,7 +203,7 @@ async def test_group_starts_late(cluster: Cluster) -> None:
     group that stops serving, or hands over no other shards, because another group does not answer; a group that waits
     forever for a shard that now belongs to another group.
     """
-    service = await Service.start(cluster, 3, A, asleep=(B,))
+    service = await ServiceWithoutTies.start(cluster, 3, A, asleep=(B,))
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.put_all(ck)
     await service.join(B)
@@ -236,6 +249,7 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     shards of both groups, but not the moving shard. Catches: a group that stops serving when there is a new
     configuration; a group that serves a shard after it no longer belongs to the group, or before its data has arrived.
     """
+    cluster.lose_replies_at_cuts()
     service = await Service.start(cluster, 2, A, B)
     ck, other, stale = [await service.clerk(name) for name in ("ck-1", "ck-2", "ck-stale")]
     await service.put_all(ck)
@@ -272,7 +286,8 @@ async def test_served_as_they_arrive(cluster: Cluster) -> None:
     A third group gets shards from two other groups, but one of these two cannot reach the third group. Catches: a group
     that serves none of its new shards until it has all of them.
     """
-    service = await Service.start(cluster, 3, A, B)
+    cluster.lose_replies_at_cuts()
+    service = await ServiceWithoutTies.start(cluster, 3, A, B)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.put_all(ck)
     before = (await service.config()).shards
@@ -308,7 +323,8 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
     server of each other group that got the first data. Catches: a transfer that blocks another transfer; a part of a
     shard that is lost or counted twice; a group that deletes a shard before a majority of the new group has it.
     """
-    service = await Service.start(cluster, 3, A, B, C)
+    cluster.lose_replies_at_cuts()
+    service = await ServiceWithoutTies.start(cluster, 3, A, B, C)
     ck = await service.clerk("ck-1")
     mine = shards_of(await service.config(), A, 2)
     values = {f"{service.keys[shard]}-{number}": str(number) * 150_000 for shard in mine for number in range(6)}
@@ -428,9 +444,10 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
     for first in (0, 1):
         counts = [2 if client % 2 == first else 0 for client in range(4)]
         await service.check_tokens(clerks[0], keys[first], counts)
+    await service.read_at_each_replica(clerks[0], *keys[:2])
 
 
-@graded(part="B+", points=1, within=120.0, rules="B4 B8", symptom="hang")
+@graded(part="B+", points=0.5, within=120.0, rules="B4 B8", symptom="hang")
 async def test_groups_give_to_each_other(cluster: Cluster) -> None:
     """Two groups give shards to each other at the same time.
 
@@ -500,6 +517,8 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
         await service.finish(task, f"the last request of ck-{client}", service.limit(2 * ANSWER_WITHIN))
     await service.settle()
     await service.check_tokens(clerks[0], service.keys[shard], counts)
+    service.tap(Faults())
+    await service.read_at_each_replica(clerks[0], service.keys[shard])
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="B3 B8 B14")
@@ -509,7 +528,7 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
     Three groups leave and join at random, while four clerks append to keys in four different shards. Catches: a group
     that stops handing over its shards after it has left; a group that asks the wrong group for a shard.
     """
-    service = await Service.start(cluster, 3, A, B, C)
+    service = await ServiceWithoutTies.start(cluster, 3, A, B, C)
     clerks = [await service.clerk(f"ck-{client}") for client in range(4)]
     over = asyncio.Event()
     counts = [0] * 4
@@ -567,6 +586,7 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     await service.check(
         await service.clerk("ck-2"), service.keys[shard], "D", "ck-1 did one Append, whose replies were lost at first"
     )
+    await service.read_at_each_replica(ck, service.keys[shard])
 
 
 @graded(part="B+", points=1, within=90.0, rules="B1 B5")
@@ -579,7 +599,7 @@ async def test_retry_after_several_moves(cluster: Cluster) -> None:
     lost in the second move, when the shard returns, or in a move with several parts; a duplicate table with only one
     entry for all clients of a shard; a restarted clerk that keeps its old name, but numbers its requests from 1 again.
     """
-    service = await Service.start(cluster, 3, A, B, C)
+    service = await ServiceWithoutTies.start(cluster, 3, A, B, C)
     other, *clerks = [await service.clerk(name) for name in ("ck-1", "ck-put", "ck-append", "ck-last")]
     shard = await service.shard_at(A)
     keys = [service.keys[shard], f"{service.keys[shard]}-too", f"{service.keys[shard]}-last"]
@@ -605,6 +625,7 @@ async def test_retry_after_several_moves(cluster: Cluster) -> None:
     await cluster.restart("ck-append")
     await service.append(clerks[1], keys[1], "!")
     await service.check(other, keys[1], "D+!", "ck-append appended the ! after its restart")
+    await service.read_at_each_replica(other, *keys)
 
 
 @graded(part="B+", points=1, within=60.0, rules="B5", symptom="wrong")
@@ -629,6 +650,7 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     await service.finish(append, f'Append("{service.keys[here]}", "D") by ck-1')
     await service.check(ck, service.keys[here], "D", "ck-1 did one Append, whose replies were lost at first")
     await service.check(ck, service.keys[there], "first")
+    await service.read_at_each_replica(ck, service.keys[here], service.keys[there])
 
 
 @graded(part="B+", points=1, within=60.0, rules="B2", symptom="wrong")
@@ -639,6 +661,7 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     shard arrives at group 101, and then it moves back. Catches: a request that is recorded as executed although it was
     refused.
     """
+    cluster.lose_replies_at_cuts()
     service = await Service.start(cluster, 2, A, B)
     clerks = [await service.clerk(f"ck-{client}") for client in range(3)]
     shard = await service.shard_at(A)
@@ -664,6 +687,7 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     await service.move(shard, A)
     await cluster.gather(*(ck.append(key, token(client, 2)) for client, ck in enumerate(clerks)))
     await service.check_tokens(clerks[0], key, [3] * 3)
+    await service.read_at_each_replica(clerks[0], key)
 
 
 @graded(part="B+", points=1, within=90.0, rules="A13 B5", symptom="wrong")
@@ -700,3 +724,4 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
     cluster.release(ck.name, first)
     await cluster.sleep(A_WHILE)
     await service.check_tokens(other, key, [3, 2])
+    await service.read_at_each_replica(other, key)

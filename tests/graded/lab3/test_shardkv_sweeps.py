@@ -14,7 +14,7 @@ from labs.testing import Cluster, graded
 SUITE = "shardkv"
 
 
-@graded(part="B+", points=1, within=90.0, rules="B2 B5", episodes=22, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B2 B5", episodes=25, long=True)
 async def test_sweep_of_an_append(cluster: Cluster) -> None:
     """Each step of an Append may be stopped while shards move.
 
@@ -26,7 +26,7 @@ async def test_sweep_of_an_append(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B2", episodes=10, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B1 B2", episodes=13, long=True)
 async def test_sweep_of_a_get(cluster: Cluster) -> None:
     """Each step of a Get may be stopped while shards move.
 
@@ -37,7 +37,7 @@ async def test_sweep_of_a_get(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B6 B7", episodes=28, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B3 B6 B7", episodes=30, long=True)
 async def test_sweep_of_giving_a_shard(cluster: Cluster) -> None:
     """Each step of a shard's old group may be stopped while the shard moves on.
 
@@ -53,7 +53,7 @@ async def test_sweep_of_giving_a_shard(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B4 B8 B11", episodes=28, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B4 B8 B11", episodes=30, long=True)
 async def test_sweep_of_receiving_a_shard(cluster: Cluster) -> None:
     """Each step of a shard's new group may be stopped while the shard moves on.
 

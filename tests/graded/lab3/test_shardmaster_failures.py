@@ -3,8 +3,9 @@
 import asyncio
 
 from catching_up import catches_up
-from lab3_parameters import shard_count
+from lab3_parameters import calls_time_out
 from paxos_helpers import small_slack
+from shardmaster_answers import check_answers, check_masters
 from shardmaster_helpers import (
     BUSY_LOOP,
     MEGABYTE,
@@ -13,11 +14,11 @@ from shardmaster_helpers import (
     Clerk,
     Masters,
     Turns,
-    check_shared_out,
-    expect_config,
+    expect_groups,
     expect_retries,
     expect_shards,
     five_clerks,
+    make_ties,
     said,
 )
 
@@ -48,16 +49,16 @@ async def two_groups(masters: Masters, ck: Clerk) -> None:
     """Let groups 1 and 2 join, and give shard 0 to group 1."""
     await ck.join(1)
     await ck.join(2)
-    await ck.check(1, 2)
+    await ck.check_groups(1, 2)
     await ck.move(0, 1)
 
 
-@graded(part="A+", points=1, within=60.0, rules="A9", symptom="wrong")
+@graded(part="A+", points=0.5, within=60.0, rules="A9", symptom="wrong")
 async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     """A Move that is retried late does not undo a newer one.
 
     sm-0 moves shard 0 to group 2, but its reply is lost. Another clerk moves the shard back. Seconds later the first
-    clerk retries at sm-1. In the end, all masters must have the same history. Catches: masters that do not recognise
+    clerk retries at sm-1. In the end, each master gets a Query. Catches: masters that do not recognise
     duplicates; a master that recognises a duplicate only if it received the first copy itself.
     """
     masters = await Masters.start(cluster)
@@ -73,15 +74,12 @@ async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     await masters.until_executed(executed, "Move(0, 2) by mck-1")
     masters.corner(ck)
     await other.move(0, 1)
-    await other.join(3)
-    await other.move(0, 1)
     await cluster.sleep(A_WHILE)
-    before = await other.query()
     masters.corner(ck, 1)
     await masters.finish(move, "Move(0, 2) by mck-1, which could reach sm-1,")
     with about(shard=0, servers=[ck.name]):
-        await other.expect(-1, before, "the Move(0, 2) that mck-1 retried had taken effect long before")
-    await masters.agreed()
+        await other.check_shard(0, 1, "the Move(0, 2) that mck-1 retried had taken effect long before")
+    await check_masters(masters)
 
 
 @graded(part="A+", points=1, within=60.0, rules="A9", symptom="wrong")
@@ -89,12 +87,12 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
     """A late retry of a Join or Leave does not undo a newer change.
 
     A Join and a Leave are executed, but the replies are lost, and another clerk undoes both changes. Then the first
-    clerk retries the Join at sm-1 and the Leave at sm-2. In the end, all masters must have the same history. Catches:
+    clerk retries the Join at sm-1 and the Leave at sm-2. In the end, each master gets a Query. Catches:
     masters that do not recognise duplicates because a repeated Join seems harmless.
     """
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1"), await masters.clerk("mck-2", 1, 2)
-    await other.join(1)
+    await other.join(1, "b")
     await other.join(3)  # this group stays
     requests: tuple[tuple[Change, Change], ...] = ((Join(2, ["a"]), Leave(2)), (Leave(1), Join(1, ["b"])))
     for asked, (request, opposite) in enumerate(requests, 1):
@@ -113,9 +111,10 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
         before = await other.query()
         masters.corner(ck, asked)
         await masters.finish(retried, f"{what}, which could reach sm-{asked},")
+        hint = f"the {said(request)} that mck-1 retried had taken effect before"
         with about(servers=[ck.name]):
-            await other.expect(-1, before, f"the {said(request)} that mck-1 retried had taken effect before")
-    await masters.agreed()
+            other.expect_number(await other.query(), before.num, hint)
+    await check_masters(masters)
 
 
 @graded(part="A+", points=1, within=90.0, rules="A9", symptom="wrong")
@@ -124,7 +123,7 @@ async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
 
     A clerk sends a Move to sm-0, which is cut off and cannot answer. Then it sends the Move to sm-1 and gets an answer.
     Another clerk moves the shard back. When sm-0 is connected again, it still has to propose the first Move. The test
-    repeats this four times. In the end, all masters must have the same history. Catches: masters that look for
+    repeats this four times. In the end, each master gets a Query. Catches: masters that look for
     duplicates when a request arrives, but not when it is executed.
     """
     masters = await Masters.start(cluster)
@@ -142,17 +141,16 @@ async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
         masters.corner(ck, 1)
         await masters.finish(move, "Move(0, 2) by mck-1, which could reach sm-1,")
         await other.move(0, 1)
-        before = await other.query()
         masters.part("012")
         await at_0.query()
         await cluster.sleep(A_WHILE / 2)
         for clerk in (at_0, other):
             with about(shard=0, servers=[ck.name]):
-                await clerk.expect(-1, before, "all changes had been answered before an earlier Query gave that")
-    await masters.agreed()
+                await clerk.check_shard(0, 1, "mck-2 moved it back after the Move of mck-1 was answered")
+    await check_masters(masters)
 
 
-@graded(part="A+", points=1, within=60.0, rules="A9", symptom="wrong")
+@graded(part="A+", points=0.5, within=60.0, rules="A9", symptom="wrong")
 async def test_doubled_moves(cluster: Cluster) -> None:
     """A duplicate of a Move made by the network does not undo a newer one.
 
@@ -183,8 +181,9 @@ async def test_clerk_restarts(cluster: Cluster) -> None:
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck")
-    for change in (Join(1, ["a"]), Join(2, ["b"]), Leave(1), Join(1, ["c"])):
-        await ck.change(change)
+    for gid in range(1, 5):
+        await ck.join(gid)
+        await ck.check_groups(*range(1, gid + 1))
         await cluster.kill("mck")
         await cluster.restart("mck")
 
@@ -215,7 +214,7 @@ async def test_long_outage(cluster: Cluster) -> None:
         await cluster.sleep(60.0)
     cluster.untap("sm-0")
     await masters.finish(join, "Join(2) by mck, which could reach sm-0 again,")
-    await ck.check(1, 2)
+    await ck.check_groups(1, 2)
 
 
 # --- masters that are cut off, paused, dead, or without memory -------------------------------------------------------
@@ -226,14 +225,14 @@ async def test_minority_waits(cluster: Cluster) -> None:
     """A master that is cut off answers nothing until it is connected again.
 
     sm-0 is cut off and gets a Join and a Query. The Join is for a group that has just left, but sm-0 does not know this
-    yet. In the end, all masters must have the same history. Catches: a master that answers without a majority, even a
+    yet. In the end, each master gets a Query. Catches: a master that answers without a majority, even a
     request that seems to change nothing; a change that is lost; a master that does not catch up.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
     changer = await masters.clerk("mck-0", 0)
     await at[0].join(1)
-    await at[0].join(2)
+    await at[0].join(2, "x")
     masters.part("0", "12")
     await at[1].leave(2)
     join, query = cluster.spawn(changer.ask(Join(2, ["x"]))), cluster.spawn(at[0].ask(NEWEST))
@@ -242,22 +241,48 @@ async def test_minority_waits(cluster: Cluster) -> None:
     await masters.unanswered(join, "Join(2) by mck-0", hint)
     await masters.unanswered(query, f"Query(-1) by {at[0].name}", hint)
     await at[2].join(4)
-    await at[1].check(1, 3, 4)
+    await at[1].check_groups(1, 3, 4)
     masters.part("012")
     await masters.finish(join, "Join(2) by mck-0, after the partition had ended,")
     await masters.finish(query, f"Query(-1) by {at[0].name}, after the partition had ended,")
     for ck in at:
-        await ck.check(1, 2, 3, 4)
-    await masters.check_all()
+        await ck.check_groups(1, 2, 3, 4)
+    await check_masters(masters)
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A1 A4 A5", symptom="wrong")
+async def test_changes_at_a_master_that_is_behind(cluster: Cluster) -> None:
+    """A Move or Leave at a master that is behind changes the newest configuration.
+
+    Three times, sm-2 is cut off, misses some changes, and gets a request that depends on them: a Move to a group that
+    it does not know, a Move that seems unnecessary to it, and a Leave of a group that it does not know. Then it is
+    connected again. Catches: a master that checks a change, or computes its result, before the change is in the log.
+    """
+    masters = await Masters.start(cluster)
+    ck, _, behind = await masters.clerk_each()
+    await behind.join(1)
+    turns: list[tuple[list[Change], Change]] = [
+        ([Join(2, ["b"]), Move(0, 2), Move(1, 1)], Move(1, 2)),
+        ([Move(0, 1), Move(1, 1)], Move(1, 2)),
+        ([Join(3, ["c"])], Leave(3)),
+    ]
+    for missed, change in turns:
+        await cluster.cut_off("sm-2", masters.names)
+        for each in missed:
+            await ck.do(each)
+        request = cluster.spawn(behind.do(change))
+        await cluster.finishes(request, A_WHILE / 5)
+        masters.part("012")
+        await request
+        await check_masters(masters)
 
 
 @graded(part="A+", points=1, within=60.0, rules="A5")
 async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
     """A master that was cut off returns the newest configuration, as soon as it answers again.
 
-    Each master in turn misses nine changes and gets a Query right after it is connected again. In the end, all masters
-    must have the same history. Catches: a Query that is answered while the master is still catching up; a master that
-    does not catch up.
+    Each master in turn misses nine changes and gets a Query right after it is connected again. Catches: a Query that is
+    answered while the master is still catching up; a master that does not catch up.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
@@ -271,8 +296,8 @@ async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
         for gid in gids[:-1]:
             await at[cluster.random.choice(others)].leave(gid)
         masters.part("012")
-        await at[behind].check(*range(5, 10 * turn + 6, 10))
-    await masters.check_all()
+        await at[behind].check_groups(*range(5, 10 * turn + 6, 10))
+    await check_masters(masters)
 
 
 @graded(part="A+", points=1, within=60.0, rules="A5 A13", symptom="wrong")
@@ -281,13 +306,13 @@ async def test_master_that_slept(cluster: Cluster) -> None:
 
     At first, sm-0 answers all requests. Then it is paused (SIGSTOP) for three seconds, and the other masters let group
     2 join. When sm-0 resumes, a Query is waiting for it, and the messages from the other masters are still delayed. In
-    the end, all masters must have the same history. Catches: a master that answers from its own data because it does
+    the end, each master gets a Query. Catches: a master that answers from its own data because it does
     not notice the pause.
     """
     masters = await Masters.start(cluster)
     old, new = await masters.clerk("mck-old", 0), await masters.clerk("mck-new", 1, 2)
     await old.join(1)
-    await old.check(1)
+    await old.check_groups(1)
     cluster.pause("sm-0")
     for name in ("sm-1", "sm-2"):
         cluster.hold(name, "sm-0")
@@ -302,8 +327,8 @@ async def test_master_that_slept(cluster: Cluster) -> None:
     config = await masters.finish(query, "Query(-1) by mck-old, whose master had resumed,")
     assert config is not None
     with old.about_config():
-        check_shared_out(config, [1, 2])
-    await masters.check_all()
+        expect_groups(config, [1, 2])
+    await check_masters(masters)
 
 
 @graded(part="A+", points=0.5, within=120.0, rules="A8 A14", symptom="hang")
@@ -320,9 +345,7 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
     await ck.join(2)
     masters.part("01", "2")
     before = await masters.lowest("sm-0")
-    shards = shard_count(cluster.parameters)
-    for turn in range(30):
-        await ck.move(turn % shards, 2 - turn // shards % 2)
+    for turn in range(45):
         await ck.join(100 + turn)
         await ck.leave(100 + turn)
     masters.part("012")
@@ -350,7 +373,7 @@ async def test_masters_die(cluster: Cluster) -> None:
     """Two of five masters die, and clerks find the others.
 
     The first request after the first death comes from a clerk that knows only sm-1. A third master hangs (SIGSTOP) for
-    a while. In the end, all living masters must have the same history. Catches: a clerk or master that waits for a dead
+    a while. In the end, each living master gets a Query. Catches: a clerk or master that waits for a dead
     master; changes that are lost when a master dies.
     """
     masters = await Masters.start(cluster, 5)
@@ -358,21 +381,21 @@ async def test_masters_die(cluster: Cluster) -> None:
     await ck.join(1)
     at = await masters.clerk_each()
     for each in at:
-        await each.check(1)
+        await each.check_groups(1)
     await cluster.sleep(A_WHILE / 2)  # an open instance would make the others take over without a request
     await cluster.kill("sm-0")
-    await at[1].check(1)
+    await at[1].check_groups(1)
     await ck.join(2)
     cluster.pause("sm-1")
     new = await masters.clerk("mck-2", 0, 1, 2, 3, 4)
     for gid, clerk in ((3, new), (4, ck)):
         await clerk.join(gid)
-        await clerk.check(*range(1, gid + 1))
+        await clerk.check_groups(*range(1, gid + 1))
     cluster.resume("sm-1")
     await cluster.kill("sm-2")
     await ck.leave(1)
-    await new.check(2, 3, 4)
-    await masters.check_all()
+    await new.check_groups(2, 3, 4)
+    await check_masters(masters)
 
 
 @graded(part="A+", points=1, within=60.0, rules="A10", symptom="wrong")
@@ -396,15 +419,14 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(join, query)
 
 
-@graded(part="A+", points=1, within=90.0, rules="A6 A11", symptom="wrong")
+@graded(part="A+", points=1, within=90.0, rules="A11", symptom="wrong")
 async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     """A master that lost its memory does not count towards a majority, and gives no wrong answer.
 
     sm-0 and sm-2 let group 1 join while sm-1 is cut off. Then sm-2 restarts without memory, and sm-0 is cut off.
-    Neither sm-1 nor sm-2 knows about group 1. When the start of the log is forgotten, sm-2 restarts again, and then two
-    more groups join. sm-2 need not answer Queries, but if it does, it must return the same configurations as the others
-    do without it. Catches: a master that votes after a restart, although it may have voted in the same instance before;
-    a master that answers with configuration 0; a master that gets back only a part of the state.
+    Neither sm-1 nor sm-2 knows about group 1. In the end, a new clerk asks sm-2 first. sm-2 need not answer, but any
+    answer must be right. Catches: a master that votes after a restart, although it may have voted in the same instance
+    before; a master that answers with configuration 0; a clerk that stays with a master that refuses.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
@@ -420,11 +442,29 @@ async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     config = await masters.finish(query, f"Query(-1) by {at[1].name}, after the partition had ended,")
     assert config is not None
     with at[1].about_config():
-        check_shared_out(config, [1, 2])
+        expect_groups(config, [1, 2])
+    if calls_time_out(cluster.parameters):
+        await (await masters.clerk("mck", 2, 0, 1)).join(3)
+    await check_masters(masters, restarted=["sm-2"])
+
+
+@graded(part="A+", points=0.5, within=120.0, rules="A2 A6 A11", symptom="wrong")
+async def test_configurations_of_a_restarted_master(cluster: Cluster) -> None:
+    """A restarted master has the same old configurations as the others, and divides the shards as they do.
+
+    sm-2 restarts when the start of the log is forgotten. Then many groups join and leave. sm-2 need not answer Queries,
+    but if it does, it must return the same configurations as the others do without it. Catches: a master that gets back
+    only a part of the state; ties that are broken by an order which differs between masters.
+    """
+    masters = await Masters.start(cluster)
+    at = await masters.clerk_each()
+    for gid in (3, 1, 2):
+        await at[gid % 3].join(gid)
     await masters.restart_after_forgetting(2)
-    for gid in (3, 4):
-        await at[0].join(gid)
-    await masters.check_without(2, await masters.check_all(restarted=["sm-2"]))
+    await make_ties(at[0])
+    configs = await at[0].history()
+    await masters.check_restarted("sm-2", configs)
+    await masters.check_without(2, configs)
 
 
 @graded(part="A+", points=0.5, within=120.0, rules="A7 A8 A9", symptom="wrong")
@@ -466,13 +506,13 @@ async def test_memory(cluster: Cluster) -> None:
         "the last 600 requests by 4 clerks",
         "these requests made no new configuration",
     )
-    await clerks[0].check(1)
+    await clerks[0].check_groups(1)
 
 
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=0.5, within=180.0, rules="A6 A9 A10")
+@graded(part="A+", points=0.5, within=180.0, rules="A9 A10")
 async def test_masters_in_a_storm(cluster: Cluster) -> None:
     """Whatever happens to five masters, those that survive have one common history.
 
@@ -492,16 +532,16 @@ async def test_masters_in_a_storm(cluster: Cluster) -> None:
         if not await cluster.finishes(task, 3 * ANSWER_WITHIN * cluster.patience):
             with next(each for each in reversed(masters.asked) if each.by == ck.name).about():
                 raise NotInTime(f"the last request of {ck.name} was not answered long after all failures had ended")
-    await masters.check_all()
+    await check_masters(masters)
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A6 A9 A10 A11 A13")
+@graded(part="A+", points=0.5, within=90.0, rules="A9 A10 A11 A13")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment makes two masters disagree about a configuration.
 
     Masters die, restart and are paused, and links fail. Several of these failures happen at the same time. No two
-    Queries for the same number may return different configurations. Then all failures end. If a majority never died,
-    every request must be answered. All masters must then have the same history, and each change must occur in it once.
+    Queries for the same number may return different groups. Then all failures end. If a majority never died,
+    every request must be answered. Each change must have taken effect once.
     A restarted master need not answer. Catches: mistakes that need two failures at the same time; a master that gets
     its state from another master and then differs from it.
     """
@@ -522,14 +562,9 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
             await masters.finish(
                 task, f"the last request of {ck.name}, after all failures had ended,", within=2 * ANSWER_WITHIN
             )
-        await masters.check_all(restarted=attack.killed)
+        await check_masters(masters, restarted=attack.killed)
         return
     query = cluster.spawn(reader.ask(NEWEST))
     await cluster.finishes(query, A_WHILE)
     cluster.cancel(query, *busy)
-    told: dict[int, Config] = {}
-    for asked in masters.asked:
-        if asked.config is not None:
-            with asked.about():
-                first = told.setdefault(asked.config.num, asked.config)
-                expect_config(str(asked), asked.config, first, "another Query gave that")
+    check_answers(masters.asked)

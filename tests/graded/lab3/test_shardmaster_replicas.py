@@ -1,5 +1,6 @@
 """The shard master is replicated: a majority knows each answered change, and no single master is needed."""
 
+from shardmaster_answers import check_answers, check_masters
 from shardmaster_helpers import Masters, expect_groups
 
 from common.protocol import Leave
@@ -37,6 +38,7 @@ async def test_master_is_cut_off_after_answering(cluster: Cluster) -> None:
     masters = await Masters.start(cluster)
     scenarios = await masters.scenarios()
     await scenarios.leader_is_cut_off()
+    check_answers(masters.asked)
 
 
 @graded(part="A+", points=1, within=90.0, rules="A5 A10", symptom="wrong")
@@ -50,6 +52,7 @@ async def test_master_returns_with_an_older_request(cluster: Cluster) -> None:
     masters = await Masters.start(cluster)
     scenarios = await masters.scenarios()
     await scenarios.minority_missed_a_change()
+    check_answers(masters.asked)
 
 
 @graded(part="A+", points=1, within=90.0, rules="A5 A10", symptom="wrong")
@@ -62,13 +65,14 @@ async def test_masters_hear_nothing(cluster: Cluster) -> None:
     masters = await Masters.start(cluster)
     scenarios = await masters.scenarios()
     await scenarios.silence()
+    check_answers(masters.asked)
 
 
 @graded(part="A+", points=0.5, within=90.0, rules="A8", symptom="wrong")
 async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
     """Min does not advance while a master is dead.
 
-    sm-2 dies, and ten groups join. Min() at sm-0 must not follow ten more Joins. Catches: a Min() that ignores the
+    sm-2 dies, and a clerk makes ten changes. Min() at sm-0 must not follow ten more. Catches: a Min() that ignores the
     Done() values of other masters.
     """
     masters = await Masters.start(cluster)
@@ -76,27 +80,28 @@ async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
     await ck.join(1)
     await cluster.kill("sm-2")
     found = []
-    for gids in (range(2, 12), range(12, 22)):
+    for gids in (range(2, 7), range(7, 12)):
         for gid in gids:
             await ck.join(gid)
+            await ck.leave(gid - 1)
         await cluster.sleep(A_WHILE)
         found.append(await masters.lowest("sm-0"))
     config = await ck.query()
     with ck.about_config():
-        expect_groups(config, range(1, 22))
+        expect_groups(config, [11])
     if found[1] - found[0] >= 5:  # it may still pass the few instances that sm-2 had applied, because it may rise late
         with about(asked="sm-0", request="Min", servers=["sm-2"]):
             raise AssertionError(
-                f"Min() at sm-0 rose from {found[0]} to {found[1]} during ten more Joins, although sm-2 is dead"
+                f"Min() at sm-0 rose from {found[0]} to {found[1]} during ten more changes, although sm-2 is dead"
             )
 
 
-@graded(part="A+", points=1, within=90.0, rules="A9 A11", symptom="wrong")
+@graded(part="A+", points=0.5, within=90.0, rules="A9 A11", symptom="wrong")
 async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
     """A master that lost its memory does not execute a retry again.
 
     A Leave is executed, but its reply is lost, and the group joins again. Then sm-2 restarts, and the clerk retries the
-    Leave there first. sm-2 need not answer, but all masters that do must have the same history. Catches: a restarted
+    Leave there first. sm-2 need not answer, but all masters that do must still have the group. Catches: a restarted
     master that fetches the configurations from the others, but not the duplicate table.
     """
     masters = await Masters.start(cluster)
@@ -112,10 +117,10 @@ async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
 
     await masters.until_executed(executed, "Leave(1) by mck-1")
     masters.corner(ck)
-    await other.join(1, "b")
+    await other.join(1, "a")
     await masters.restart_after_forgetting(2)
     masters.corner(ck, 2)
     await cluster.finishes(leave, 2 * A_WHILE)
     masters.corner(ck, 1)
     await masters.finish(leave, "Leave(1) by mck-1, which could reach sm-1,")
-    await masters.check_without(2, await masters.check_all(restarted=["sm-2"]))
+    await check_masters(masters, restarted=["sm-2"])

@@ -2,10 +2,10 @@
 
 A sweep first watches one request without faults. Then it plays episodes, each with new masters: it holds, loses or
 repeats one message, or stalls a master from that message on. Other things happen meanwhile, and then the messages go
-on. At the end, all masters must have the same configurations, and these must explain every answer.
+on. At the end, each master gets a Query. All answers must be linearizable.
 """
 
-from shardmaster_helpers import NEWEST, Clerk
+from shardmaster_helpers import NEWEST
 from shardmaster_stage import Configurations
 
 from common.protocol import Join, Leave, Move
@@ -21,9 +21,9 @@ async def test_sweep_of_a_move(cluster: Cluster) -> None:
     ck-1 moves a shard, and another clerk may move it back. Catches: a Move that is executed again, or that is answered
     although another operation has taken its place in the log.
     """
-    stage = await Configurations.start(cluster, last=1)
-    owner = (await Clerk(stage.masters, stage.at["sm-1"]).query()).shards[0]
-    await stage.sweep(stage.ask(Move(0, 1 if owner == 2 else 2), Move(0, owner)), *stage.meanwhiles)
+    stage = await Configurations.start(cluster)
+    await stage.move_from_now_on()
+    await stage.sweep(stage.ask(Move(0, 2), Move(0, 1)), *stage.meanwhiles)
     await stage.check()
 
 
@@ -47,7 +47,6 @@ async def test_sweep_of_a_query(cluster: Cluster) -> None:
     from a state that is older than the Query; a master that votes although it has lost its memory.
     """
     stage = await Configurations.start(cluster)
-    stage.newest = NEWEST
     await stage.sweep(stage.ask(NEWEST), *stage.meanwhiles, *stage.restarts)
     await stage.check()
 

@@ -58,6 +58,29 @@ EVERY_COURSE = [
         suites=PART_B,
     ),
     Freedom(
+        "a master keeps a group's question waiting until it has the next configuration",
+        "Rule B3 does not say how soon a master answers. Such a reply can cross a link that was cut meanwhile.",
+        (
+            Edit(MASTER_CLERK, "NEWS_TIMEOUT: Final = 0.3", "NEWS_TIMEOUT: Final = 1.2"),
+            Edit(MASTER, "GetConfig: self.get_config,", "GetConfig: self.wait_for_config,"),
+            Edit(
+                MASTER,
+                "def lowest(self, request: Min) -> Number:",
+                """
+                async def wait_for_config(self, request):
+                    end = self.host.now() + 1.0
+                    while request.num >= len(self.configurations.configs) and self.host.now() < end:
+                        await self.host.sleep(0.05)
+                    return self.get_config(request)
+
+                def lowest(self, request: Min) -> Number:
+                """,
+            ),
+        ),
+        when=PULL,
+        suites=PART_B,
+    ),
+    Freedom(
         "a clerk and a server query the masters before they serve",
         "No rule says when they first ask. Many public solutions ask in their constructors.",
         (

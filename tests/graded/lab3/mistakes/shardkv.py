@@ -733,4 +733,68 @@ CLERKS = [
     ),
 ]
 
-MISTAKES = [*SERVING, *CONFIGURATIONS, *HANDOVERS, *CLERKS]
+CORNERS = [
+    Mistake(
+        "",
+        "a Get of an unknown key is answered by the server alone",
+        "A server that has missed a move denies a key that the new group has written.",
+        (
+            Edit(
+                SERVER,
+                'if self._leads() and self.group.holding(request.op.key).state != "serving":',
+                """
+                holding = self.group.holding(request.op.key)
+                if request.op.kind == "get" and holding.state == "serving" and request.op.key not in holding.values:
+                    return self.group.execute(request.op)
+                if self._leads() and holding.state != "serving":
+                """,
+            ),
+        ),
+        ("test_cut_off_server_of_the_old_group",),
+    ),
+    Mistake(
+        "",
+        "a clerk's entry stays only with the shard that it wrote last",
+        "A late copy of its earlier write is executed again when that shard has returned to its old group.",
+        (
+            Edit(
+                CORE,
+                "holding.newest[op.client] = op.seq",
+                """
+                for other in self.holdings:
+                    if other.state == "serving":
+                        other.newest.pop(op.client, None)
+                holding.newest[op.client] = op.seq
+                """,
+            ),
+        ),
+        ("test_clerk_goes_on_before_its_copy_arrives",),
+    ),
+    Mistake(
+        "",
+        "a Get reads its value after the log has moved on",
+        "A server that applies the Get and the deletion of its shard at once returns an empty value.",
+        (
+            Edit(
+                SERVER,
+                """
+                if self._leads() and self.group.holding(request.op.key).state != "serving":
+                    return WrongGroup()
+                return self.ops.execute(request)
+                """,
+                """
+                async def get():
+                    reply = await self.rsm.submit(request.op)
+                    if isinstance(reply, WrongGroup):
+                        return reply
+                    return type(reply)(self.group.holding(request.op.key).values.get(request.op.key, ""))
+
+                return get() if request.op.kind == "get" else self.ops.execute(request)
+                """,
+            ),
+        ),
+        ("shardkv::test_sweep_of_a_get",),
+    ),
+]
+
+MISTAKES = [*SERVING, *CONFIGURATIONS, *HANDOVERS, *CLERKS, *CORNERS]

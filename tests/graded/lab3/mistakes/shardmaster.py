@@ -18,7 +18,7 @@ SHARING = [
                 "groups = sorted(gids, key=lambda gid: (-had[gid], id(gids[gid])))",
             ),
         ),
-        ("test_fewest_moves", "test_more_groups_than_shards", "test_many_clerks"),
+        ("test_masters_break_ties_alike", "test_configurations_of_a_restarted_master"),
     ),
     Mistake(
         "SM2",
@@ -93,7 +93,7 @@ SHARING = [
                 "room = {gid: share + (more if place == 0 else 0) for place, gid in enumerate(groups)}",
             ),
         ),
-        ("test_concurrent_and_failure", "test_query_beyond_the_newest"),
+        ("test_concurrent_and_failure", "test_fewest_moves"),
     ),
     Mistake(
         "SM13",
@@ -482,7 +482,7 @@ REPLICAS = [
                 """,
             ),
         ),
-        ("test_masters_die", "test_fewest_moves"),
+        ("test_masters_die", "test_two_masters_propose_one_move"),
     ),
     Mistake(
         "",
@@ -508,7 +508,7 @@ REPLICAS = [
                 "return encode((self.configs[-1:], self.newest))",
             ),
         ),
-        ("test_master_that_lost_its_memory",),
+        ("test_configurations_of_a_restarted_master",),
     ),
     Mistake(
         "",
@@ -659,8 +659,69 @@ REPLICAS = [
                 """,
             ),
         ),
-        ("test_master_that_lost_its_memory",),
+        ("test_configurations_of_a_restarted_master",),
     ),
 ]
 
-MISTAKES = [*SHARING, *CONFIGURATIONS, *QUERIES, *ONCE, *REPLICAS]
+CORNERS = [
+    Mistake(
+        "",
+        "a Move is checked before it is in the log",
+        "A master that is behind answers a Move to a new group, but does not execute it.",
+        (
+            Edit(
+                SERVER,
+                "return self.ops.execute(request)",
+                """
+                if request.op.kind == "move" and request.op.gid not in self.configurations.configs[-1].groups:
+                    return Done()
+                return self.ops.execute(request)
+                """,
+            ),
+        ),
+        ("test_changes_at_a_master_that_is_behind",),
+    ),
+    Mistake(
+        "",
+        "a Move is computed before it is in the log",
+        "It undoes the Moves that its master has missed.",
+        (
+            Edit(
+                SERVER,
+                "return self.ops.execute(request)",
+                """
+                from msgspec.structs import replace
+
+                if request.op.kind == "move" and not request.op.servers:
+                    owners = [str(gid) for gid in self.configurations.configs[-1].shards]
+                    request = replace(request, op=replace(request.op, servers=owners))
+                return self.ops.execute(request)
+                """,
+            ),
+            Edit(
+                CORE,
+                "shards[op.number] = op.gid",
+                """
+                shards = [int(gid) for gid in op.servers]
+                shards[op.number] = op.gid
+                """,
+            ),
+        ),
+        ("test_changes_at_a_master_that_is_behind",),
+    ),
+    Mistake(
+        "",
+        "Query(0) returns the newest configuration",
+        "The check of the number is off by one.",
+        (
+            Edit(
+                CORE,
+                "return self.configs[num] if 0 <= num < len(self.configs) else None",
+                "return self.configs[num] if 0 < num < len(self.configs) else None",
+            ),
+        ),
+        ("test_configuration_0", "test_historical_queries"),
+    ),
+]
+
+MISTAKES = [*SHARING, *CONFIGURATIONS, *QUERIES, *ONCE, *REPLICAS, *CORNERS]

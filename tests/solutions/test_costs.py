@@ -1,0 +1,33 @@
+"""A mistake in one corner of one rule fails the added tests about that corner, and no others."""
+
+import pytest
+
+from labs.mistakes.trial import trial
+from labs.runner.options import TestOptions as Options
+from labs.runner.selection import select
+from tests.solutions.test_tabled_mistakes import COURSE, TABLED, reference_of
+
+FAILS_ONLY = {
+    "who asks before the first view gets no answer": "late_first_ping",
+    "Query(0) returns the newest configuration": "configuration_0",
+    "ties are broken by where a group lies in memory": "masters_break_ties_alike configurations_of_a_restarted_master",
+    "Query beyond the newest gives configuration 0": "query_beyond_the_newest",
+    "the share is computed though there is no group": "no_group_is_left",
+    "Leave gives all shards to one group": (
+        "fewest_moves fewest_moves_after_moves more_groups_than_shards number_of_shards"
+    ),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", FAILS_ONLY)
+def test_a_narrow_mistake_fails_only_its_own_added_tests(name):
+    ((lab, mistake),) = [(lab, mistake) for lab, mistake in TABLED if mistake.name == name]
+    added = [item for item in select(COURSE, [mistake.suite]) if not item.grade.is_original]
+    failed = set()
+    with trial(mistake, reference_of(lab), Options(course=COURSE, world="sim")) as solution:
+        for item in added:
+            (run,) = solution.run(item, [1], digests=False)
+            if run.noticed:
+                failed.add(item.name.removeprefix("test_"))
+    assert failed == set(FAILS_ONLY[name].split())
