@@ -77,8 +77,8 @@ async def test_every_master_has_what_another_answered(cluster: Cluster) -> None:
     """After one master has answered a change, every other knows it.
 
     The masters take turns to get a change. Then each master gets a Query. During the last change, the others cannot
-    call sm-4, and only sm-4 gets the Query. Catches: a master that
-    answers a Query from its own data without an agreement.
+    call sm-4, and only sm-4 gets the Query. Catches: a master that answers a Query from its own data without an
+    agreement.
     """
     masters = await Masters.start(cluster, 5)
     at = await masters.clerk_each()
@@ -151,8 +151,8 @@ async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     """A Join or Leave after Moves makes the shares even again, with the fewest moves.
 
     A shard that was moved by a Move must stay at its new group until a group joins or leaves. At last, a group leaves
-    after Moves have taken all its shards. Catches: a master that undoes a Move
-    at once; a master that assumes that the shards were divided evenly before the Join or Leave.
+    after Moves have taken all its shards. Catches: a master that undoes a Move at once; a master that assumes that the
+    shards were divided evenly before the Join or Leave.
     """
     masters = await Masters.start(cluster)
     ck, random = await masters.clerk("mck", 0), cluster.random

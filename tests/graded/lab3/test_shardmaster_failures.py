@@ -58,8 +58,8 @@ async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     """A Move that is retried late does not undo a newer one.
 
     sm-0 moves shard 0 to group 2, but its reply is lost. Another clerk moves the shard back. Seconds later the first
-    clerk retries at sm-1. In the end, each master gets a Query. Catches: masters that do not recognise
-    duplicates; a master that recognises a duplicate only if it received the first copy itself.
+    clerk retries at sm-1. In the end, each master gets a Query. Catches: masters that do not recognise duplicates; a
+    master that recognises a duplicate only if it received the first copy itself.
     """
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1", 0, 1), await masters.clerk("mck-2", 1, 2)
@@ -87,8 +87,8 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
     """A late retry of a Join or Leave does not undo a newer change.
 
     A Join and a Leave are executed, but the replies are lost, and another clerk undoes both changes. Then the first
-    clerk retries the Join at sm-1 and the Leave at sm-2. In the end, each master gets a Query. Catches:
-    masters that do not recognise duplicates because a repeated Join seems harmless.
+    clerk retries the Join at sm-1 and the Leave at sm-2. In the end, each master gets a Query. Catches: masters that do
+    not recognise duplicates because a repeated Join seems harmless.
     """
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1"), await masters.clerk("mck-2", 1, 2)
@@ -123,8 +123,8 @@ async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
 
     A clerk sends a Move to sm-0, which is cut off and cannot answer. Then it sends the Move to sm-1 and gets an answer.
     Another clerk moves the shard back. When sm-0 is connected again, it still has to propose the first Move. The test
-    repeats this four times. In the end, each master gets a Query. Catches: masters that look for
-    duplicates when a request arrives, but not when it is executed.
+    repeats this four times. In the end, each master gets a Query. Catches: masters that look for duplicates when a
+    request arrives, but not when it is executed.
     """
     masters = await Masters.start(cluster)
     ck, other, at_0 = (
@@ -225,8 +225,8 @@ async def test_minority_waits(cluster: Cluster) -> None:
     """A master that is cut off answers nothing until it is connected again.
 
     sm-0 is cut off and gets a Join and a Query. The Join is for a group that has just left, but sm-0 does not know this
-    yet. In the end, each master gets a Query. Catches: a master that answers without a majority, even a
-    request that seems to change nothing; a change that is lost; a master that does not catch up.
+    yet. In the end, each master gets a Query. Catches: a master that answers without a majority, even a request that
+    seems to change nothing; a change that is lost; a master that does not catch up.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
@@ -306,8 +306,8 @@ async def test_master_that_slept(cluster: Cluster) -> None:
 
     At first, sm-0 answers all requests. Then it is paused (SIGSTOP) for three seconds, and the other masters let group
     2 join. When sm-0 resumes, a Query is waiting for it, and the messages from the other masters are still delayed. In
-    the end, each master gets a Query. Catches: a master that answers from its own data because it does
-    not notice the pause.
+    the end, each master gets a Query. Catches: a master that answers from its own data because it does not notice the
+    pause.
     """
     masters = await Masters.start(cluster)
     old, new = await masters.clerk("mck-old", 0), await masters.clerk("mck-new", 1, 2)
@@ -373,8 +373,8 @@ async def test_masters_die(cluster: Cluster) -> None:
     """Two of five masters die, and clerks find the others.
 
     The first request after the first death comes from a clerk that knows only sm-1. A third master hangs (SIGSTOP) for
-    a while. In the end, each living master gets a Query. Catches: a clerk or master that waits for a dead
-    master; changes that are lost when a master dies.
+    a while. In the end, each living master gets a Query. Catches: a clerk or master that waits for a dead master;
+    changes that are lost when a master dies.
     """
     masters = await Masters.start(cluster, 5)
     ck = await masters.clerk("mck-1", 0, 1, 2, 3, 4)
@@ -540,10 +540,10 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment makes two masters disagree about a configuration.
 
     Masters die, restart and are paused, and links fail. Several of these failures happen at the same time. No two
-    Queries for the same number may return different groups. Then all failures end. If a majority never died,
-    every request must be answered. Each change must have taken effect once.
-    A restarted master need not answer. Catches: mistakes that need two failures at the same time; a master that gets
-    its state from another master and then differs from it.
+    Queries for the same number may return different groups. Then all failures end. If a majority never died, every
+    request must be answered. Each change must have taken effect once. A restarted master need not answer. Catches:
+    mistakes that need two failures at the same time; a master that gets its state from another master and then differs
+    from it.
     """
     random = cluster.random
     masters = await Masters.start(cluster, random.choice([3, 3, 5]))
