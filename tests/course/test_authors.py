@@ -117,7 +117,7 @@ def test_a_suite_of_ours_tests_another_package():
     with Path("views/test_views.py").open("a") as file:
         file.write('globals().update(reuse("viewservice", part="V", leave_out=["test_first_backup"]))')
     write("views/solution/views_service/roles.py", "from lab1_pbservice.roles import ROLES")
-    assert "23 passed" in output("test --course views --world sim --seeds 1 --out run")
+    assert "25 passed" in output("test --course views --world sim --seeds 1 --out run")
     assert {test["id"].partition("::")[0] for test in json.loads(Path("run/result.json").read_text())["tests"]} == {
         "course/views/test_views.py"
     }

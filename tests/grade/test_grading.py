@@ -288,7 +288,7 @@ def test_an_interrupted_grader_continues_where_it_stopped(tmp_path: Path, number
     with (out / "journal.jsonl").open("a") as file:
         file.write('{"event":"tested","students":["alice"],"res')  # an incomplete line, as after a crash
     lab(*words, status=0)
-    assert [each["points"] for each in results(out).values()] == [7.5, 7.5, 7.5]
+    assert [each["points"] for each in results(out).values()] == [6.5, 6.5, 6.5]
     assert len(journal(out)) > 4  # each line can be parsed again
     after = finished_tests(out)
     assert sorted(after) == sorted(set(after)), "no test should run twice"
