@@ -454,7 +454,9 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
     Again and again, two master clerks exchange a shard of one group for a shard of the other, while clerks append to
     both shards. Catches: a deadlock, in which each group waits for the other's shard or for a lock.
     """
-    service = await Service.start(cluster, 2, A, B)
+    service = await Service.start(cluster, 2)
+    await service.join(A, B)
+    await service.settle()
     clerks = [await service.clerk(f"ck-{client}") for client in range(4)]
     await service.master_clerk("mck-1")
     config = await service.config()
