@@ -36,9 +36,7 @@ def judge(cluster: Cluster) -> None:
     if own_check := cluster.rules.check:
         own_check(cluster.history)
         return
-    verdict = linearizability.check(cluster.history)
-    if verdict.ok is None:
-        raise Inconclusive(verdict.explanation)
+    verdict = _conclusive_verdict(cluster.history)
     if not verdict.ok:
         raise NotLinearizable(verdict)
 
@@ -49,10 +47,14 @@ def contradiction(operations: Iterable[Operation]) -> tuple[Operation, ...]:
     A test needs this only for requests other than Get, Put and Append, which it has described as operations on keys.
     Raises `Inconclusive` if the search gives up.
     """
+    return _conclusive_verdict(operations).operations
+
+
+def _conclusive_verdict(operations: Iterable[Operation]) -> linearizability.Verdict:
     verdict = linearizability.check(operations)
     if verdict.ok is None:
         raise Inconclusive(verdict.explanation)
-    return verdict.operations
+    return verdict
 
 
 def status_of(error: Exception) -> Literal["inconclusive", "failed", "error"]:

@@ -346,8 +346,12 @@ class Clerk:
 
     async def history(self) -> list[Config]:
         """Return all configurations from number 1 on."""
+        return await self.query_each(range(1, (await self.query()).num + 1))
+
+    async def query_each(self, numbers: range) -> list[Config]:
+        """Return these configurations, after checking that each has its number."""
         configs = []
-        for num in range(1, (await self.query()).num + 1):
+        for num in numbers:
             configs.append(await self.query(num))
             with about(rules="A1 A2"):
                 self.expect_number(configs[-1], num, num=num)
@@ -674,11 +678,7 @@ class Masters(Waiting):
         Set `may_grow` if a change was never answered. It can still make another configuration at any time.
         """
         newest = await at[0].query()
-        configs = []
-        for num in range(newest.num + 1):
-            configs.append(await at[0].query(num))
-            with about(rules="A1 A2"):
-                at[0].expect_number(configs[-1], num, num=num)
+        configs = await at[0].query_each(range(newest.num + 1))
         with about(servers=[at[0].name]):  # its last Query need not be the one with the wrong answer
             check_history(configs, self.asked)
         with at[0].about_config(), about(rules="A1 A2"):
