@@ -5,6 +5,7 @@ The starting state is the same as in `test_pbservice.py`.
 
 import asyncio
 import math
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from pbservice_helpers import (
@@ -37,6 +38,7 @@ from labs.testing import (
     Cluster,
     Faults,
     Inconclusive,
+    Message,
     NotInTime,
     Storm,
     about,
@@ -533,35 +535,64 @@ async def expect_to_stay(service: Service, part: str, silent: bool) -> None:
         expect_equal("GetView()", after, before, f"the Pings of {name} were lost for less than two intervals")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="A1 B9 B12")
+@graded(part="B+", points=0.25, within=60.0, rules="A1 B9 B12")
 async def test_lost_pings(cluster: Cluster) -> None:
     """One or two lost Pings do not count as a death.
 
     The Pings of the primary are lost for less than two intervals, and then those of the backup. First the lost Pings
     fail at once, and then they just get no reply. If a server pings once per interval, the view server never misses
-    five of its Pings in a row. Then the replies to the Pings of the primary are delayed and reordered, while its backup
-    dies and comes back. In the end the primary dies. Catches: servers that ping less than once per interval, or that
-    wait long for the reply to a lost Ping; a server that returns to an older view because of a late reply.
+    five of its Pings in a row. Catches: servers that ping less than once per interval, or that wait long for the reply
+    to a lost Ping.
+    """
+    service = await Service.start(cluster, 2)
+    await service.put(await service.clerk("ck-1"), "a", "1")
+    for silent in (False, True):
+        for part in ("primary", "backup"):
+            await expect_to_stay(service, part, silent)
+
+
+async def delay_replies_until_a_new_view(service: Service, name: str, old: View) -> None:
+    """Delay the replies to a server's Pings while the `old` view lasts, so that the next reply can overtake one."""
+    cluster = service.cluster
+
+    async def deliver_late(reply: Message) -> None:
+        await cluster.sleep(1.5 * PING_INTERVAL)
+        reply.release()
+
+    late = []
+    replies = cluster.trap(name, "vs", replies=True, count=math.inf)
+    while (reply := await replies.next(VIEW_WITHIN)) and await service.view() == old:
+        late.append(cluster.spawn(deliver_late(reply)))
+    replies.close()
+    for reply in replies.caught[len(late) :]:
+        reply.release()
+    for task in late:
+        await task
+
+
+@graded(part="B+", points=0.25, within=60.0, rules="B9 B12")
+async def test_late_replies_to_pings(cluster: Cluster) -> None:
+    """A late reply to a Ping does not bring an older view back.
+
+    The backup dies and comes back, and then the primary dies. Each time, the replies that still have the old view reach
+    the other server late. If it pings again without waiting for them, the new view overtakes the old one. Catches: a
+    server that enters every view that differs from its own, instead of only newer ones.
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "1")
-    for silent in (False, True):
-        for part in ("primary", "backup"):
-            await expect_to_stay(service, part, silent)
-    view = await service.until_backup()
-    primary, backup = view.primary, view.backup
-    cluster.tap("vs", Faults(reorder=1.0), sources=[primary])
-    for _ in range(3):
-        await cluster.kill(backup)
-        await service.until_view(primary, "")
-        await cluster.sleep(3 * PING_INTERVAL)
-        await service.check(ck, "a", "1", f"that Put was answered, and {primary} never died")
-        await cluster.restart(backup)
+
+    async def change_view(action: Callable[[str], Awaitable[object]], name: str, primary: str, backup: str) -> None:
+        delaying = cluster.spawn(delay_replies_until_a_new_view(service, primary, await service.view()))
+        await action(name)
         await service.until_view(primary, backup)
+        await delaying
         await service.settle()
-    await service.kill_primary(primary)
-    await service.check(ck, "a", "1", f"{backup} was backup again before {primary} was killed")
+        await service.check(ck, "a", "1", f"that Put was answered, and {primary} had it")
+
+    await change_view(cluster.kill, "pb-2", "pb-1", "")
+    await change_view(cluster.restart, "pb-2", "pb-1", "pb-2")
+    await change_view(cluster.kill, "pb-1", "pb-2", "")
 
 
 # --- number of calls -------------------------------------------------------------------------------------------------

@@ -418,7 +418,7 @@ async def test_proposer_sleeps(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=1, within=60.0, rules="B6", symptom="wrong")
+@graded(part="A+", points=0.5, within=60.0, rules="B6", symptom="wrong")
 async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     """A peer that lost its memory does not vote.
 

@@ -284,3 +284,23 @@ async def test_number_of_a_former_life(cluster: Cluster) -> None:
     part(cluster, "123", "4")
     await peers.propose(1, 0, "last")
     await peers.until_decided(0, among=["px-1"])
+
+
+@graded(part="A+", points=0.5, within=60.0, rules="B6", symptom="wrong")
+async def test_promise_of_a_former_life(cluster: Cluster) -> None:
+    """A peer that restarted accepts nothing, because it has forgotten its promises.
+
+    px-0 lacks one vote, and its Accept to px-2 is late. Meanwhile px-2, px-3 and px-4 decide another value. Then px-2
+    restarts, and the Accept arrives. Catches: a restarted peer that refuses each Prepare, but not each Accept.
+    """
+    peers = await isolated_peers(cluster)
+    accepts = await ballot(peers, 0, 0, "old", promises="12", votes="1", late="2")
+    await ballot(peers, 4, 0, "new", promises="23", votes="23")
+    await peers.restart(2)
+    peers.part("012", "3", "4")
+    for accept in accepts:
+        accept.release()
+    await cluster.sleep(BALLOT_WITHIN)
+    await peers.knowing(0)
+    peers.part("01234")
+    await peers.until_decided(0, among=["px-0", "px-4"])

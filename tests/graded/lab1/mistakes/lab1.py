@@ -1330,6 +1330,29 @@ LATE_AND_COSTLY = [
     ),
     Mistake(
         "",
+        "a server enters any view that differs from its own",
+        "Its Pings overlap, so a late reply brings an older view back, and the server deletes its data.",
+        (
+            Edit(REPLICA, "if view.viewnum > self.view.viewnum:", "if view.viewnum != self.view.viewnum:"),
+            Edit(
+                SERVER,
+                "await every(self.host, PING_INTERVAL, self.ping)",
+                """
+                while True:
+                    self.host.spawn(self.ping())
+                    await self.host.sleep(PING_INTERVAL)
+                """,
+            ),
+            Edit(
+                SERVER,
+                "view = await self._pings[number].call(self.viewserver, Ping(self.host.name, number), PING_TIMEOUT)",
+                "view = await self.host.call(self.viewserver, Ping(self.host.name, number), timeout=1.0)",
+            ),
+        ),
+        ("test_late_replies_to_pings",),
+    ),
+    Mistake(
+        "",
         "a primary tries to reach its backup without a pause",
         "It keeps the network and itself busy.",
         (

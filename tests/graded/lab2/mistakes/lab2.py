@@ -1303,6 +1303,13 @@ SITUATIONS = [
     ),
     Mistake(
         "",
+        "a peer that lost its memory promises nothing, but accepts",
+        "It may have promised a higher ballot before.",
+        (Edit(CORE, "refusal = self._refuse(ballot)", "refusal = None if self.lost_memory else self._refuse(ballot)"),),
+        ("test_promise_of_a_former_life",),
+    ),
+    Mistake(
+        "",
         "a peer that lost its memory votes for itself",
         "It may have voted for another value before.",
         (
