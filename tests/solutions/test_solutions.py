@@ -12,7 +12,7 @@ from labs.runner.selection import select, select_one
 from tests.solutions.sources import assemble
 from tests.solutions.table import HERE, NOT_REPLICATED, QUICK, VARIANTS
 from tests.solutions.unseen import write_submission
-from tests.solutions.unseen_mistakes import MISTAKES
+from tests.solutions.unseen_mistakes import SETS, TUNED_ON, mistakes_of
 
 COURSE = inherited_course()
 
@@ -54,8 +54,9 @@ def test_all_changes_fit_the_reference_and_name_existing_tests(tmp_path):
 
 
 def test_the_mistakes_for_the_measurement_still_fit_their_solutions(tmp_path):
-    mistakes = [(solution, each) for solution, mistakes in MISTAKES.items() for each in mistakes]
-    assert len(mistakes) == 24
+    mistakes = mistakes_of(SETS)
+    assert len(mistakes) == 24 * len(SETS)
+    assert TUNED_ON.issubset(mistake.name for _, mistake in mistakes)
     for number, (solution, mistake) in enumerate(mistakes):
         (package,) = write_submission(solution, mistake, tmp_path / str(number)).iterdir()
         for edit in mistake.edits:

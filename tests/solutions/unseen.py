@@ -15,7 +15,7 @@ from labs.course import inherited_course
 from labs.course.mistakes import plant
 from labs.support.paths import root
 from tests.solutions.sources import assemble
-from tests.solutions.unseen_mistakes import MISTAKES
+from tests.solutions.unseen_mistakes import SETS, TUNED_ON, mistakes_of
 
 
 def write_submission(solution, mistake, folder):
@@ -52,15 +52,20 @@ def first_failure(mistake, submission, folder, original):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--original", action="store_true")
-    original = parser.parse_args().original
-    noticed = []
-    for solution, mistakes in MISTAKES.items():
-        for mistake in mistakes:
-            with TemporaryDirectory() as name:
-                failure = first_failure(mistake, write_submission(solution, mistake, Path(name)), Path(name), original)
-            noticed.append(failure is not None)
-            print(f"{mistake.name} ({mistake.student_bug}): {failure or 'KEEPS ITS POINTS'}", flush=True)
-    print(f"{sum(noticed)} of {len(noticed)} mistakes lose points")
+    parser.add_argument("--set", choices=SETS, help="only this set of mistakes")
+    options = parser.parse_args()
+    mistakes = mistakes_of([options.set] if options.set else SETS)
+    noticed = 0
+    for solution, mistake in mistakes:
+        if mistake.name in TUNED_ON:
+            print(f"{mistake.name}: counts as missed, because a test was tuned on it", flush=True)
+            continue
+        with TemporaryDirectory() as name:
+            submission = write_submission(solution, mistake, Path(name))
+            failure = first_failure(mistake, submission, Path(name), options.original)
+        noticed += failure is not None
+        print(f"{mistake.name} ({mistake.student_bug}): {failure or 'KEEPS ITS POINTS'}", flush=True)
+    print(f"{noticed} of {len(mistakes)} mistakes lose points")
 
 
 if __name__ == "__main__":

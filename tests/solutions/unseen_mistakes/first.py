@@ -1,8 +1,4 @@
-"""Mistakes that measure the graded tests, by the solution that they change. `unseen.py` runs them.
-
-A language model wrote them from the assignments and these solutions, without sight of the tests. Do not tune a test on
-them. If you do, measure with new ones.
-"""
+"""The first set of 24 mistakes."""
 
 from labs.testing import Edit, Mistake
 
