@@ -274,11 +274,16 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     with about(asked=other.name, key="k", servers=[ck.name], values=["D"]):
         await cluster.until(executed, ANSWER_WITHIN, what)
     await cluster.kill("kv-4")
+    for name in service.servers[:4]:  # so that values change between any two calls of kv-4
+        cluster.tap(name, Faults(delay=A_WHILE / 20), sources=["kv-4"])
     await cluster.restart("kv-4")
     for turn in range(10):
         for key in values:
             await service.append(other, key, str(turn))
             values[key] += str(turn)
+            await cluster.sleep(A_WHILE / 100)
+    for name in service.servers[:4]:
+        cluster.tap(name, sources=["kv-4"])
     cluster.cut("kv-4", "kv-0")  # kv-4 cannot forward requests to kv-0
     service.corner(ck, 4)
     await cluster.finishes(append, 3 * A_WHILE)
