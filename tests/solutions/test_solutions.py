@@ -11,7 +11,7 @@ from labs.runner.options import TestOptions as Options
 from labs.runner.selection import select, select_one
 from tests.solutions.sources import assemble
 from tests.solutions.table import HERE, NOT_REPLICATED, QUICK, VARIANTS
-from tests.solutions.unseen import write_submission
+from tests.solutions.unseen import package_of, write_submission
 from tests.solutions.unseen_mistakes import SETS, TUNED_ON, mistakes_of
 
 COURSE = inherited_course()
@@ -56,11 +56,19 @@ def test_all_changes_fit_the_reference_and_name_existing_tests(tmp_path):
 def test_the_mistakes_for_the_measurement_still_fit_their_solutions(tmp_path):
     mistakes = mistakes_of(SETS)
     assert len(mistakes) == 24 * len(SETS)
-    assert TUNED_ON.issubset(mistake.name for _, mistake in mistakes)
     for number, (solution, mistake) in enumerate(mistakes):
         (package,) = write_submission(solution, mistake, tmp_path / str(number)).iterdir()
         for edit in mistake.edits:
             compile((package / edit.file).read_text(), mistake.name, "exec")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", TUNED_ON)
+def test_a_mistake_on_which_a_test_was_tuned_fails_it_with_each_seed(name, tmp_path):
+    ((source, mistake),) = [(source, each) for source, each in mistakes_of(SETS) if each.name == name]
+    with trial(mistake, package_of(source, tmp_path), Options(course=COURSE, world="sim")) as solution:
+        runs = solution.run(item_of(mistake.suite, TUNED_ON[name]), [1, 2, 3], digests=False)
+        assert [run.status for run in runs] == ["failed"] * 3
 
 
 def test_a_service_without_replication_must_fail_an_essential_test():

@@ -18,11 +18,16 @@ from tests.solutions.sources import assemble
 from tests.solutions.unseen_mistakes import SETS, TUNED_ON, mistakes_of
 
 
+def package_of(solution, folder):
+    """Return the package of the solution with this name. It may be a copy in `folder`."""
+    (source,) = [*root().glob(f"tests/solutions/{solution}"), *root().glob(f"examples/{solution}")]
+    (package,) = assemble(source, folder).glob("lab?_*")
+    return package
+
+
 def write_submission(solution, mistake, folder):
     """Write the solution with this mistake into `folder`, and return the submission's folder."""
-    (source,) = [*root().glob(f"tests/solutions/{solution}"), *root().glob(f"examples/{solution}")]
-    (package,) = assemble(source, folder / "original").glob("lab?_*")
-    plant(mistake, package, folder / "submission")
+    plant(mistake, package_of(solution, folder / "original"), folder / "submission")
     return folder / "submission"
 
 

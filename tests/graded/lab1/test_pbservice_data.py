@@ -251,6 +251,15 @@ def deliver_oldest(cluster: Cluster, besides: Collection[HeldRequest] = ()) -> b
     return False
 
 
+async def deliver_next(cluster: Cluster, besides: Collection[HeldRequest] = ()) -> bool:
+    """Like `deliver_oldest`, but wait for a request. A server may pause for a second before it sends one."""
+    try:
+        await cluster.until(lambda: deliver_oldest(cluster, besides), A_WHILE, "a request between pb-1 and pb-2")
+    except NotInTime:
+        return False
+    return True
+
+
 @graded(part="B+", points=1, within=60.0, rules="B5", symptom="wrong")
 async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     """A backup that did not get the data never serves.
@@ -295,7 +304,7 @@ async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
     cluster.cut("pb-1", "vs")
     await cluster.sleep((DEAD_PINGS + 2) * PING_INTERVAL)
     for _ in range(6):
-        if (await service.view()).primary == "pb-2" or not deliver_oldest(cluster):
+        if (await service.view()).primary == "pb-2" or not await deliver_next(cluster):
             break
         await cluster.sleep(3 * PING_INTERVAL)
     await cluster.kill("pb-1")
@@ -455,9 +464,7 @@ async def test_transfer_without_operations(cluster: Cluster) -> None:
 async def deliver_some(cluster: Cluster, count: int, besides: Collection[HeldRequest] = ()) -> None:
     """Deliver this many requests between pb-1 and pb-2, one after the other, or fewer if no more come."""
     for _ in range(count):
-        try:
-            await cluster.until(lambda: deliver_oldest(cluster, besides), A_WHILE, "a request between pb-1 and pb-2")
-        except NotInTime:
+        if not await deliver_next(cluster, besides):
             return
         await cluster.sleep(PING_INTERVAL / 4)
 

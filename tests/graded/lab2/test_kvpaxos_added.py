@@ -530,7 +530,10 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
         for other in others:
             await other.append("k", "e")
             await other.put("p", "new")
-    await cluster.sleep(4.0)
+    end = cluster.now() + 4.0
+    while cluster.now() < end:
+        await others[0].put("other", "1")
+        await cluster.sleep(A_WHILE / 50)
     for ck, operation in zip((appender, putter), late, strict=True):
         service.corner(ck, 1)
         await service.finish(operation, f"the request that {ck.name} first sent to kv-0, and now to kv-1,")

@@ -241,18 +241,19 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
 async def test_done_goes_both_ways(cluster: Cluster) -> None:
     """An agreement tells both sides what the other is done with.
 
-    There are two peers. Done() is called at both, and after that only px-0 proposes. Each peer must learn the Done()
-    value of the other. Catches: peers that send their Done() values only from proposers to acceptors, or only from
-    acceptors to proposers.
+    There are two peers. Done() is called at both, and after that only px-0 proposes, and px-1 can only reply. Each peer
+    must learn the Done() value of the other. Catches: peers that send their Done() values only from proposers to
+    acceptors, or only from acceptors to proposers.
     """
     peers = await Peers.start(cluster, 2)
     for seq in range(3):
         await peers.propose(0, seq, f"{seq}")
         await peers.until_decided(seq)
+    cluster.cut("px-1", "px-0")
     await peers.finish_everywhere(2)
     for seq in range(3, 8):
         await peers.propose(0, seq, f"{seq}")
-        await peers.until_decided(seq)
+        await peers.until_decided(seq, among=["px-0"])
     await peers.until_min(3)
 
 

@@ -9,11 +9,14 @@ from tests.solutions.unseen_mistakes import first, second, third
 SETS = {"first": first.MISTAKES, "second": second.MISTAKES, "third": third.MISTAKES}
 
 TUNED_ON = {
-    "the clerk changes the server only when a call fails",
-    "a server enters any view that differs from its own",
-    "a restarted peer promises nothing but still accepts",
+    "the clerk changes the server only when a call fails": "test_server_that_lost_its_memory",
+    "a server enters any view that differs from its own": "test_late_replies_to_pings",
+    "a restarted peer promises nothing but still accepts": "test_promise_of_a_former_life",
+    "a backup reports the new view after the first message of the copy": "test_primary_dies_around_transfer",
+    "a peer takes Done values from requests but not from replies": "test_done_goes_both_ways",
+    "to save memory, the servers remember only the last hundred writes": "test_late_retry_at_another_server",
 }
-"""These count as missed, whatever the tests do now. Otherwise each mended miss would raise the figure."""
+"""Mistakes, and the tests that were changed to notice them. They count as missed, so that tuning raises no figure."""
 
 
 def mistakes_of(sets):
