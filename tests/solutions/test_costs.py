@@ -1,7 +1,10 @@
 """A mistake in one corner of one rule fails the added tests about that corner, and no others."""
 
+from pathlib import Path
+
 import pytest
 
+from labs.course.mistakes import changed_files, load_all
 from labs.mistakes.trial import trial
 from labs.runner.options import TestOptions as Options
 from labs.runner.selection import select
@@ -31,3 +34,12 @@ def test_a_narrow_mistake_fails_only_its_own_added_tests(name):
             if run.noticed:
                 failed.add(item.name.removeprefix("test_"))
     assert failed == set(FAILS_ONLY[name].split())
+
+
+def test_the_mistakes_for_the_measurement_of_costs_still_fit_the_reference():
+    tables = load_all(COURSE, Path(__file__).with_name("narrow_mistakes"))
+    mistakes = [(lab, mistake) for lab, table in tables.items() for mistake in table]
+    assert len(mistakes) == 28
+    for lab, mistake in mistakes:
+        for text in changed_files(mistake, reference_of(lab)).values():
+            compile(text, mistake.name, "exec")

@@ -1,7 +1,7 @@
 """`python -m tests.solutions.unseen`: count how many mistakes of `unseen_mistakes` lose points in one sandboxed run.
 
-Each mistake runs against its own suite, and then against the later suites of its lab, until a test fails. With
-`--original`, only the tests of 2015 run.
+Each mistake runs against its own suite, and then against the later suites of its lab, until a test fails. A set of 24
+takes about half an hour. Mistakes on which a test was tuned do not run, and count as missed.
 """
 
 import argparse
@@ -56,7 +56,7 @@ def first_failure(mistake, submission, folder, original):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--original", action="store_true")
+    parser.add_argument("--original", action="store_true", help="only the tests of 2015")
     parser.add_argument("--set", choices=SETS, help="only this set of mistakes")
     options = parser.parse_args()
     mistakes = mistakes_of([options.set] if options.set else SETS)

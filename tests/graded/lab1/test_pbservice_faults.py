@@ -570,6 +570,7 @@ async def delay_replies_until_a_new_view(service: Service, name: str, old: View)
         await task
 
 
+# Without rule B12, a slow reply to a Ping may hold up the whole server.
 @graded(part="B+", points=0.25, within=60.0, rules="B9 B12")
 async def test_late_replies_to_pings(cluster: Cluster) -> None:
     """A late reply to a Ping does not bring an older view back.
