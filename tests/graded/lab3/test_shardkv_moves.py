@@ -329,6 +329,7 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
     mine = shards_of(await service.config(), A, 2)
     values = {f"{service.keys[shard]}-{number}": str(number) * 150_000 for shard in mine for number in range(6)}
     values |= {service.keys[mine[0]]: "x" * MEGABYTE, service.keys[mine[1]]: ""}
+    values[f"{service.keys[mine[0]]}-more"] = "y" * (MEGABYTE // 2)  # so that parts remain after the interruption
     for key, value in values.items():
         await service.put(ck, key, value)
     service.part(*service.groups.values())
@@ -343,8 +344,10 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
     for key, value in values.items():
         if after[shard_of(key, service.shards)] == C:
             await service.check(ck, key, value, f"group {A} can reach group {C}, although it cannot reach group {B}")
-    service.tap_between(A, B, Faults(request_lost=0.1, reply_lost=0.3, duplicate=0.3, reorder=0.5, delay=0.02))
+    service.tap_between(A, B, Faults(delay=0.7))  # so that several servers send or fetch the same part
     service.part()
+    await cluster.sleep(A_WHILE)
+    service.tap_between(A, B, Faults(request_lost=0.1, reply_lost=0.3, duplicate=0.3, reorder=0.5, delay=0.02))
 
     def gone(said: dict[str, Shards]) -> bool:
         newest = max((shards.num for shards in said.values()), default=0)

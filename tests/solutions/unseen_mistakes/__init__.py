@@ -10,6 +10,7 @@ SETS = {"first": first.MISTAKES, "second": second.MISTAKES, "third": third.MISTA
 
 TUNED_ON = {
     "the clerk changes the server only when a call fails": "test_server_that_lost_its_memory",
+    "a piece of a shard is appended without checking its offset": "test_group_is_switched_off",
     "a server enters any view that differs from its own": "test_late_replies_to_pings",
     "a restarted peer promises nothing but still accepts": "test_promise_of_a_former_life",
     "a backup reports the new view after the first message of the copy": "test_primary_dies_around_transfer",
