@@ -691,27 +691,40 @@ async def test_late_data_of_a_shard(cluster: Cluster) -> None:
 
     A shard moves to group 101. At first only kv-101-0 can get the data, and it is cut off from its group. Then the
     other two servers get the data, and execute a Put. Then kv-101-0 is connected again, and may still propose its copy.
-    Catches: a group that checks whether it needs a shard's data when the data arrives, but not when it is applied.
+    The same happens to a second shard, which has also moved back, and is on its way to group 101 again.
+    Catches: a group that checks whether it needs a shard's data when the data arrives, but not when it is applied; a
+    group that takes the data of an earlier move for that of the current one.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
-    shard = await service.shard_at(A)
-    key, (first, *others) = service.keys[shard], service.groups[B]
-    await service.put(ck, key, "old")
-    service.part_groups(A, B)
-    await service.move(shard, B)
-    await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
-    service.part([first, *service.groups[A]], others)
-    await cluster.sleep(1.5 * A_WHILE)
-    service.part([first], service.servers(first))
-    await service.put(ck, key, "new")
-    service.part()
-    service.corner(ck, first, *service.masters)
-    hint = f"that was put after the Move, while {first} was cut off"
-    await service.check(ck, key, "new", hint)
-    await cluster.sleep(A_WHILE / 2)
-    await service.check(ck, key, "new", hint)
-    await service.read_at_each_replica(ck, key)
+    first, *others = service.groups[B]
+    for moves_again in False, True:
+        shard = await service.shard_at(A)
+        key = service.keys[shard]
+        await service.put(ck, key, "old")
+        service.part_groups(A, B)
+        await service.move(shard, B)
+        await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
+        service.part([first, *service.groups[A]], others)
+        await cluster.sleep(1.5 * A_WHILE)
+        service.part([first], service.servers(first))
+        await service.put(ck, key, "new")
+        if moves_again:
+            await service.move(shard, A)
+            await cluster.sleep(A_WHILE)
+            await service.check(ck, key, "new", "that was put before the shard moved back")
+            service.part([first], others, service.groups[A])
+            await service.move(shard, B)
+            await cluster.sleep(A_WHILE)
+            service.part_groups(A, B)  # the old copy is now the only data that group 101 can get
+            await cluster.sleep(1.5 * A_WHILE)
+        service.part()
+        service.corner(ck, first, *service.masters)
+        hint = f"that was put after the shard's first Move, while {first} was cut off"
+        await service.check(ck, key, "new", hint)
+        await cluster.sleep(A_WHILE / 2)
+        await service.check(ck, key, "new", hint)
+        await service.read_at_each_replica(ck, key)
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
