@@ -7,6 +7,7 @@ one, add it to `TUNED_ON`, and measure with a new set.
 from tests.solutions.unseen_mistakes import first, second, third
 
 SETS = {"first": first.MISTAKES, "second": second.MISTAKES, "third": third.MISTAKES}
+MISTAKES = first.MISTAKES  # scripts know the first set by this name
 
 TUNED_ON = {
     "the clerk changes the server only when a call fails": "test_server_that_lost_its_memory",
