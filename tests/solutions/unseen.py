@@ -1,7 +1,8 @@
 """`python -m tests.solutions.unseen`: count how many mistakes of `unseen_mistakes` lose points in one sandboxed run.
 
 Each mistake runs against its own suite, and then against the later suites of its lab, until a test fails. A set of 24
-takes about half an hour. Mistakes on which a test was tuned do not run, and count as missed.
+takes about half an hour. Mistakes on which a test was tuned do not run, and count as missed. With `--original`
+they do run, because the tests of 2015 are never tuned.
 """
 
 import argparse
@@ -62,7 +63,7 @@ def main():
     mistakes = mistakes_of([options.set] if options.set else SETS)
     noticed = 0
     for solution, mistake in mistakes:
-        if mistake.name in TUNED_ON:
+        if mistake.name in TUNED_ON and not options.original:
             print(f"{mistake.name}: counts as missed, because a test was tuned on it", flush=True)
             continue
         with TemporaryDirectory() as name:
