@@ -1,6 +1,7 @@
 """The course: its labs, and the settings in its optional `course.toml` (docs/staff/course.md).
 
 * `manifest`: A lab and its suites, as its `manifest.toml` describes them.
+* `stages`: The steps in which students solve a lab.
 * `editions`: Our labs under the rules of one course, such as EECS 491.
 * `conditions`: Expressions such as `not B12`, which limit a passage of an assignment or a freedom to some courses.
 * `parameters`: Checks the `[parameters]` of a course against the manifests.

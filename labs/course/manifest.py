@@ -15,6 +15,7 @@ import msgspec
 
 from labs.course.helpers import suite_files
 from labs.course.loading import load_module
+from labs.course.stages import Stage, repeated_names
 from labs.support import size_limit
 from labs.support.paths import LABS, lab_folders, packages_folder
 from labs.support.usage import BadUsage
@@ -129,6 +130,7 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     mistakes: Path
     """The folder with the tables for `lab mistakes` and `lab freedoms`. Students do not get it."""
     parameters: tuple[Parameter, ...] = ()
+    stages: tuple[Stage, ...] = ()
 
     @property
     def suites(self) -> tuple[Suite, ...]:
@@ -180,6 +182,8 @@ def read_lab(file: Path) -> Lab:
             raise BadUsage(
                 f"{file}: the parameter {parameter.name!r} has `rules`, so its default must be true or false."
             )
+    if repeated := repeated_names(lab.stages):
+        raise BadUsage(f"{file}: the stages list {repeated[0]!r} twice. Keep it in one place.")
     for module in (lab.messages, lab.layout, lab.table, lab.history):
         code = lab.file(module)
         if code and not code.is_file():
@@ -222,7 +226,7 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
             raise ValueError(f"there is no setting {key!r}. {suggestion(key, keys)}")
         return msgspec.convert(defaults | content, kind, dec_hook=path)
     except (OSError, ValueError, msgspec.ValidationError) as error:
-        misplaced = re.search(r"unknown field .*\$\.(suites|parameters)", str(error))
+        misplaced = re.search(r"unknown field .*\$\.(suites|parameters|stages)", str(error))
         hint = f". The settings of the lab must stand above the first [[{misplaced[1]}]]." if misplaced else ""
         message = _with_key(str(error), defaults | content, partial(msgspec.convert, type=kind, dec_hook=path))
         raise BadUsage(f"cannot read {file}: {message}{hint}") from None

@@ -5,7 +5,7 @@ import os
 import re
 import sys
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from inspect import isclass, isfunction
 from pathlib import Path
@@ -16,6 +16,7 @@ from labs.cluster.grading import grade_of
 from labs.course import COURSE, Course, helpers
 from labs.course.loading import load_tests
 from labs.course.manifest import Suite
+from labs.course.stages import position_of
 from labs.course.tracebacks import own_traceback
 from labs.runner.graded_item import GradedItem
 from labs.support.paths import editions, lab_folders, short
@@ -57,7 +58,8 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
     content = GradedFile(Path(str(module.__file__)), _suite_of(course, module))
     file_id = course.id_of_file(content.path)
     replaced = replacements(course, content.suite, content.path)
-    dropped = course.dropped_rules(course.known[content.suite.lab])
+    lab = course.known[content.suite.lab]
+    dropped = course.dropped_rules(lab)
     for name, value in vars(module).items():
         if name in replaced:
             continue
@@ -73,9 +75,9 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
         elif "parametrize" in marks:
             content.unusable[name] = "has parameters. Write one graded test for each case"
         else:
-            content.items[name] = GradedItem(
-                name, content.path, value, grade, content.suite, f"{file_id}::{name}", marks, dropped_rules=dropped
-            )
+            item = GradedItem(name, content.path, value, grade, content.suite, f"{file_id}::{name}", marks)
+            position = position_of(lab.stages, item.suite.name, item.names_in_stages)
+            content.items[name] = replace(item, dropped_rules=dropped, position=position)
     return content
 
 

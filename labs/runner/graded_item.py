@@ -12,6 +12,7 @@ from labs.cluster.episodes import Episode
 from labs.cluster.grading import GradedTest, GradingInfo
 from labs.cluster.playlist import Tally
 from labs.course.manifest import Suite
+from labs.course.stages import Position
 from labs.course.submission import module_path
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Decision
@@ -44,6 +45,7 @@ class GradedItem:
     """If the test is a sweep, the name of the only episode to play."""
     dropped_rules: frozenset[str] = frozenset()
     """The rules of its lab that the course does not have."""
+    position: Position = field(default_factory=Position)
 
     @property
     def hint(self) -> str:
@@ -91,6 +93,17 @@ class GradedItem:
         """The name that means only this test, as in `kvpaxos::test_basic`."""
         scope = short(self.file) if self.is_own() else self.suite.name
         return f"{scope}::{self.name}"
+
+    @property
+    def names_in_stages(self) -> tuple[str, ...]:
+        """The names by which a stage of the manifest can list this test, the narrowest first."""
+        suite = self.suite.name
+        return f"{suite}::{self.name}", f"{suite}::{self.grade.title}", f"{suite}::{self.grade.part}", suite
+
+    @property
+    def stage_name(self) -> str:
+        """The word after `::` that names the test's stage, or "" if its lab has no stages."""
+        return f"stage{self.position.stage}" if self.position.stage else ""
 
     def is_called(self, word: str) -> bool:
         """Whether `word` is the name of the test's function or its title, in upper or lower case."""

@@ -1,6 +1,7 @@
 """The names of tests. They mean the same in every command and in `course.toml`.
 
     lab1, pbservice, lab1_pbservice    a lab, a suite or a package; also a checkpoint of the course
+    lab1::stage4                       the tests of one stage
     pbservice::B+                      the tests of one part of the assignment
     pbservice::B5                      the tests that need one rule of the assignment
     pbservice::test_basic              one test, by its function or its title
@@ -46,11 +47,13 @@ def among(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
     by_name_or_part = [item for item in items if item.is_called(word) or item.grade.part.lower() == word]
     if by_name_or_part:
         return by_name_or_part
-    return [item for item in items if word in map(str.lower, item.grade.rules)]
+    in_stage = [item for item in items if word and item.stage_name == word]
+    return in_stage or [item for item in items if word in map(str.lower, item.grade.rules)]
 
 
 def _choices(items: Sequence[GradedItem]) -> Iterator[str]:
     """Yield all words that may follow `::` in a name of these tests."""
+    yield from sorted({item.stage_name for item in items} - {""})
     for item in items:
         yield item.grade.part
     for item in items:
