@@ -30,7 +30,7 @@ class SeenServer(msgspec.Struct):
     role: str
     state: State
     duty: str = ""
-    """Its role in the cluster, such as primary, backup, spare, leader, or owner of 0-4. Empty if it has none."""
+    """Its role in the cluster, such as primary, backup, idle, leader, or owner of 0-4. Empty if it has none."""
     detail: str = ""
     """What the server reports about its state, in words. For a clerk, the operation that is not answered yet."""
     group: int | None = None

@@ -19,7 +19,7 @@ SESSION = (
     "until view pb-2 pb-3",
     "stop ck-2",
     "add",
-    "hold pb-4 vs",  # hold back the Pings of the spare server
+    "hold pb-4 vs",  # hold back the Pings of the idle server
     "deliver pb-4 vs 1",
     "drop pb-4 vs 2",
     "release pb-4 vs",

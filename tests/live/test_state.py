@@ -47,7 +47,7 @@ def test_the_roles_come_from_the_view() -> None:
     assert [server.state for server in seen.servers if server.name == "pb-3"] == ["dead"]
 
 
-def test_a_replaced_server_that_has_not_heard_of_it_is_no_spare() -> None:
+def test_a_replaced_server_that_has_not_heard_of_it_is_not_idle() -> None:
     heard = {"pb-1": ("4", "pb-1", "pb-3"), "pb-3": ("5", "pb-2", "none")}
     table = Grid("", "", [*heard], ["view", "primary", "backup"], [[*map(Cell, row)] for row in heard.values()])
     seen = look("lab1", {"vs": [View(5, "pb-2", "")]}, table=table)
@@ -55,7 +55,7 @@ def test_a_replaced_server_that_has_not_heard_of_it_is_no_spare() -> None:
         "vs": "view 5",
         "pb-1": "believes it is primary (view 4)",
         "pb-2": "primary",
-        "pb-3": "spare",
+        "pb-3": "idle",
     }
 
 

@@ -11,7 +11,7 @@ VIEWSERVICE: Final = (
         (
             Instruction("alive a", "the first to ping is primary of view 1"),
             Instruction("alive b", "the second becomes its backup"),
-            Instruction("ping c 0", "a third is spare"),
+            Instruction("ping c 0", "a third is idle"),
             Instruction("silence a", "the primary dies"),
             Instruction("until view b nobody", "the backup takes over, since it has all the data"),
             Instruction(
@@ -31,7 +31,7 @@ PBSERVICE: Final = (
             Instruction("wait 1", ""),
             Instruction("kill pb-1", "the primary is dead, and the append that it was working on has no answer"),
             Instruction(
-                "until view pb-2 pb-3", "after five missed pings, pb-2 becomes primary, and the spare gets all the data"
+                "until view pb-2 pb-3", "after five missed pings, pb-2 becomes primary, and pb-3 gets all the data"
             ),
             Instruction("stop ck-2", "the longest wait is a bit more than the time from the last ping to the new view"),
             Instruction("get log by ck-2", "every number is there exactly once"),

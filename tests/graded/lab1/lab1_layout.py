@@ -68,12 +68,12 @@ class ViewObserver(Observer):
 
 def _duty(server: SeenServer, view: View, picture: ClusterPicture) -> str:
     """Return the role of a server in the current view, or else the older role that it has last heard of."""
-    duty = {view.backup: "backup", view.primary: "primary"}.get(server.name, "spare")
+    duty = {view.backup: "backup", view.primary: "primary"}.get(server.name, "idle")
     if server.state == "dead":
-        return "" if duty == "spare" else duty
+        return "" if duty == "idle" else duty
     known = _row(picture, server.name)
     for role in ("primary", "backup"):
-        if duty == "spare" and known.get(role) == server.name and known["view"] != str(view.viewnum):
+        if duty == "idle" and known.get(role) == server.name and known["view"] != str(view.viewnum):
             return f"believes it is {role} (view {known['view']})"
     return duty
 
@@ -104,8 +104,8 @@ def _wanted(words: TypedCommand) -> list[str]:
 async def add(words: TypedCommand) -> str:
     """Start one more server.
 
-    The new server is a spare at first. When the service needs a new backup, the spare becomes the backup and receives
-    all data.
+    The new server is idle at first. When the service needs a new backup, an idle server becomes the backup and
+    receives all data.
     """
     session = words.session
     name = f"pb-{sum(start.role == 'pbserver' for start in session.starts.values()) + 1}"
@@ -215,7 +215,7 @@ def viewservice() -> Layout:
 
 
 def pbservice(servers: int = 3) -> Layout:
-    """Start the view service, and then the primary, the backup and the spares."""
+    """Start the view service, and then the primary, the backup and the idle servers."""
     known = {"viewserver": "vs"}
     opening: list[Launch | str] = [Launch("viewserver", "vs")]
     for number in range(1, servers + 1):
