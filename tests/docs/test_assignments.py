@@ -28,8 +28,8 @@ def titles(package: str) -> set[str]:
 
 @pytest.mark.parametrize("assignment", sorted(ROOT.glob("lab?_*/README.md")), ids=lambda file: str(file.parent.name))
 def test_an_assignment_names_tests_that_exist(assignment: Path) -> None:
-    _, _, table = assignment.read_text().partition("| when this fails | look at |\n|---|---|\n")
-    named = re.findall(r"^\| (.+?) \| ", table, re.MULTILINE)
+    tables = re.findall(r"\| when this fails \| look at \|\n\|---\|---\|\n((?:\|.*\n)*)", assignment.read_text())
+    named = re.findall(r"^\| (.+?) \| ", "".join(tables), re.MULTILINE)
     assert named
     assert not set(named) - titles(assignment.parent.name)
 

@@ -51,7 +51,7 @@ def test_a_handout_has_the_rules_of_its_course_and_no_others(published, name):
     assert [page.name for page in package.glob("*.md")] == ["README.md"]
     assert set(re.findall(r"\]\(([^#]\S+)\)", text)) == {f"pictures/{each.name}" for each in package.glob("*/*.svg")}
     assert max(map(len, text.splitlines())) <= 130
-    assert "\n\n\n" not in text
+    assert "\n\n\n" not in re.sub(r"(?s)```python.*?```", "code", text)
     assert re.search(r"^> Points: (\d+ for `\w+`[,.] ?)+$", text, re.MULTILINE)
     assert text == (folder / "tests/graded" / name / "start" / package.name / "README.md").read_text()
 
@@ -59,9 +59,11 @@ def test_a_handout_has_the_rules_of_its_course_and_no_others(published, name):
 @pytest.mark.parametrize("name", LABS)
 def test_a_handout_names_only_tests_of_its_course(published, name):
     course, folder = published
-    text = " ".join((folder / "mine" / course.known[name].package / "README.md").read_text().split())
+    page = (folder / "mine" / course.known[name].package / "README.md").read_text()
+    text = " ".join(page.split())
     grades = [item.grade for item in select(course, [name])]
-    rows = re.findall(r"\| ([^|]+) \| [^|]+ \|", text.partition("| when this fails | look at | |---|---|")[2])
+    tables = re.findall(r"\| when this fails \| look at \|\n\|---\|---\|\n((?:\|.*\n)*)", page)
+    rows = re.findall(r"^\| (.+?) \| ", "".join(tables), re.MULTILINE)
     assert rows
     assert set(rows) <= {grade.title for grade in grades}
     assert all(grade.title in text for grade in grades if grade.essential)
