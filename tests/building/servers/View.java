@@ -10,7 +10,7 @@ class View {
         byte[] frame = new byte[100];
         try {
             while (connection.getInputStream().read(frame) > 0) {
-                if (frame[4] == 'P') view = "\1\243ck1\240";
+                if (frame[4] == 'P') view = "\1\244pb-1\240";
                 connection.getOutputStream().write(("\224\1" + (char) frame[2] + "\300\223" + view).getBytes("latin1"));
             }
         } catch (IOException closed) {

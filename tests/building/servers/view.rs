@@ -10,7 +10,7 @@ fn answer(mut connection: net::TcpStream) -> Result<()> {
     while connection.read(&mut frame)? > 0 {
         PINGED.fetch_or(frame[4..].starts_with(b"Ping"), SeqCst);
         let (number, names): (u8, &[u8]) =
-            if PINGED.load(SeqCst) { (first::VIEW, b"\xa3ck1\xa0") } else { (0, b"\xa0\xa0") };
+            if PINGED.load(SeqCst) { (first::VIEW, b"\xa4pb-1\xa0") } else { (0, b"\xa0\xa0") };
         connection.write_all(&[&[0x94, 1, frame[2], 0xc0, 0x93, number], names].concat())?;
     }
     Ok(())

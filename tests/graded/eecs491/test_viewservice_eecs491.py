@@ -1,7 +1,7 @@
 """The public tests of the view service in EECS 491. One Ping and one interval must be enough for each change.
 
 The course plays nine steps on one view server. Here each step is a test, which first repeats the steps before it. The
-servers ck1 to ck3 are simulated by the test: they send Pings and do nothing else.
+servers pb-1 to pb-3 are simulated by the test: they send Pings and do nothing else.
 """
 
 from typing import Final
@@ -33,40 +33,40 @@ async def play_up_to(cluster: Cluster, last: Scenario) -> None:
 
 async def _first_primary(players: Players) -> None:
     expect_equal("GetView().primary before any Ping", (await players.view()).primary, "")
-    await players.ping("ck1", 0)
+    await players.ping("pb-1", 0)
     await players.wait(PING_INTERVAL)
-    expect_view(await players.view(), View(1, "ck1", ""), "the first server to ping becomes primary of view 1")
+    expect_view(await players.view(), View(1, "pb-1", ""), "the first server to ping becomes primary of view 1")
 
 
 @graded(part="A", points=2, within=30.0, rules="A3 A10", unhurried=True, symptom="wrong")
 async def test_first_primary(cluster: Cluster) -> None:
     """First primary.
 
-    ck1 pings once. One interval later, it must be the primary of view 1. Catches: a view server that needs several
+    pb-1 pings once. One interval later, it must be the primary of view 1. Catches: a view server that needs several
     Pings or ticks to choose a primary.
     """
     await play_up_to(cluster, _first_primary)
 
 
 async def _first_backup(players: Players) -> None:
-    view = await players.rounds({"ck1": 1, "ck2": 0}, count=1)
-    expect_view(view, View(2, "ck1", "ck2"), "one interval has passed since the first Ping of ck2")
+    view = await players.rounds({"pb-1": 1, "pb-2": 0}, count=1)
+    expect_view(view, View(2, "pb-1", "pb-2"), "one interval has passed since the first Ping of pb-2")
 
 
 @graded(part="A", points=2, within=30.0, rules="A4 A10", unhurried=True, symptom="wrong")
 async def test_first_backup(cluster: Cluster) -> None:
     """First backup.
 
-    ck1 acknowledges view 1, and ck2 pings once. One interval later, ck2 must be backup. Catches: a view server that
+    pb-1 acknowledges view 1, and pb-2 pings once. One interval later, pb-2 must be backup. Catches: a view server that
     needs several Pings or ticks to choose a backup, or that skips a view number.
     """
     await play_up_to(cluster, _first_backup)
 
 
 async def _backup_takes_over(players: Players) -> None:
-    await players.ping("ck1", 2)
-    view = await players.rounds({"ck2": 2}, count=DEAD_PINGS + 1)
-    expect_view(view, View(3, "ck2", ""), "ck1 has sent no Ping for six intervals")
+    await players.ping("pb-1", 2)
+    view = await players.rounds({"pb-2": 2}, count=DEAD_PINGS + 1)
+    expect_view(view, View(3, "pb-2", ""), "pb-1 has sent no Ping for six intervals")
 
 
 @graded(part="A", points=2, within=30.0, rules="A2 A4", unhurried=True, symptom="wrong")
@@ -80,15 +80,15 @@ async def test_backup_takes_over(cluster: Cluster) -> None:
 
 
 async def _restarted_server_becomes_backup(players: Players) -> None:
-    view = await players.rounds({"ck2": 3, "ck1": 0}, count=1)
-    expect_view(view, View(4, "ck2", "ck1"), "ck1 has pinged again, so it is alive and idle")
+    view = await players.rounds({"pb-2": 3, "pb-1": 0}, count=1)
+    expect_view(view, View(4, "pb-2", "pb-1"), "pb-1 has pinged again, so it is alive and idle")
 
 
 @graded(part="A", points=1, within=30.0, rules="A4 A10", unhurried=True, symptom="wrong")
 async def test_restarted_server_becomes_backup(cluster: Cluster) -> None:
     """Restarted server becomes backup.
 
-    ck1 comes back and pings once. One interval later, it must be backup. Catches: a view server that ignores a server
+    pb-1 comes back and pings once. One interval later, it must be backup. Catches: a view server that ignores a server
     after it has died once.
     """
     await play_up_to(cluster, _restarted_server_becomes_backup)
@@ -96,31 +96,31 @@ async def test_restarted_server_becomes_backup(cluster: Cluster) -> None:
 
 async def _idle_server_becomes_backup(players: Players) -> None:
     fourth = players.cluster.now() + (DEAD_PINGS - 1) * PING_INTERVAL
-    await players.ping("ck2", 4)
-    await players.rounds({"ck1": 4}, count=DEAD_PINGS - 2)
-    await players.ping("ck1", 4)
-    # The test's own calls take time. The Ping of ck3 must still arrive before ck2 may be declared dead.
+    await players.ping("pb-2", 4)
+    await players.rounds({"pb-1": 4}, count=DEAD_PINGS - 2)
+    await players.ping("pb-1", 4)
+    # The test's own calls take time. The Ping of pb-3 must still arrive before pb-2 may be declared dead.
     await players.wait(max(0.0, fourth - MARGIN - players.cluster.now()))
-    await players.ping("ck3", 0)
+    await players.ping("pb-3", 0)
     await players.wait(2 * PING_INTERVAL + 2 * MARGIN)
-    expect_view(await players.view(), View(5, "ck1", "ck3"), "ck3 was alive and idle when ck2 died")
+    expect_view(await players.view(), View(5, "pb-1", "pb-3"), "pb-3 was alive and idle when pb-2 died")
 
 
 @graded(part="A", points=2, within=30.0, rules="A2 A11", unhurried=True, symptom="wrong")
 async def test_idle_server_becomes_backup(cluster: Cluster) -> None:
     """Idle third server becomes backup if primary fails.
 
-    The primary stops pinging, and ck3 pings once four intervals later. After two more intervals, the very next view
-    must have a new primary and ck3 as backup. Catches: a death that is declared too early or too late; two views for
+    The primary stops pinging, and pb-3 pings once four intervals later. After two more intervals, the very next view
+    must have a new primary and pb-3 as backup. Catches: a death that is declared too early or too late; two views for
     one change.
     """
     await play_up_to(cluster, _idle_server_becomes_backup)
 
 
 async def _restarted_primary_is_dead(players: Players) -> None:
-    await players.ping("ck1", 5)
-    view = await players.rounds({"ck1": 0, "ck3": 5}, count=1)
-    expect_view(view, View(6, "ck3", "ck1"), "ck1 has restarted, so only ck3 still has the data")
+    await players.ping("pb-1", 5)
+    view = await players.rounds({"pb-1": 0, "pb-3": 5}, count=1)
+    expect_view(view, View(6, "pb-3", "pb-1"), "pb-1 has restarted, so only pb-3 still has the data")
 
 
 @graded(part="A", points=2, within=30.0, rules="A1 A11", unhurried=True, symptom="wrong")
@@ -134,8 +134,8 @@ async def test_restarted_primary_is_dead(cluster: Cluster) -> None:
 
 
 async def _dead_backup_is_removed(players: Players) -> None:
-    view = await players.rounds({"ck3": 6}, count=DEAD_PINGS + 1)
-    expect_view(view, View(7, "ck3", ""), "ck1 has sent no Ping for more than six intervals")
+    view = await players.rounds({"pb-3": 6}, count=DEAD_PINGS + 1)
+    expect_view(view, View(7, "pb-3", ""), "pb-1 has sent no Ping for more than six intervals")
 
 
 @graded(part="A", points=1, within=30.0, rules="A2 A4", unhurried=True, symptom="wrong")
@@ -149,10 +149,10 @@ async def test_dead_backup_is_removed(cluster: Cluster) -> None:
 
 
 async def _waits_for_acknowledgement(players: Players) -> None:
-    view = await players.rounds({"ck1": 0, "ck3": 7}, count=1)
-    expect_view(view, View(8, "ck3", "ck1"), "ck1 has pinged again, and ck3 has acknowledged view 7")
-    after = await players.rounds({"ck1": 8}, count=DEAD_PINGS + 1)
-    expect_view(after, view, "ck3 has not sent Ping(8), so this view must stay")
+    view = await players.rounds({"pb-1": 0, "pb-3": 7}, count=1)
+    expect_view(view, View(8, "pb-3", "pb-1"), "pb-1 has pinged again, and pb-3 has acknowledged view 7")
+    after = await players.rounds({"pb-1": 8}, count=DEAD_PINGS + 1)
+    expect_view(after, view, "pb-3 has not sent Ping(8), so this view must stay")
 
 
 @graded(part="A", points=2, within=30.0, rules="A5", unhurried=True, symptom="wrong")
@@ -166,20 +166,20 @@ async def test_waits_for_acknowledgement(cluster: Cluster) -> None:
 
 
 async def _uninitialised_server_is_no_primary(players: Players) -> None:
-    await players.ping("ck1", 8)
-    await players.ping("ck3", 8)
-    await players.rounds({"ck2": 0}, count=DEAD_PINGS + 1)
-    await players.ping("ck2", 0)
-    if (view := await players.view()).primary == "ck2":
-        raise AssertionError(f"GetView() gave {view}, but ck2 was neither primary nor backup, so it has no data")
+    await players.ping("pb-1", 8)
+    await players.ping("pb-3", 8)
+    await players.rounds({"pb-2": 0}, count=DEAD_PINGS + 1)
+    await players.ping("pb-2", 0)
+    if (view := await players.view()).primary == "pb-2":
+        raise AssertionError(f"GetView() gave {view}, but pb-2 was neither primary nor backup, so it has no data")
 
 
 @graded(part="A", points=1, within=30.0, rules="A6", unhurried=True, symptom="wrong")
 async def test_uninitialised_server_is_no_primary(cluster: Cluster) -> None:
     """Uninitialized server can't become primary.
 
-    Primary and backup die at the same time, while ck2, which has restarted, pings for six intervals. Catches: a view
-    server that makes ck2 primary, although it has no data.
+    Primary and backup die at the same time, while pb-2, which has restarted, pings for six intervals. Catches: a view
+    server that makes pb-2 primary, although it has no data.
     """
     await play_up_to(cluster, _uninitialised_server_is_no_primary)
 

@@ -1,6 +1,6 @@
 """The course's original tests of the view service.
 
-The servers ck1 to ck4 are simulated by the test: they send Pings and do nothing else.
+The servers pb-1 to pb-4 are simulated by the test: they send Pings and do nothing else.
 """
 
 from typing import Final
@@ -22,13 +22,13 @@ LONG: Final = 3 * DEAD_PINGS
 async def test_first_primary(cluster: Cluster) -> None:
     """First primary.
 
-    ck1 pings. Catches: a view server that never chooses a primary, or whose first view does not have number 1.
+    pb-1 pings. Catches: a view server that never chooses a primary, or whose first view does not have number 1.
     """
 
     async def scenario(players: Players) -> None:
         expect_equal("GetView().primary before any Ping", (await players.view()).primary, "")
-        view = await players.rounds({"ck1": 0}, lambda view: view.primary == "ck1", SHORT)
-        expect_view(view, View(1, "ck1", ""), "the first server to ping becomes primary of view 1")
+        view = await players.rounds({"pb-1": 0}, lambda view: view.primary == "pb-1", SHORT)
+        expect_view(view, View(1, "pb-1", ""), "the first server to ping becomes primary of view 1")
 
     await play(cluster, scenario)
 
@@ -37,14 +37,14 @@ async def test_first_primary(cluster: Cluster) -> None:
 async def test_first_backup(cluster: Cluster) -> None:
     """First backup.
 
-    ck1 is primary, then ck2 starts to ping as well. Catches: a view server that never makes an idle server backup, or
+    pb-1 is primary, then pb-2 starts to ping as well. Catches: a view server that never makes an idle server backup, or
     that skips a view number.
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.reach({"ck1": 0}, "ck1", "")
-        view = await players.rounds({"ck1": before.viewnum, "ck2": 0}, lambda view: view.backup == "ck2", SHORT)
-        expect_view(view, View(before.viewnum + 1, "ck1", "ck2"), "an idle server becomes backup where there is none")
+        before = await players.reach({"pb-1": 0}, "pb-1", "")
+        view = await players.rounds({"pb-1": before.viewnum, "pb-2": 0}, lambda view: view.backup == "pb-2", SHORT)
+        expect_view(view, View(before.viewnum + 1, "pb-1", "pb-2"), "an idle server becomes backup where there is none")
 
     await play(cluster, scenario)
 
@@ -58,12 +58,14 @@ async def test_backup_takes_over(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.pair()
-        players.silence("ck1")
+        before = await players.pair("pb-1", "pb-2")
+        players.silence("pb-1")
         view = await players.rounds(
-            {"ck2": before.viewnum}, lambda view: view.primary == "ck2" and not view.backup, SHORT
+            {"pb-2": before.viewnum}, lambda view: view.primary == "pb-2" and not view.backup, SHORT
         )
-        expect_view(view, View(before.viewnum + 1, "ck2", ""), f"ck1 sent no Ping for more than {DEAD_PINGS} intervals")
+        expect_view(
+            view, View(before.viewnum + 1, "pb-2", ""), f"pb-1 sent no Ping for more than {DEAD_PINGS} intervals"
+        )
 
     await play(cluster, scenario)
 
@@ -72,15 +74,15 @@ async def test_backup_takes_over(cluster: Cluster) -> None:
 async def test_restarted_server_becomes_backup(cluster: Cluster) -> None:
     """Restarted server becomes backup.
 
-    ck1 dies as primary and comes back. Catches: a view server that ignores a server forever after it has died once.
+    pb-1 dies as primary and comes back. Catches: a view server that ignores a server forever after it has died once.
     """
 
     async def scenario(players: Players) -> None:
-        view = await players.pair()
-        players.silence("ck1")
-        before = await players.reach({"ck2": view.viewnum}, "ck2", "")
-        view = await players.rounds({"ck1": 0, "ck2": before.viewnum}, lambda view: view.backup == "ck1", SHORT)
-        expect_view(view, View(before.viewnum + 1, "ck2", "ck1"), "ck1 pings again, so it is alive and idle")
+        view = await players.pair("pb-1", "pb-2")
+        players.silence("pb-1")
+        before = await players.reach({"pb-2": view.viewnum}, "pb-2", "")
+        view = await players.rounds({"pb-1": 0, "pb-2": before.viewnum}, lambda view: view.backup == "pb-1", SHORT)
+        expect_view(view, View(before.viewnum + 1, "pb-2", "pb-1"), "pb-1 pings again, so it is alive and idle")
 
     await play(cluster, scenario)
 
@@ -89,18 +91,18 @@ async def test_restarted_server_becomes_backup(cluster: Cluster) -> None:
 async def test_idle_server_becomes_backup(cluster: Cluster) -> None:
     """Idle third server becomes backup if primary fails.
 
-    The primary stops pinging, and ck3 starts. The change may take more than one view. Catches: a view server that
+    The primary stops pinging, and pb-3 starts. The change may take more than one view. Catches: a view server that
     does not make an idle server backup after the primary's death, or that skips a view number.
     """
 
     async def scenario(players: Players) -> None:
-        await players.pair()
-        players.silence("ck1")
-        wanted = ("ck2", "ck3")
+        await players.pair("pb-1", "pb-2")
+        players.silence("pb-1")
+        wanted = ("pb-2", "pb-3")
         view = await players.rounds(
-            {"ck3": 0, "ck2": NEWEST}, lambda view: (view.primary, view.backup) == wanted, SHORT
+            {"pb-3": 0, "pb-2": NEWEST}, lambda view: (view.primary, view.backup) == wanted, SHORT
         )
-        expect_roles(view, *wanted, "ck1 has stopped pinging, and ck3 is alive and idle")
+        expect_roles(view, *wanted, "pb-1 has stopped pinging, and pb-3 is alive and idle")
         expect_view(view, View(players.views[-2].viewnum + 1, *wanted), "views are numbered without gaps")
 
     await play(cluster, scenario)
@@ -115,9 +117,9 @@ async def test_restarted_primary_is_dead(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.pair()
-        view = await players.rounds({"ck1": 0, "ck2": before.viewnum}, lambda view: view.primary != "ck1", SHORT)
-        expect_equal("GetView().primary", view.primary, "ck2", "ck1 has restarted, so only ck2 still has the data")
+        before = await players.pair("pb-1", "pb-2")
+        view = await players.rounds({"pb-1": 0, "pb-2": before.viewnum}, lambda view: view.primary != "pb-1", SHORT)
+        expect_equal("GetView().primary", view.primary, "pb-2", "pb-1 has restarted, so only pb-2 still has the data")
 
     await play(cluster, scenario)
 
@@ -131,10 +133,10 @@ async def test_dead_backup_is_removed(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        await players.pair()
-        players.silence("ck2")
-        view = await players.rounds({"ck1": NEWEST}, count=LONG)
-        expect_roles(view, "ck1", "", f"ck2 sent no Ping for {LONG} intervals")
+        await players.pair("pb-1", "pb-2")
+        players.silence("pb-2")
+        view = await players.rounds({"pb-1": NEWEST}, count=LONG)
+        expect_roles(view, "pb-1", "", f"pb-2 sent no Ping for {LONG} intervals")
 
     await play(cluster, scenario)
 
@@ -149,12 +151,12 @@ async def test_waits_for_acknowledgement(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.reach({"ck1": 0}, "ck1", "")
-        view = await players.rounds({"ck2": 0, "ck1": before.viewnum}, differs(before), LONG)
-        expect_view(view, View(before.viewnum + 1, "ck1", "ck2"), "an idle server becomes backup where there is none")
-        players.silence("ck1")
-        after = await players.rounds({"ck2": view.viewnum}, differs(view), LONG)
-        expect_view(after, view, f"ck1 died before it sent Ping({view.viewnum}), so this view must stay")
+        before = await players.reach({"pb-1": 0}, "pb-1", "")
+        view = await players.rounds({"pb-2": 0, "pb-1": before.viewnum}, differs(before), LONG)
+        expect_view(view, View(before.viewnum + 1, "pb-1", "pb-2"), "an idle server becomes backup where there is none")
+        players.silence("pb-1")
+        after = await players.rounds({"pb-2": view.viewnum}, differs(view), LONG)
+        expect_view(after, view, f"pb-1 died before it sent Ping({view.viewnum}), so this view must stay")
 
     await play(cluster, scenario)
 
@@ -163,16 +165,16 @@ async def test_waits_for_acknowledgement(cluster: Cluster) -> None:
 async def test_uninitialised_server_is_no_primary(cluster: Cluster) -> None:
     """Uninitialized server can't become primary.
 
-    Primary and backup die at the same time, while ck3, which was never in a view, keeps pinging. Catches: a view server
-    that makes ck3 primary, although ck3 has no data.
+    Primary and backup die at the same time, while pb-3, which was never in a view, keeps pinging. Catches: a view
+    server that makes pb-3 primary, although pb-3 has no data.
     """
 
     async def scenario(players: Players) -> None:
-        await players.pair()
-        await players.rounds({"ck1": NEWEST, "ck2": NEWEST, "ck3": 0}, count=SHORT)
-        players.silence("ck1", "ck2")
-        view = await players.rounds({"ck3": 0}, lambda view: view.primary == "ck3", SHORT)
-        if view.primary == "ck3":
-            raise AssertionError(f"GetView() gave {view}, but ck3 was never primary or backup, so it has no data")
+        await players.pair("pb-1", "pb-2")
+        await players.rounds({"pb-1": NEWEST, "pb-2": NEWEST, "pb-3": 0}, count=SHORT)
+        players.silence("pb-1", "pb-2")
+        view = await players.rounds({"pb-3": 0}, lambda view: view.primary == "pb-3", SHORT)
+        if view.primary == "pb-3":
+            raise AssertionError(f"GetView() gave {view}, but pb-3 was never primary or backup, so it has no data")
 
     await play(cluster, scenario)

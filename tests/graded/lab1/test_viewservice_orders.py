@@ -12,29 +12,29 @@ from labs.testing import Cluster, graded
 
 SUITE = "viewservice"
 
-PAIR: Final = [("ck2", STARTS)]
-PAIR_WITHOUT_DATA: Final = [("ck2", LAGS)]
-UNACKNOWLEDGED: Final = [("ck1", LAGS), ("ck2", STARTS)]
+PAIR: Final = [("pb-2", STARTS)]
+PAIR_WITHOUT_DATA: Final = [("pb-2", LAGS)]
+UNACKNOWLEDGED: Final = [("pb-1", LAGS), ("pb-2", STARTS)]
 
 GRADED: Final = [
-    [("ck1", RESTARTS), ("ck2", STARTS)],
-    [("ck1", FALLS_SILENT), ("ck1", RESTARTS)],
-    [("ck1", FALLS_SILENT), ("ck2", STARTS)],
-    [*PAIR, ("ck1", ENDS_WITH_A_LATE_PING)],
-    [*PAIR, ("ck1", RESTARTS), ("ck2", RESTARTS), ("ck2", RESTARTS), ("ck1", FALLS_SILENT)],
-    [*PAIR, ("ck2", FALLS_SILENT), ("ck1", RESTARTS)],
-    [*PAIR, ("ck1 ck2", FALLS_SILENT), ("ck1", RESTARTS)],
-    [*PAIR, ("ck1 ck2", FALLS_SILENT), ("ck3", STARTS), ("ck2", RESTARTS)],
-    [*PAIR, ("ck3", STARTS), ("ck3", FALLS_SILENT), ("ck1", FALLS_SILENT)],
-    [*PAIR, ("ck3", STARTS), ("ck2", FALLS_SILENT), ("ck2", RECOVERS), ("ck3", RESTARTS), ("ck1", RESTARTS)],
-    [*PAIR, ("ck2", LAGS), ("ck1", FALLS_SILENT), ("ck1", RECOVERS)],
-    [*PAIR_WITHOUT_DATA, ("ck1", FALLS_SILENT), ("ck2", RESTARTS), ("ck1", RECOVERS)],
-    [*PAIR_WITHOUT_DATA, ("ck1", FALLS_SILENT), ("ck2", FALLS_SILENT), ("ck1", RESTARTS)],
-    [*PAIR_WITHOUT_DATA, ("ck1", FALLS_SILENT), ("ck3", STARTS), ("ck1", RECOVERS)],
-    [*PAIR_WITHOUT_DATA, ("ck1", RESTARTS), ("ck2", FALLS_SILENT), ("ck3", STARTS)],
-    [*UNACKNOWLEDGED, ("ck2", RESTARTS), ("ck1", RECOVERS), ("ck1", FALLS_SILENT)],
-    [*UNACKNOWLEDGED, ("ck2", FALLS_SILENT), ("ck3", STARTS), ("ck1", RECOVERS)],
-    [*UNACKNOWLEDGED, ("ck1", FALLS_SILENT), ("ck1", RESTARTS)],
+    [("pb-1", RESTARTS), ("pb-2", STARTS)],
+    [("pb-1", FALLS_SILENT), ("pb-1", RESTARTS)],
+    [("pb-1", FALLS_SILENT), ("pb-2", STARTS)],
+    [*PAIR, ("pb-1", ENDS_WITH_A_LATE_PING)],
+    [*PAIR, ("pb-1", RESTARTS), ("pb-2", RESTARTS), ("pb-2", RESTARTS), ("pb-1", FALLS_SILENT)],
+    [*PAIR, ("pb-2", FALLS_SILENT), ("pb-1", RESTARTS)],
+    [*PAIR, ("pb-1 pb-2", FALLS_SILENT), ("pb-1", RESTARTS)],
+    [*PAIR, ("pb-1 pb-2", FALLS_SILENT), ("pb-3", STARTS), ("pb-2", RESTARTS)],
+    [*PAIR, ("pb-3", STARTS), ("pb-3", FALLS_SILENT), ("pb-1", FALLS_SILENT)],
+    [*PAIR, ("pb-3", STARTS), ("pb-2", FALLS_SILENT), ("pb-2", RECOVERS), ("pb-3", RESTARTS), ("pb-1", RESTARTS)],
+    [*PAIR, ("pb-2", LAGS), ("pb-1", FALLS_SILENT), ("pb-1", RECOVERS)],
+    [*PAIR_WITHOUT_DATA, ("pb-1", FALLS_SILENT), ("pb-2", RESTARTS), ("pb-1", RECOVERS)],
+    [*PAIR_WITHOUT_DATA, ("pb-1", FALLS_SILENT), ("pb-2", FALLS_SILENT), ("pb-1", RESTARTS)],
+    [*PAIR_WITHOUT_DATA, ("pb-1", FALLS_SILENT), ("pb-3", STARTS), ("pb-1", RECOVERS)],
+    [*PAIR_WITHOUT_DATA, ("pb-1", RESTARTS), ("pb-2", FALLS_SILENT), ("pb-3", STARTS)],
+    [*UNACKNOWLEDGED, ("pb-2", RESTARTS), ("pb-1", RECOVERS), ("pb-1", FALLS_SILENT)],
+    [*UNACKNOWLEDGED, ("pb-2", FALLS_SILENT), ("pb-3", STARTS), ("pb-1", RECOVERS)],
+    [*UNACKNOWLEDGED, ("pb-1", FALLS_SILENT), ("pb-1", RESTARTS)],
 ]
 """The orders of every run."""
 LENGTH: Final = 3
@@ -44,7 +44,7 @@ SEEDS: Final = 20
 
 def next_events(order: list[Event]) -> Iterator[Event]:
     """Yield what can happen after these events."""
-    latest = {"ck1": STARTS} | dict(order)
+    latest = {"pb-1": STARTS} | dict(order)
     for name, action in latest.items():
         yield name, RESTARTS
         if action != FALLS_SILENT:
@@ -52,7 +52,7 @@ def next_events(order: list[Event]) -> Iterator[Event]:
         if action in (FALLS_SILENT, LAGS):
             yield name, RECOVERS
     if len(latest) < 3:
-        yield f"ck{len(latest) + 1}", STARTS
+        yield f"pb-{len(latest) + 1}", STARTS
 
 
 @cache

@@ -1,6 +1,6 @@
 """The view service: rules that the course's original tests do not check.
 
-The servers ck1 to ck4 are simulated by the test: they send Pings and do nothing else.
+The servers pb-1 to pb-4 are simulated by the test: they send Pings and do nothing else.
 """
 
 from collections.abc import Callable, Sequence
@@ -31,10 +31,10 @@ A_TICK: Final = PING_INTERVAL * 1.5
 
 
 async def play_from_view_1(cluster: Cluster, scenario: Scenario, exact: bool = False) -> None:
-    """Like `play`, after the first Ping of ck1. Only `test_late_first_ping` is about the time before that."""
+    """Like `play`, after the first Ping of pb-1. Only `test_late_first_ping` is about the time before that."""
 
     async def after_the_first_ping(players: Players) -> None:
-        await players.ping("ck1", 0)
+        await players.ping("pb-1", 0)
         await scenario(players)
 
     await play(cluster, after_the_first_ping, exact)
@@ -44,15 +44,15 @@ async def play_from_view_1(cluster: Cluster, scenario: Scenario, exact: bool = F
 async def test_late_first_ping(cluster: Cluster) -> None:
     """There is no view before the first Ping, however late it comes.
 
-    No server pings for a second. Then ck1 must become primary of view 1. Catches: a view server that takes the missing
+    No server pings for a second. Then pb-1 must become primary of view 1. Catches: a view server that takes the missing
     primary for dead; a view server that cannot answer GetView before its first view.
     """
 
     async def scenario(players: Players) -> None:
         none = View(0, "", "")
         expect_view(await players.rounds({}, differs(none), QUIET_ROUNDS), none, "no server has pinged yet")
-        view = await players.rounds({"ck1": 0}, differs(none))
-        expect_view(view, View(1, "ck1", ""), "the first server to ping becomes primary of view 1")
+        view = await players.rounds({"pb-1": 0}, differs(none))
+        expect_view(view, View(1, "pb-1", ""), "the first server to ping becomes primary of view 1")
 
     await play(cluster, scenario)
 
@@ -67,22 +67,22 @@ async def test_one_tick_is_enough(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        await players.ping("ck1", 0)
+        await players.ping("pb-1", 0)
         await cluster.sleep(A_TICK)
-        expect_view(await players.view(), View(1, "ck1", ""), "a tick has passed since the first Ping of ck1")
-        await players.ping("ck1", 1)
-        await players.ping("ck2", 0)
+        expect_view(await players.view(), View(1, "pb-1", ""), "a tick has passed since the first Ping of pb-1")
+        await players.ping("pb-1", 1)
+        await players.ping("pb-2", 0)
         await cluster.sleep(A_TICK)
-        expect_view(await players.view(), View(2, "ck1", "ck2"), "a tick has passed since the first Ping of ck2")
-        await players.ping("ck1", 2)
-        players.silence("ck1")
-        await players.rounds({"ck2": 2}, count=DEAD_PINGS)
+        expect_view(await players.view(), View(2, "pb-1", "pb-2"), "a tick has passed since the first Ping of pb-2")
+        await players.ping("pb-1", 2)
+        players.silence("pb-1")
+        await players.rounds({"pb-2": 2}, count=DEAD_PINGS)
         await cluster.sleep(PING_INTERVAL + A_TICK)
-        expect_view(await players.view(), View(3, "ck2", ""), "ck1 is dead by now, even if no Ping has arrived since")
-        await players.ping("ck2", 3)
-        await players.ping("ck1", 0)
+        expect_view(await players.view(), View(3, "pb-2", ""), "pb-1 is dead by now, even if no Ping has arrived since")
+        await players.ping("pb-2", 3)
+        await players.ping("pb-1", 0)
         await cluster.sleep(A_TICK)
-        expect_view(await players.view(), View(4, "ck2", "ck1"), "a tick has passed since ck1 came back")
+        expect_view(await players.view(), View(4, "pb-2", "pb-1"), "a tick has passed since pb-1 came back")
 
     await play(cluster, scenario, exact=True)
 
@@ -110,24 +110,24 @@ async def test_death_after_five_intervals(cluster: Cluster) -> None:
     latest = (DEAD_PINGS + 1) * PING_INTERVAL
 
     async def primary_dies(players: Players) -> None:
-        before = await players.pair()
+        before = await players.pair("pb-1", "pb-2")
         await players.wait(PING_INTERVAL * cluster.random.random())  # The last Ping may come at any time.
-        await expect_death(players, "ck1", before.viewnum, differs(before), earliest, latest)
+        await expect_death(players, "pb-1", before.viewnum, differs(before), earliest, latest)
         for offset in (0.7 * PING_INTERVAL, 0.1 * PING_INTERVAL):
             checked = cluster.now()  # The view server has just noticed a death, so it has just checked its servers.
-            before = await players.reach({"ck2": NEWEST, "ck1": NEWEST}, "ck2", "ck1")
+            before = await players.reach({"pb-2": NEWEST, "pb-1": NEWEST}, "pb-2", "pb-1")
             await players.wait((checked + offset - cluster.now()) % PING_INTERVAL)
-            await expect_death(players, "ck1", before.viewnum, differs(before), earliest, latest)
+            await expect_death(players, "pb-1", before.viewnum, differs(before), earliest, latest)
 
     async def next_backup_dies(players: Players) -> None:
-        before = await players.pair()
-        await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum, "ck3": 0}, count=2)
-        await players.ping("ck1", before.viewnum)
-        players.silence("ck1")
+        before = await players.pair("pb-1", "pb-2")
+        await players.rounds({"pb-1": before.viewnum, "pb-2": before.viewnum, "pb-3": 0}, count=2)
+        await players.ping("pb-1", before.viewnum)
+        players.silence("pb-1")
         await players.wait(PING_INTERVAL / 2)
-        # This takes one interval longer: the view in which ck3 is backup must be acknowledged before it can change.
+        # This takes one interval longer: the view in which pb-3 is backup must be acknowledged before it can change.
         await expect_death(
-            players, "ck3", 0, lambda view: (view.primary, view.backup) == ("ck2", ""), 0.0, latest + PING_INTERVAL
+            players, "pb-3", 0, lambda view: (view.primary, view.backup) == ("pb-2", ""), 0.0, latest + PING_INTERVAL
         )
 
     await play_from_view_1(cluster, primary_dies, exact=True)
@@ -137,7 +137,7 @@ async def test_death_after_five_intervals(cluster: Cluster) -> None:
 async def expect_death(
     players: Players, name: str, viewnum: int, is_without: Callable[[View], bool], earliest: float, latest: float
 ) -> None:
-    """Let this server send its last Ping, and check how soon it leaves the view. Meanwhile, ck2 keeps pinging."""
+    """Let this server send its last Ping, and check how soon it leaves the view. Meanwhile, pb-2 keeps pinging."""
     cluster = players.cluster
     last_sent = cluster.now()
     await players.ping(name, viewnum)
@@ -146,7 +146,7 @@ async def expect_death(
     asked = last_arrived
     for look in range(500):
         if look % 5 == 0:
-            await players.ping("ck2", NEWEST)
+            await players.ping("pb-2", NEWEST)
         previously_asked, asked = asked, cluster.now()
         if is_without(await players.view()):
             break
@@ -173,23 +173,23 @@ async def expect_death(
 async def test_promotion_and_recruiting_in_one_view(cluster: Cluster) -> None:
     """The new primary and the new backup come in one view.
 
-    ck3 is idle when the primary dies. The very next view must have ck2 as primary and ck3 as backup. Two Pings of ck3
-    get lost just when the death is noticed. Catches: a view server that ignores idle servers while there is a backup,
-    or that soon forgets their Pings; a view server that adds the new backup one view too late. Until then, only one
-    server has the data.
+    pb-3 is idle when the primary dies. The very next view must have pb-2 as primary and pb-3 as backup. Two Pings of
+    pb-3 get lost just when the death is noticed. Catches: a view server that ignores idle servers while there is a
+    backup, or that soon forgets their Pings; a view server that adds the new backup one view too late. Until then, only
+    one server has the data.
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.pair()
-        await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum, "ck3": 0}, count=3)
-        await players.ping("ck1", before.viewnum)
-        players.silence("ck1")
-        both = {"ck2": before.viewnum, "ck3": 0}
+        before = await players.pair("pb-1", "pb-2")
+        await players.rounds({"pb-1": before.viewnum, "pb-2": before.viewnum, "pb-3": 0}, count=3)
+        await players.ping("pb-1", before.viewnum)
+        players.silence("pb-1")
+        both = {"pb-2": before.viewnum, "pb-3": 0}
         view = await players.rounds(both, differs(before), count=DEAD_PINGS - 1)
-        for pinging, count in (({"ck2": before.viewnum}, 2), (both, ROUNDS)):
+        for pinging, count in (({"pb-2": before.viewnum}, 2), (both, ROUNDS)):
             if view == before:
                 view = await players.rounds(pinging, differs(before), count)
-        expect_view(view, View(before.viewnum + 1, "ck2", "ck3"), "ck3 was alive and idle when ck1 died")
+        expect_view(view, View(before.viewnum + 1, "pb-2", "pb-3"), "pb-3 was alive and idle when pb-1 died")
 
     await play_from_view_1(cluster, scenario)
 
@@ -205,20 +205,20 @@ async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> Non
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.pair()
-        view = await players.rounds({"ck1": 0, "ck2": before.viewnum}, differs(before))
+        before = await players.pair("pb-1", "pb-2")
+        view = await players.rounds({"pb-1": 0, "pb-2": before.viewnum}, differs(before))
         expect_view(
-            view, View(before.viewnum + 1, "ck2", "ck1"), "ck1 sent Ping(0): it has restarted, so it is idle now"
+            view, View(before.viewnum + 1, "pb-2", "pb-1"), "pb-1 sent Ping(0): it has restarted, so it is idle now"
         )
 
     async def backup_is_late(players: Players) -> None:
-        view = await players.reach({"ck1": NEWEST}, "ck1", "")
-        before = await players.rounds({"ck2": 0, "ck1": view.viewnum}, differs(view))
-        await players.ping("ck1", before.viewnum)
-        await players.ping("ck1", 0)
-        view = await players.rounds({"ck1": 0, "ck2": before.viewnum}, lambda view: view.primary == "ck2")
+        view = await players.reach({"pb-1": NEWEST}, "pb-1", "")
+        before = await players.rounds({"pb-2": 0, "pb-1": view.viewnum}, differs(view))
+        await players.ping("pb-1", before.viewnum)
+        await players.ping("pb-1", 0)
+        view = await players.rounds({"pb-1": 0, "pb-2": before.viewnum}, lambda view: view.primary == "pb-2")
         expect_equal(
-            "GetView().primary", view.primary, "ck2", f"ck1 has restarted, and ck2 has sent Ping({before.viewnum})"
+            "GetView().primary", view.primary, "pb-2", f"pb-1 has restarted, and pb-2 has sent Ping({before.viewnum})"
         )
 
     await play_from_view_1(cluster, scenario)
@@ -235,14 +235,14 @@ async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.pair()
-        await players.ping("ck2", 0)
-        alive = {"ck1": NEWEST, "ck2": NEWEST}
-        view = await players.rounds(alive, lambda view: view.viewnum > before.viewnum and view.backup == "ck2")
-        expect_roles(view, "ck1", "ck2", "ck2 has restarted and is alive")
+        before = await players.pair("pb-1", "pb-2")
+        await players.ping("pb-2", 0)
+        alive = {"pb-1": NEWEST, "pb-2": NEWEST}
+        view = await players.rounds(alive, lambda view: view.viewnum > before.viewnum and view.backup == "pb-2")
+        expect_roles(view, "pb-1", "pb-2", "pb-2 has restarted and is alive")
         if view.viewnum == before.viewnum:
             raise AssertionError(
-                f"GetView() still gave {view} after ck2 sent Ping(0). ck2 needs the data again, and only a new view "
+                f"GetView() still gave {view} after pb-2 sent Ping(0). pb-2 needs the data again, and only a new view "
                 f"tells the primary to send it"
             )
 
@@ -253,18 +253,18 @@ async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
 async def test_restarted_lone_primary(cluster: Cluster) -> None:
     """Nobody takes the place of a lone primary that restarts.
 
-    ck1 is the only server in the view. It restarts, dies, and restarts again, while ck2 is idle. ck1 has lost its data,
-    and ck2 never had any. Catches: a view server that removes ck1 from the view, and then makes the next server that
-    pings primary; a view server that goes on to the next view although ck1 has not acknowledged the current one.
+    pb-1 is the only server in the view. It restarts, dies, and restarts again, while pb-2 is idle. pb-1 has lost its
+    data, and pb-2 never had any. Catches: a view server that removes pb-1 from the view, and then makes the next server
+    that pings primary; a view server that goes on to the next view although pb-1 has not acknowledged the current one.
     """
 
     async def scenario(players: Players) -> None:
-        await players.reach({"ck1": NEWEST}, "ck1", "")
-        await players.ping("ck1", 0)
-        players.silence("ck1")
-        await players.rounds({"ck2": 0}, count=QUIET_ROUNDS)
-        await players.rounds({"ck1": 0, "ck2": 0}, count=QUIET_ROUNDS // 2)
-        stays_primary(players, "ck1")
+        await players.reach({"pb-1": NEWEST}, "pb-1", "")
+        await players.ping("pb-1", 0)
+        players.silence("pb-1")
+        await players.rounds({"pb-2": 0}, count=QUIET_ROUNDS)
+        await players.rounds({"pb-1": 0, "pb-2": 0}, count=QUIET_ROUNDS // 2)
+        stays_primary(players, "pb-1")
 
     await play_from_view_1(cluster, scenario)
 
@@ -273,15 +273,16 @@ async def test_restarted_lone_primary(cluster: Cluster) -> None:
 async def test_dead_lone_primary(cluster: Cluster) -> None:
     """Nobody takes the place of a lone primary that dies.
 
-    ck2 starts long after ck1 died. Catches: a view server that makes an idle server primary because there is no backup.
+    pb-2 starts long after pb-1 died. Catches: a view server that makes an idle server primary because there is no
+    backup.
     """
 
     async def scenario(players: Players) -> None:
-        await players.reach({"ck1": NEWEST}, "ck1", "")
-        players.silence("ck1")
+        await players.reach({"pb-1": NEWEST}, "pb-1", "")
+        players.silence("pb-1")
         await cluster.sleep(QUIET_ROUNDS * PING_INTERVAL)
-        await players.rounds({"ck2": NEWEST}, count=QUIET_ROUNDS)
-        stays_primary(players, "ck1")
+        await players.rounds({"pb-2": NEWEST}, count=QUIET_ROUNDS)
+        stays_primary(players, "pb-1")
 
     await play_from_view_1(cluster, scenario)
 
@@ -300,16 +301,16 @@ def stays_primary(players: Players, name: str) -> None:
 async def test_first_view_waits_too(cluster: Cluster) -> None:
     """The very first view waits for its acknowledgement, too.
 
-    ck1 becomes primary of view 1 and dies before it sends Ping(1), while ck2 is idle. View 1 must then stay forever.
+    pb-1 becomes primary of view 1 and dies before it sends Ping(1), while pb-2 is idle. View 1 must then stay forever.
     Catches: a view server that treats view 1 differently from the others.
     """
 
     async def scenario(players: Players) -> None:
-        view = await players.rounds({"ck1": 0}, lambda view: view.primary == "ck1")
-        expect_view(view, View(1, "ck1", ""), "the first server to ping becomes primary of view 1")
-        players.silence("ck1")
-        after = await players.rounds({"ck2": 0}, differs(view), count=QUIET_ROUNDS)
-        expect_view(after, view, "ck1 died before it sent Ping(1), so view 1 must stay")
+        view = await players.rounds({"pb-1": 0}, lambda view: view.primary == "pb-1")
+        expect_view(view, View(1, "pb-1", ""), "the first server to ping becomes primary of view 1")
+        players.silence("pb-1")
+        after = await players.rounds({"pb-2": 0}, differs(view), count=QUIET_ROUNDS)
+        expect_view(after, view, "pb-1 died before it sent Ping(1), so view 1 must stay")
 
     await play_from_view_1(cluster, scenario)
 
@@ -324,16 +325,16 @@ async def test_old_number_is_no_acknowledgement(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.reach({"ck1": NEWEST}, "ck1", "")
-        view = await players.rounds({"ck1": before.viewnum, "ck2": 0}, differs(before))
-        expect_view(view, View(before.viewnum + 1, "ck1", "ck2"), "an idle server becomes backup where there is none")
-        players.silence("ck2")
-        after = await players.rounds({"ck1": before.viewnum}, differs(view), count=QUIET_ROUNDS)
+        before = await players.reach({"pb-1": NEWEST}, "pb-1", "")
+        view = await players.rounds({"pb-1": before.viewnum, "pb-2": 0}, differs(before))
+        expect_view(view, View(before.viewnum + 1, "pb-1", "pb-2"), "an idle server becomes backup where there is none")
+        players.silence("pb-2")
+        after = await players.rounds({"pb-1": before.viewnum}, differs(view), count=QUIET_ROUNDS)
         expect_view(
-            after, view, f"ck1 only sent Ping({before.viewnum}), so it has not acknowledged view {view.viewnum}"
+            after, view, f"pb-1 only sent Ping({before.viewnum}), so it has not acknowledged view {view.viewnum}"
         )
-        after = await players.rounds({"ck1": view.viewnum}, differs(view))
-        expect_view(after, View(view.viewnum + 1, "ck1", ""), f"ck1 sent Ping({view.viewnum}), and ck2 is dead")
+        after = await players.rounds({"pb-1": view.viewnum}, differs(view))
+        expect_view(after, View(view.viewnum + 1, "pb-1", ""), f"pb-1 sent Ping({view.viewnum}), and pb-2 is dead")
 
     await play_from_view_1(cluster, scenario)
 
@@ -348,16 +349,18 @@ async def test_backup_without_the_data(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.pair()
-        waiting = {"ck1": before.viewnum, "ck2": before.viewnum - 1}
+        before = await players.pair("pb-1", "pb-2")
+        waiting = {"pb-1": before.viewnum, "pb-2": before.viewnum - 1}
         await players.rounds(waiting, count=3)
-        players.silence("ck1")
-        view = await players.rounds({"ck2": before.viewnum - 1}, differs(before), count=QUIET_ROUNDS)
+        players.silence("pb-1")
+        view = await players.rounds({"pb-2": before.viewnum - 1}, differs(before), count=QUIET_ROUNDS)
         expect_view(
-            view, before, f"ck1 is dead, and ck2 sends Ping({before.viewnum - 1}), so it does not have the data"
+            view, before, f"pb-1 is dead, and pb-2 sends Ping({before.viewnum - 1}), so it does not have the data"
         )
-        view = await players.rounds({"ck2": before.viewnum}, differs(before))
-        expect_view(view, View(before.viewnum + 1, "ck2", ""), f"ck2 now sends Ping({before.viewnum}), and ck1 is dead")
+        view = await players.rounds({"pb-2": before.viewnum}, differs(before))
+        expect_view(
+            view, View(before.viewnum + 1, "pb-2", ""), f"pb-2 now sends Ping({before.viewnum}), and pb-1 is dead"
+        )
 
     await play_from_view_1(cluster, scenario)
 
@@ -371,14 +374,14 @@ async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        before = await players.pair()
-        alive = {"ck1": before.viewnum, "ck2": before.viewnum}
-        await players.rounds({**alive, "ck3": 0, "ck4": 0}, count=3)
-        players.silence("ck3")
-        await players.rounds({**alive, "ck4": 0}, count=QUIET_ROUNDS)
-        players.silence("ck2")
-        view = await players.rounds({"ck1": before.viewnum, "ck4": 0}, differs(before))
-        expect_view(view, View(before.viewnum + 1, "ck1", "ck4"), "ck2 and ck3 are dead, ck4 is alive and idle")
+        before = await players.pair("pb-1", "pb-2")
+        alive = {"pb-1": before.viewnum, "pb-2": before.viewnum}
+        await players.rounds({**alive, "pb-3": 0, "pb-4": 0}, count=3)
+        players.silence("pb-3")
+        await players.rounds({**alive, "pb-4": 0}, count=QUIET_ROUNDS)
+        players.silence("pb-2")
+        view = await players.rounds({"pb-1": before.viewnum, "pb-4": 0}, differs(before))
+        expect_view(view, View(before.viewnum + 1, "pb-1", "pb-4"), "pb-2 and pb-3 are dead, pb-4 is alive and idle")
 
     await play_from_view_1(cluster, scenario)
 
@@ -387,23 +390,25 @@ async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
 async def test_died_together(cluster: Cluster) -> None:
     """An idle server that died with the backup does not take its place.
 
-    ck3, which is idle, stops pinging shortly before ck2 does. Rule A2 leaves some time for noticing a death. The gap is
-    one interval longer than this time, so the death of ck3 must be noticed first. Catches: a view server that notices
-    the death of an idle server too late, or never.
+    pb-3, which is idle, stops pinging shortly before pb-2 does. Rule A2 leaves some time for noticing a death. The gap
+    is one interval longer than this time, so the death of pb-3 must be noticed first. Catches: a view server that
+    notices the death of an idle server too late, or never.
     """
     earliest = cluster.parameters.get("earliest_death", DEAD_PINGS * PING_INTERVAL)
     latest = (DEAD_PINGS + 1) * PING_INTERVAL
     gap = round((latest - earliest) / PING_INTERVAL) + 1
 
     async def scenario(players: Players) -> None:
-        before = await players.pair()
-        await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum, "ck3": 0}, count=3)
-        await players.ping("ck3", before.viewnum)
-        await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum}, count=gap)
-        await players.ping("ck2", before.viewnum)
-        players.silence("ck2", "ck3")
-        view = await players.rounds({"ck1": before.viewnum}, differs(before))
-        expect_view(view, View(before.viewnum + 1, "ck1", ""), "ck3 stopped pinging before ck2 did, so it is dead, too")
+        before = await players.pair("pb-1", "pb-2")
+        await players.rounds({"pb-1": before.viewnum, "pb-2": before.viewnum, "pb-3": 0}, count=3)
+        await players.ping("pb-3", before.viewnum)
+        await players.rounds({"pb-1": before.viewnum, "pb-2": before.viewnum}, count=gap)
+        await players.ping("pb-2", before.viewnum)
+        players.silence("pb-2", "pb-3")
+        view = await players.rounds({"pb-1": before.viewnum}, differs(before))
+        expect_view(
+            view, View(before.viewnum + 1, "pb-1", ""), "pb-3 stopped pinging before pb-2 did, so it is dead, too"
+        )
 
     await play_from_view_1(cluster, scenario)
 
@@ -422,12 +427,12 @@ async def test_dead_servers_are_forgotten(cluster: Cluster) -> None:
 
     async def scenario(players: Players) -> None:
         name = players.viewserver
-        await players.pair()
+        await players.pair("pb-1", "pb-2")
         used = await live_memory(cluster, [name])
         for _ in range(10):
             for _ in range(5):
                 await players.ping(random_text(cluster, length), 0)
-            await players.rounds({"ck1": NEWEST, "ck2": NEWEST}, count=QUIET_ROUNDS)
+            await players.rounds({"pb-1": NEWEST, "pb-2": NEWEST}, count=QUIET_ROUNDS)
             before, used = used, await live_memory(cluster, [name])
             if used[name] - before[name] <= allowed:
                 return
@@ -450,21 +455,21 @@ async def test_views_are_stable(cluster: Cluster) -> None:
     """
 
     async def scenario(players: Players) -> None:
-        alone = await players.reach({"ck1": NEWEST}, "ck1", "")
-        view = await players.rounds({"ck1": NEWEST}, differs(alone), count=3 * DEAD_PINGS)
+        alone = await players.reach({"pb-1": NEWEST}, "pb-1", "")
+        view = await players.rounds({"pb-1": NEWEST}, differs(alone), count=3 * DEAD_PINGS)
         expect_view(view, alone, "no server has come or gone")
-        before = await players.pair()
-        numbers = {"ck1": before.viewnum, "ck2": before.viewnum - 1, "ck3": 0}
+        before = await players.pair("pb-1", "pb-2")
+        numbers = {"pb-1": before.viewnum, "pb-2": before.viewnum - 1, "pb-3": 0}
         view = await players.rounds(numbers, differs(before), count=3 * DEAD_PINGS)
         expect_view(view, before, "all three servers are alive, and neither of the two in the view has restarted")
-        for late in ("ck1", "ck2"):
+        for late in ("pb-1", "pb-2"):
             await players.ping(late, before.viewnum)
             await players.ping(late, before.viewnum - 1)
-            view = await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum, "ck3": 0}, count=2)
+            view = await players.rounds({"pb-1": before.viewnum, "pb-2": before.viewnum, "pb-3": 0}, count=2)
             expect_view(view, before, f"an old Ping of {late} arrived late, which does not mean that {late} restarted")
         for number in (before.viewnum, 0):
-            view = await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum, "ck3": number}, count=2)
-        expect_view(view, before, "ck3 has restarted, but it is idle")
+            view = await players.rounds({"pb-1": before.viewnum, "pb-2": before.viewnum, "pb-3": number}, count=2)
+        expect_view(view, before, "pb-3 has restarted, but it is idle")
 
     await play_from_view_1(cluster, scenario)
 
@@ -555,11 +560,12 @@ async def test_random_lives(cluster: Cluster) -> None:
 
     async def scenario(players: Players) -> None:
         players.views.append(View(0, "", ""))
-        lives = Lives(players, ["ck1", "ck2", "ck3", "ck4"])
+        lives = Lives(players, ["pb-1", "pb-2", "pb-3", "pb-4"])
         for _ in range(40):
             blow: list[str] = cluster.choose("lives", lives.draw, [])
             if blow:
-                lives.strike(*blow)
+                what, name = blow
+                lives.strike(what, name.replace("ck", "pb-"))  # stored runs of earlier releases have ck1 to ck4
             await lives.ping()
             await cluster.sleep(PING_INTERVAL)
         views = len(players.views)

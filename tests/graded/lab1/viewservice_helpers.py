@@ -116,10 +116,10 @@ class Players:
                 await self.ping(me, view.viewnum)
         return view
 
-    async def pair(self) -> View:
-        """Return an acknowledged view with primary ck1 and backup ck2."""
-        await self.reach({"ck1": NEWEST}, "ck1", "")
-        return await self.reach({"ck1": NEWEST, "ck2": NEWEST}, "ck1", "ck2")
+    async def pair(self, primary: str = "ck1", backup: str = "ck2") -> View:
+        """Return an acknowledged view with these servers. Tests written for earlier releases rely on the defaults."""
+        await self.reach({primary: NEWEST}, primary, "")
+        return await self.reach({primary: NEWEST, backup: NEWEST}, primary, backup)
 
 
 Scenario = Callable[[Players], Awaitable[None]]

@@ -26,7 +26,7 @@ SETTLED_AFTER: Final = 3
 """The next event comes when the view has been right for this many ping intervals."""
 
 Event = tuple[str, str]
-"""The names of one or more servers, and what they do, as in `("ck1 ck2", FALLS_SILENT)`."""
+"""The names of one or more servers, and what they do, as in `("pb-1 pb-2", FALLS_SILENT)`."""
 
 
 class Reason(NamedTuple):
@@ -54,12 +54,12 @@ class Server:
 
 
 class Order:
-    """The servers of one view service. At first there is only ck1, which has acknowledged view 1."""
+    """The servers of one view service. At first there is only pb-1, which has acknowledged view 1."""
 
     def __init__(self, players: Players, view: View) -> None:
         self._players = players
         self._view = view
-        self._servers = {"ck1": Server(view.viewnum, view.viewnum, has_data=True)}
+        self._servers = {"pb-1": Server(view.viewnum, view.viewnum, has_data=True)}
         self._acknowledged = {view.viewnum}
         self._suspected: set[str] = set()
         """The servers that the view service may take for dead or restarted."""
@@ -73,8 +73,8 @@ class Order:
     @classmethod
     async def play(cls, players: Players, events: Sequence[Event]) -> None:
         """Play the events on a new view server. At the end, all servers recover."""
-        await players.ping("ck1", 0)
-        order = cls(players, await players.reach({"ck1": NEWEST}, "ck1", ""))
+        await players.ping("pb-1", 0)
+        order = cls(players, await players.reach({"pb-1": NEWEST}, "pb-1", ""))
         for event in events:
             await order._play(event)
         if troubled := [name for name, server in order._servers.items() if server.is_silent or server.lags_at]:
