@@ -1,0 +1,3 @@
+"""The last stage of the assignment that this solution has."""
+
+STAGE: int = 9
