@@ -97,6 +97,10 @@ class Episode(NamedTuple):
         caller = step.caller.replace("_", " ")
         callee = step.callee.replace("_", " ")
         meanwhile = self.meanwhile.replace("_", " ")
+        meanwhile = re.sub(r"(with the [\w ]+)s vote$", r"\1's vote", meanwhile)  # a function's name has no apostrophe
+        # The slow server is the replica whose step is stopped. If that is "a peer", it becomes "that peer".
+        slow = callee if self.trap == "callee_stalls" or caller.startswith("ck-") else caller
+        meanwhile = meanwhile.replace("the slow server", re.sub("^an? ", "that ", slow))
         ordinal = {1: "the", 2: "the second", 3: "the third"}.get(step.number, f"number {step.number} of the")
         message = f"{ordinal} {step.method} from {caller} to {callee}"
         if step.is_reply:

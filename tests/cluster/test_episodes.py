@@ -69,3 +69,18 @@ def test_idle_agreements_do_not_make_the_steps_of_the_action_routine(during_the_
     idle = {step for link in idle_links for step in requests(f"{link}:Prepare {link}:Accept")}
     routine = routine_steps(AGREEMENT | during_the_action, idle, is_from_a)
     assert routine == (during_the_action | idle) - AGREEMENT
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("kv-0:a_peer:Accept:reply:1:caller_stalls:the_slow_server_restarts", "kv-0 stalls while kv-0 restarts"),
+        ("kv-0:a_peer:Accept:request:1:callee_stalls:the_slow_server_restarts", "while that peer restarts"),
+        ("ck-1:kv-0:Get:request:1:held:the_slow_server_restarts", "while kv-0 restarts"),
+        ("kv-0:a_peer:Accept:reply:1:held:a_rival_answers_with_the_slow_servers_vote", "with kv-0's vote"),
+        ("px-0:a_peer:Accept:reply:1:held:a_rival_decides_with_the_proposers_vote", "with the proposer's vote"),
+        ("kv-0:a_peer:Accept:reply:1:held:a_rival_answers_and_its_voter_restarts", "and its voter restarts"),
+    ],
+)
+def test_a_plan_names_the_slow_server_and_has_its_apostrophes(name, expected):
+    assert expected in Episode.named(name).in_words()
