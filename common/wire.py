@@ -29,6 +29,8 @@ MAX_ERROR: Final = 100_000
 """If the error in a response is longer, in bytes, only its length is shown."""
 MAX_NESTING: Final = 1024
 """How deep arrays and maps may be nested in a frame; msgpack has the same limit. A deeper frame ends the connection."""
+MAX_CHECKED: Final = 4096
+"""A server checks each reply of up to this many bytes. Checking longer ones would cost too much time and memory."""
 LOST: Final = "network: the request or its reply was lost"
 """The error text with which a tap reports a lost message. The call then fails at once, and not after its timeout."""
 
@@ -167,7 +169,7 @@ class Methods:
                 )
         self._handlers = handlers
         self._known: dict[type[Request[Any]], set[type]] = {request: set() for request in handlers}
-        """For each request, the types of the replies so far. Only the first reply of each type is checked."""
+        """For each request, the types of the replies so far. The first reply of each type is checked, however long."""
         for request, handler in handlers.items():
             check_request(request, reply_type(request))
             check_handler(request, handler)
@@ -199,10 +201,13 @@ class Methods:
             self._check(request, reply)
             known.add(type(reply))
         try:
-            return encode(reply) if msgid is None else encode_result(msgid, reply)
-        except TypeError:
+            encoded = encode(reply) if msgid is None else encode_result(msgid, reply)
+            if len(encoded) <= MAX_CHECKED:
+                decode_result(request, encoded if msgid is None else encode(reply))
+        except (TypeError, ValueError):
             self._check(request, reply)
             raise
+        return encoded
 
     def _check(self, request: type[Request[Any]], reply: Any) -> None:
         expected = reply_type(request)
