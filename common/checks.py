@@ -4,6 +4,7 @@ Without these checks, a mistake in one server would show as an error in another 
 reply that it cannot decode.
 """
 
+import linecache
 import re
 import sys
 from collections.abc import Callable, Iterator
@@ -170,9 +171,12 @@ def wrong_reply(handler: Callable[..., Any], reply: Any, expected: Any) -> TypeE
     text = f"{name} returned {misfit(reply, expected)}" + (": is a return missing?" if reply is None else "")
     if code := getattr(function, "__code__", None):
         text += f'\n  File "{code.co_filename}", line {code.co_firstlineno}, in {code.co_name}'
+        text += f"\n    {linecache.getline(code.co_filename, code.co_firstlineno).strip()}".rstrip()
     return TypeError(text)
 
 
-def wrong_request(request: msgspec.Struct) -> TypeError:
+def wrong_request(request: object) -> TypeError:
     """Return the error for a request that cannot be encoded."""
+    if isinstance(request, type):
+        return TypeError(f"cannot send the class {request.__name__}: write {request.__name__}(…) to create a request")
     return TypeError(f"cannot send {misfit(request, type(request))}")

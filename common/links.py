@@ -42,6 +42,19 @@ def check_name(name: str) -> str:
     return name
 
 
+def check_address(address: str) -> str:
+    """Like `check_name`, for the first argument of `Host.call`. Raises `TypeError` if it is not a string."""
+    if address in ("", None):
+        error = TypeError if address is None else ValueError
+        raise error(
+            f"host.call got the empty address {address!r}, as in a view without a primary or backup."
+            " Check for this before the call."
+        )
+    if not isinstance(address, str):
+        raise TypeError(f"host.call got the address {address!r:.200}. Pass the name of a server.")
+    return check_name(address)
+
+
 def publish(net: Path, src: str, dst: str, endpoint: Endpoint) -> None:
     """Write the socket file `net/src/dst` in one step, so that nobody can read a half-written file."""
     column = f"{net}/{check_name(src)}"

@@ -32,6 +32,7 @@ from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from common import links, mistakes, platforms, snapshot
+from common.task_bugs import TaskBugs
 from common.tcp import TcpHost, stop_process
 
 Role = Callable[..., Awaitable[None]]
@@ -130,6 +131,7 @@ def _callback_failed(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -
 async def _live(start: Role, name: str, net: Path, arguments: dict[str, Any]) -> None:
     asyncio.get_running_loop().set_exception_handler(_callback_failed)
     host = TcpHost(name, net)
+    asyncio.get_running_loop().set_task_factory(TaskBugs(host.log).create_task)
     snapshot.answer_signals(net / name, host.snapshot)
     with mistakes.noticed(lambda: host.received, stop_process):
         try:

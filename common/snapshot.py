@@ -39,6 +39,10 @@ class CodeLine(NamedTuple):
     def __str__(self) -> str:
         return f"{self.file}:{self.line} in {self.function}" + (f": {self.text}" if self.text else "")
 
+    def short(self) -> str:
+        """Like `str`, but with only the last folder of the path."""
+        return str(self._replace(file="/".join(self.file.split("/")[-2:])))
+
     def read(self) -> "CodeLine":
         """Return the same place with the text of the line. Do this only in a process that may read the file."""
         return self._replace(text=linecache.getline(self.file, self.line).strip())

@@ -341,7 +341,8 @@ class Served(Channel):
                 self._throttle()
             elif isinstance(outcome, CoroutineType):
                 self._running += 1
-                task = self.loop.create_task(self._wait(frame.msgid, type(request), outcome), name=frame.method)
+                # An exception in this task stops the server, so it can skip the task factory of `TaskBugs`.
+                task = asyncio.Task(self._wait(frame.msgid, type(request), outcome), loop=self.loop, name=frame.method)
                 self._host.tasks.add(task)
                 task.add_done_callback(self._host.tasks.discard)
                 self._throttle()
@@ -458,7 +459,7 @@ class TcpHost:
 
     def spawn(self, coroutine: Coroutine[Any, Any, None], name: str = "") -> "asyncio.Task[None]":
         """Run a coroutine in the background. If it raises an exception, the process stops, with a traceback."""
-        task = self._loop.create_task(coroutine, name=name or getattr(coroutine, "__qualname__", ""))
+        task = asyncio.Task(coroutine, loop=self._loop, name=name or getattr(coroutine, "__qualname__", ""))
         self.tasks.add(task)
         task.add_done_callback(self._ended)
         return task
@@ -500,7 +501,7 @@ class TcpHost:
         """Return a connection to the server that the link leads to now. Raises `CallFailed` if the link is cut."""
         path = self._paths.get(address)
         if path is None:
-            path = self._paths[address] = str(self._net / self.name / links.check_name(address))
+            path = self._paths[address] = str(self._net / self.name / links.check_address(address))
         identity = links.look(path)
         if identity is None:
             raise CallFailed(f"{self.name} has no link to {address}")

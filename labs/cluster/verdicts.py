@@ -11,6 +11,7 @@ from labs import linearizability
 from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.grading import Inconclusive, NoStart, no_start
 from labs.cluster.subjects import subject_of
+from labs.course.slips import with_task_bug
 from labs.course.tracebacks import is_own_code, own_traceback, place_in_log
 from labs.traces.bodies import BODY_CHARACTERS, cut_text
 from labs.traces.events import Subject, Symptom
@@ -73,6 +74,8 @@ def message_of(error: Exception, cluster: Cluster) -> str:
         message = f"{type(error).__name__}: {error}"
     else:
         message = str(error).strip() or "an assertion of the test does not hold"
+    if _symptom(error) in ("hang", "wrong"):
+        message = with_task_bug(message, cluster.names, cluster.log)
     return no_start(message) if cause == "no start" else message
 
 

@@ -12,6 +12,7 @@
 * `given`: Combines the staff's own skeleton with the editable files of a submission.
 * `go`: The kit for solutions in Go.
 * `tracebacks`: Separates the code of tests and servers from the code of the harness.
+* `slips`: Begins a failure's message with the solution's exception, its line of code and a remedy.
 * `version`: The version of the tests, for handouts and grades.
 
 The `Course` is passed as a value. `--course` also puts its path into the environment, where a new process finds it.

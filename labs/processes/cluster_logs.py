@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from labs.cluster import Cluster
+from labs.course.slips import error_first
 from labs.course.tracebacks import ERROR, own_lines
 from labs.processes import logs
 from labs.traces.bodies import BODY_CHARACTERS, cut_text
@@ -101,4 +102,4 @@ class ClusterLogs:
         error = ERROR.search(since_start)
         if error is None:
             return self.tail(name)
-        return own_lines(since_start[error.start() :]).strip()
+        return error_first(own_lines(since_start[error.start() :]).strip())

@@ -46,6 +46,7 @@ from common import platforms
 from common.checks import check_request
 from common.wire import Request, reply_type
 from labs.course import inherited_course
+from labs.course.slips import error_first
 from labs.course.submission import WITHHELD
 from labs.course.tracebacks import own_traceback
 from labs.processes import system
@@ -306,7 +307,7 @@ def import_lab(package: str, builds_on: Collection[str]) -> str | None:
     except BaseException as error:  # an import may even call sys.exit
         if isinstance(error, ModuleNotFoundError) and error.name in builds_on:
             return f"{package} cannot be imported: it needs {error.name}, which is not in the submission. Hand in both."
-        return f"{package} cannot be imported:\n{own_traceback(error)}"
+        return f"{package} cannot be imported:\n{error_first(own_traceback(error))}"
     return None
 
 

@@ -21,7 +21,8 @@ import msgspec
 from common.checks import wrong_request
 from common.disk import Disk
 from common.host import CALL_TIMEOUT, BadRequest, CallFailed, CallRefused, Handlers
-from common.links import check_name
+from common.links import check_address
+from common.task_bugs import TaskBugs
 from common.wire import (
     MAX_FRAME,
     Methods,
@@ -81,6 +82,7 @@ class SimProcess:
         """Calls of this process that have no reply yet, with the time when each began."""
         self.log = log
         self.host = SimHost(self, Random(f"{world.seed} {name} {incarnation}"), incarnation)
+        self.task_bugs = TaskBugs(self.host.log)
         if context is None:
             context = copy_context()
             context.run(OWNER.set, self)
@@ -383,6 +385,8 @@ class Network:
         self, src: SimProcess, dst: str, request: Request[R], timeout: float | None, control: bool = False
     ) -> SimCall[R]:
         """Send a request. If `control` is true, the request comes from the harness, and faults do not affect it."""
+        if dst not in self.processes and not control:
+            check_address(dst)  # before the call is recorded, because a trace can only hold names
         try:
             params = encode(request)
         except TypeError:
@@ -410,8 +414,6 @@ class Network:
         if self._lost_replies:
             self._look_for_repetition(call)
         link = self.links.get((src.name, dst))
-        if link is None:
-            check_name(dst)
         if link is None or not link.up:
             self.fail(call, "there is no link")
             return call

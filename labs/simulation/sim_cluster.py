@@ -22,6 +22,7 @@ from labs.cluster import Cluster, ServerStopped
 from labs.cluster.disks import MemoryDisk
 from labs.cluster.faults import Slowdown
 from labs.cluster.subjects import attach
+from labs.course.slips import error_first
 from labs.simulation.choices import Choices
 from labs.simulation.digest import Digest
 from labs.simulation.event_loop import SimHandle, SimLoop, all_tasks, wake
@@ -230,7 +231,7 @@ class SimCluster(Cluster):
             role, _, _ = self._started[process.name]
             self._crashed_server = process.name
             self._crash_message = (
-                f"{process.name} ({role}) ended by itself. A server runs until it is killed.\n{traceback}"
+                f"{process.name} ({role}) ended by itself. A server runs until it is killed.\n{error_first(traceback)}"
             )
         for future in self._waiting:
             if not future.done():

@@ -54,6 +54,13 @@ def test_the_exception_of_a_kept_task_is_shown(tmp_path, world, then):
 
 
 @WORLDS
+def test_an_exception_that_gather_returns_fails_no_test(tmp_path, world):
+    end = "import asyncio\nasync def fail(): raise KeyError('on purpose')"
+    solution(tmp_path, "asyncio.gather(fail(), return_exceptions=True)", end)
+    assert "KeyError" not in commands.lab(*TEST, world, folder=tmp_path, status=0).stdout
+
+
+@WORLDS
 def test_a_breakpoint_without_a_prompt_names_the_command_with_one(tmp_path, world):
     solution(tmp_path, "breakpoint()")
     done = commands.lab(*TEST, world, folder=tmp_path)

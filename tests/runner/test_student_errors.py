@@ -22,8 +22,9 @@ import asyncio
 import queue
 import threading
 import time
+from dataclasses import dataclass
 
-from common.host import Host
+from common.host import Host, every
 from common.protocol import GetView, Ping, View
 from common.wire import Record, Reply, Request
 
@@ -249,6 +250,108 @@ ERRORS: Final = [
     ),
 ]
 
+SLIPS: Final = [
+    Error(
+        "a typo that gather hides",
+        """
+        async def ping(self, request: Ping) -> View:
+            await asyncio.gather(self.ask(), return_exceptions=True)
+            return self.view
+
+        async def ask(self) -> View:
+            return self.veiw  # here
+        """,
+        "A task of vs-1 raised AttributeError",
+    ),
+    Error(
+        "a message with @dataclass",
+        """
+        @dataclass  # here
+        class Answer(Reply):
+            ok: bool
+        """,
+        "Remove @dataclass",
+    ),
+    Error(
+        "an empty address",
+        """
+        async def ping(self, request: Ping) -> View:
+            return await self.host.call(self.view.primary, GetView())  # here
+        """,
+        "the empty address ''",
+    ),
+    Error(
+        "None as an address",
+        """
+        async def ping(self, request: Ping) -> View:
+            return await self.host.call(None, GetView())  # here
+        """,
+        "the empty address None",
+    ),
+    Error(
+        "a wrong reply after a right one",
+        """
+        def ping(self, request: Ping) -> View:  # here
+            self.pings = getattr(self, "pings", 0) + 1
+            return self.view if self.pings == 1 else View(1, request.me, None)
+        """,
+        'Use "" instead of None',
+    ),
+    Error(
+        "a class as a request",
+        """
+        async def ping(self, request: Ping) -> View:
+            return await self.host.call("vs-1", GetView)  # here
+        """,
+        "write GetView(…)",
+    ),
+    Error(
+        "an action that was called",
+        """
+        async def ping(self, request: Ping) -> View:
+            await every(self.host, 0.1, self.remember(request))  # here
+        """,
+        "write it without ()",
+    ),
+    Error(
+        "spawn of a function",
+        """
+        async def ping(self, request: Ping) -> View:
+            self.host.spawn(self.run)  # here
+        """,
+        "Call the function",
+    ),
+    Error(
+        "a request without a handler",
+        """
+        class Forward(Request[View]):
+            pass
+
+        async def ping(self, request: Ping) -> View:
+            return await self.host.call("vs-1", self.Forward())  # here
+        """,
+        "Add a handler",
+    ),
+    Error(
+        "a lock without async",
+        """
+        async def ping(self, request: Ping) -> View:
+            with self.async_lock:  # here
+                return self.view
+        """,
+        "`async with`",
+    ),
+    Error(
+        "await of a plain function",
+        """
+        async def ping(self, request: Ping) -> View:
+            return await self.get_view(GetView())  # here
+        """,
+        "Remove this `await`",
+    ),
+]
+"""For these errors, the text and the line must be at the top of the message."""
+
 
 def failure(submission: Path, world: World, code: str, folder: Path) -> str:
     """Test a view service with this code, and return the text of the failure."""
@@ -278,3 +381,11 @@ def test_the_error_is_named_with_its_line(tmp_path: Path, world: World, error: E
     (number,) = [number for number, line in enumerate(lines, 1) if line.endswith(("# here", f"# here in {world}"))]
     assert error.message in text
     assert re.search(rf'lab1_pbservice/server.py(", line |:){number} ?,? in ', text)
+
+
+@pytest.mark.parametrize("world", [pytest.param("process", marks=pytest.mark.slow), "sim"])
+@pytest.mark.parametrize("slip", SLIPS, ids=[slip.name for slip in SLIPS])
+def test_a_slip_is_explained_in_the_first_lines(tmp_path: Path, world: World, slip: Error) -> None:
+    top = "\n".join(failure(tmp_path / "mine", world, slip.code, tmp_path / "run").splitlines()[:4])
+    assert slip.message in top
+    assert re.search(r"lab1_pbservice/server.py:\d+ in .*# here", top)
