@@ -22,6 +22,10 @@ class Fate(NamedTuple):
     """The delay of the reply, in seconds."""
 
 
+def _share(probability: float) -> str:
+    return "all" if probability >= 1 else f"{100 * probability:.3g}% of"
+
+
 @dataclass(frozen=True, slots=True)
 class Faults:
     """The odds of faults on one link. They apply to each request independently.
@@ -73,13 +77,19 @@ class Faults:
     def in_words(self) -> str:
         """Describe these faults in words. Leave out faults that never happen."""
         phrases = []
-        for name, value in self.as_dict().items():
-            if not value:
-                continue
-            phrase = f"{name.replace('_', ' ')} {value:g}"
-            if name not in ("delay", "copy_delay", "reorder_window"):  # these are seconds
-                phrase = phrase.removesuffix(" 1")  # a fault that always happens needs no odds
-            phrases.append(phrase)
+        if self.request_lost:
+            phrases.append(f"{_share(self.request_lost)} requests lost")
+        if self.reply_lost:
+            phrases.append(f"{_share(self.reply_lost)} replies lost")
+        if self.silent:
+            phrases.append("callers are not told of a loss")
+        if self.duplicate:
+            later = f" after {self.copy_delay:.3g} s" if self.copy_delay else ""
+            phrases.append(f"{_share(self.duplicate)} requests duplicated{later}")
+        if self.reorder:
+            phrases.append(f"{_share(self.reorder)} messages up to {self.reorder_window:.3g} s late")
+        if self.delay:
+            phrases.append(f"requests delayed by {self.delay:.3g} s")
         return ", ".join(phrases) or "no faults"
 
     def as_dict(self) -> dict[str, Any]:

@@ -42,7 +42,7 @@ def _in_words(event: Event, asked: Event | None, answered: Event | None) -> str:
         case "join":
             return f"{src} > {dst}: the link is restored"
         case "tap":
-            change = f"a tap with {event.text}" if event.text else "the tap is removed"
+            change = f"from now on, {event.text}" if event.text else "the link is reliable again"
             return f"{src} > {dst}: {change}"
         case "hold":
             return f"{src} > {dst}: requests are held back"

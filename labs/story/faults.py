@@ -283,7 +283,7 @@ def _cuts(state: _FaultsInForce) -> str:
     text = _pairs(list(state.faults))
     tried = [link for link in state.faults if link in state.tried]
     if text.count(";") >= MOST_LISTED and 0 < len(tried) < len(state.faults):
-        text = f"{_pairs(tried)}; and unused links"
+        text = f"{_pairs(tried)}; and other links, on which nothing was sent"
     return f"cut now: {text}" if text else ""
 
 

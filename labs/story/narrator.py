@@ -355,9 +355,11 @@ def _overdue(call: Call) -> str:
     """Say how long the server took to reply, and when the caller had given up or asked again."""
     assert call.reply
     caller, sent = name_of(call.request.src), call.request.t
-    if call.failure:
-        return f"after {call.reply.t - sent:.3g} s, but {caller} gave up after {call.failure.t - sent:.3g} s"
-    return f"after {call.reply.t - sent:.3g} s, but {caller} asked again after {call.asked_again - sent:.3g} s"
+    action, when = ("gave up", call.failure.t) if call.failure else ("asked again", call.asked_again)
+    took, waited = f"{call.reply.t - sent:.3g} s", f"{when - sent:.3g} s"
+    if took == waited:
+        return f"after {took}, just after {caller} {action}"
+    return f"after {took}, but {caller} {action} after {waited}"
 
 
 def _how_often(call: Call) -> str:

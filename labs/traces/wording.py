@@ -92,7 +92,7 @@ def _full_summary(event: Event) -> str:
         case "answer":
             return event.method if event.body is None else f"{event.method}: {format_value(event.body)}"
         case "tap":
-            return event.text or "taken away"
+            return event.text or "the link is reliable again"
         case "verdict":
             body = event.body if isinstance(event.body, dict) else {}
             parts = [str(body.get("status", "")), event.text, body.get("where", "")]

@@ -29,8 +29,8 @@ def test_a_storm_restarts_servers_with_their_disks_and_keeps_a_majority(seed):
 def test_a_test_chooses_how_long_messages_are_reordered():
     faults, random = Faults(reorder=1, reorder_window=2), Random(1)
     assert 1.9 < max(faults.draw(random).copies[0] for _ in range(200)) <= 2
-    assert faults.in_words() == "reorder, reorder window 2"
-    assert Faults(reorder=0.5).in_words() == "reorder 0.5"
+    assert faults.in_words() == "all messages up to 2 s late"
+    assert Faults(reorder=0.251685).in_words().startswith("25.2% of messages up to")
 
 
 @pytest.mark.parametrize("seed", range(5))

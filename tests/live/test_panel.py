@@ -191,7 +191,7 @@ def test_faults_of_a_link_can_be_set_and_removed(panel: Page) -> None:
     panel.get_by_label("delay in s").fill("0.01")
     panel.get_by_label("duplicated %").fill("20")
     panel.get_by_role("button", name="Set").click()
-    expect(panel.locator("#about .head p")).to_contain_text("duplicate 0.2, delay 0.01")
+    expect(panel.locator("#about .head p")).to_contain_text("20% of requests duplicated, requests delayed by 0.01 s")
     panel.get_by_role("button", name="No faults").click()
     expect(panel.locator("#about .head p")).to_have_text("up")
 

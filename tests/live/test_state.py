@@ -126,7 +126,7 @@ def test_links_are_shown_with_their_faults() -> None:
         requests={("pb-1", "vs"): 7},
     )
     links = {(link.src, link.dst): link for link in seen.links}
-    assert links["pb-1", "pb-2"].odds == "request lost 0.1, reply lost 0.2"
+    assert links["pb-1", "pb-2"].odds == "10% of requests lost, 20% of replies lost"
     assert links["pb-1", "pb-2"].held == held
     assert links["pb-1", "pb-2"].holds
     assert not links["pb-1", "vs"].up
@@ -145,5 +145,5 @@ def test_a_clerk_is_shown_with_its_current_operation() -> None:
 def test_texts_for_ranges_and_faults() -> None:
     assert ranges([3, 1, 2, 7]) == "1-3, 7"
     assert ranges([]) == ""
-    assert odds_text(Faults(delay=0.5, silent=True)) == "delay 0.5, silent"
+    assert odds_text(Faults(delay=0.5, silent=True)) == "callers are not told of a loss, requests delayed by 0.5 s"
     assert odds_text(Faults()) == ""

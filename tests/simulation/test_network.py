@@ -166,7 +166,7 @@ async def test_a_delay_is_added(cluster: SimCluster) -> None:
 
 
 def test_a_delay_of_one_second_is_described_with_its_number() -> None:
-    assert Faults(request_lost=1, delay=1).in_words() == "request lost, delay 1"
+    assert Faults(request_lost=1, delay=1).in_words() == "all requests lost, requests delayed by 1 s"
 
 
 async def test_the_courses_unreliable_server(cluster: SimCluster) -> None:

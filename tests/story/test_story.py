@@ -400,18 +400,25 @@ def test_a_server_is_not_said_to_have_given_an_answer_that_its_reply_lacks():
     assert run.told('Get("a") by ck-2 gave "cached", expected "new"', 3.1).endswith('ck-2 gets "cached" for Get("a")')
 
 
-@pytest.mark.parametrize(("shows_timeouts", "words"), [(True, "gave up after 2 s"), (False, "asked again after 2 s")])
-def test_a_reply_after_its_caller_has_given_up_is_called_so(shows_timeouts, words):
+@pytest.mark.parametrize(
+    ("shows_timeouts", "replied", "words"),
+    [
+        (True, 17.0, "16 s, but ck-1 gave up after 2 s"),
+        (False, 17.0, "16 s, but ck-1 asked again after 2 s"),
+        (True, 3.001, "2 s, just after ck-1 gave up"),
+    ],
+)
+def test_a_reply_after_its_caller_has_given_up_is_called_so(shows_timeouts, replied, words):
     run = Run("kv-1", "kv-2")
     run.events += [Event(0.0, "start", "ck-1", text="clerk"), Event(1.0, "call", "ck-1", "", 1, "get", {"key": "a"})]
     run.message(1.0, "ck-1", "kv-1", "Op", ["a"])
-    run.events[-2].t = run.events[-1].t = 17.0
+    run.events[-2].t = run.events[-1].t = replied
     if shows_timeouts:
         run.events[-1] = Event(3.0, "fail", "ck-1", "kv-1", 1, "Op", text="no reply within 2 s")
     run.message(3.0, "ck-1", "kv-2", "Op", ["a"], -1)
     header = Header(world="sim" if shows_timeouts else "process", package="lab1_pbservice")
     told = " ".join(run.told("no answer", 30.0, header, subject={"asked": "ck-1", "key": "a"}, symptom="hang").split())
-    assert f"Done() after 16 s, but ck-1 {words}" in told
+    assert f"Done() after {words}" in told
 
 
 def test_a_line_says_if_its_request_was_sent_much_more_often():

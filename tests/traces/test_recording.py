@@ -189,7 +189,8 @@ def test_the_trace_contains_everything_that_the_script_did(events: list[Event]) 
     assert [event.src for event in all_of("kill")] == ["b"]
     assert [(event.src, event.text) for event in all_of("crash")] == [("b", "exit status 1")]
     assert [(event.src, event.dst) for event in all_of("cut")] == [("a", "b"), ("a", "a"), ("b", "a")]
-    odds = ["request lost", "reply lost", "duplicate", "no faults", "", "no faults"]  # the last tap holds requests back
+    # The last tap holds requests back.
+    odds = ["all requests lost", "all replies lost", "all requests duplicated", "no faults", "", "no faults"]
     assert [event.text for event in all_of("tap")] == odds
     (call,), (answer,) = all_of("call"), all_of("answer")
     assert (call.src, call.id, call.method, answer.id) == ("ck-1", 1, "append", 1)

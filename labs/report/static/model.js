@@ -528,7 +528,7 @@ export class Trace {
       case "disk": case "disk fault": return `disk: ${text}`;
       case "cut": return src === dst ? `socket file of ${src} deleted` : `link ${src} → ${dst} cut`;
       case "join": return src === dst ? `socket file of ${src} restored` : `link ${src} → ${dst} restored`;
-      case "tap": return text ? `tap on ${src || "all"} → ${dst}: ${text}` : `tap on ${src || "all"} → ${dst} removed`;
+      case "tap": return `link ${src || "all"} → ${dst}: ${text || "reliable again"}`;
       case "hold": return `requests ${src} → ${dst} held`;
       case "release": return `requests ${src} → ${dst} released`;
       case "request": return `asks ${dst}:${this.said[event] ? "" : ` ${method}`}${body}`;

@@ -76,7 +76,7 @@ class Instances(StateTable):
         if "" in marks:
             parts.append("Unmarked: last seen accepted.")
         if any(column in ("promised", "accepted") for column, _ in shown):
-            parts.append("Ballots: in last replies.")
+            parts.append("Each ballot is from the last Prepare or Accept that the peer agreed to.")
         return " ".join(parts)
 
     def sent(self, call: SeenCall) -> None:
