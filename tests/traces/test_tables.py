@@ -61,9 +61,11 @@ def test_a_view_counts_when_its_reply_has_arrived() -> None:
 
 def test_a_server_is_only_named_primary_until_its_ping_shows_the_view():
     events = [*started("pbserver", "a"), *started("viewserver", "b"), *call("Ping", ["a", 6], [7, "a", ""])]
-    assert labels("lab1_pbservice", events + call("Ping", ["a", 6], [7, "a", ""]), "a") == ["named primary of view 7"]
+    assert labels("lab1_pbservice", events + call("Ping", ["a", 6], [7, "a", ""]), "a") == [
+        "told to be primary of view 7"
+    ]
     events += call("Ping", ["a", 7], [7, "a", ""]) + call("Ping", ["a", 7], [8, "c", "d"])
-    assert labels("lab1_pbservice", events, "a")[1:] == ["primary of view 7", "not named in view 8"]
+    assert labels("lab1_pbservice", events, "a")[1:] == ["primary of view 7", "idle in view 8"]
 
 
 @pytest.mark.parametrize("meanwhile", [["fail"], ["kill"], ["crash", "start"]])

@@ -102,7 +102,7 @@ class Views(StateTable):
         if number <= 0 or role == "clerk":
             return
         primary, backup = self.row(name)["primary"].text, self.row(name)["backup"].text
-        prefix = "" if self.number(name, "last Ping") == number else "named "
+        prefix = "" if self.number(name, "last Ping") == number else "told to be "
         if role == "viewserver":
             self.label(name, f"view {number}: primary {primary}, backup {backup}")
         elif name == primary:
@@ -110,7 +110,7 @@ class Views(StateTable):
         elif name == backup:
             self.label(name, f"{prefix}backup of view {number}", "follows")
         else:
-            self.label(name, f"not named in view {number}")
+            self.label(name, f"idle in view {number}")
 
 
 TABLE: Final = Views
