@@ -86,7 +86,7 @@ def lab(context: click.Context) -> None:
 @click.argument("targets", nargs=-1, metavar="[TESTS]...")
 @with_options()
 @click.option("--list", "lists", is_flag=True, help="List the tests, and run none.")
-@click.option("--watch", is_flag=True, help="Run the tests again after each change of the code, failed ones first.")
+@click.option("--watch", is_flag=True, help="Run the tests again after each save, the current stage first.")
 @click.option(
     "--for",
     "seconds",
@@ -97,15 +97,16 @@ def lab(context: click.Context) -> None:
 def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int:
     """Run the graded tests.
 
-    Name labs, suites, checkpoints or files. Without a name, all labs are tested. After `::`, you can add a part, a rule
-    of the assignment, or a test, as in lab1::A, pbservice::B5 or viewservice::test_first_backup. A part with a plus,
-    such as A+, has the tests that the original course lacked.
+    Name labs, suites, checkpoints or files. Without a name, all labs are tested. After `::`, you can add a stage, a
+    part, a rule or a test, as in lab1::stage2, lab1::A, pbservice::B5 or viewservice::test_first_backup. A part
+    with a plus, such as A+, has the tests that the original course lacked.
 
     \b
-    lab test viewservice --submission mine --world sim --watch   simulate the tests again after each save
+    lab test lab1::stage1 --submission mine --world sim          simulate the tests of one stage
+    lab test lab1 --submission mine --world sim --watch          simulate the tests again after each save
     lab test lab1 --submission mine                              real processes: this gives the points
     lab test lab1 --submission lab1.zip --sandbox                the archive that was handed in, as in grading
-    lab test lab1 --list                                         which tests are there?
+    lab test lab1 --list                                         which stages and tests are there?
     lab test viewservice -k "First backup"                       one test, by its title or a part of it
     lab test viewservice --world sim --seeds 1000                a thousand schedules
     lab test viewservice --world sim --seed 1742                 repeat one of them
@@ -159,7 +160,7 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
 
     \b
     lab new lab1 mine                    makes mine/lab1_pbservice
-    lab test lab1 --submission mine      all tests fail, and say what you have to write
+    lab test lab1 --submission mine      says which file to write first
     """
     from labs import starter
     from labs.support.paths import command
@@ -447,9 +448,9 @@ def up(**options: Any) -> int:
 
 
 @lab.command()
-@click.argument("test", metavar="TEST")
-@click.option("--seed", type=int, required=True, metavar="K", help="The seed with which the test fails.")
-@click.option("--out", type=NEW_FILE, required=True, metavar="FILE", help="File for the shrunk run.")
+@click.argument("test", metavar="[TEST]", required=False)
+@click.option("--seed", type=int, metavar="K", help="The seed with which the test fails.")
+@click.option("--out", type=NEW_FILE, metavar="FILE", help="File for the shrunk run.  [default: runs/shrunk.json]")
 @with_options("submission", "episode")
 @click.option(
     "--runs", type=click.IntRange(min=1), default=2000, show_default=True, metavar="N", help="Stop after N runs."
@@ -462,11 +463,39 @@ def shrink(course: Course, **options: Any) -> int:
     """Make a failing run of the simulation as small as possible.
 
     \b
+    lab shrink          the failure that `lab test` has just shown
     lab shrink kvpaxos::test_servers_in_a_storm --seed 17 --submission mine --out small.json
     """
     from labs.debugger import shrinking
 
+    if options["test"] is None:
+        course, options = _with_shown_failure(course, options)
+    if options["seed"] is None:
+        raise BadUsage("add --seed K, with a seed that fails. Or name no test, to shrink the failure of the latest run")
     return shrinking.shrink(course, **options)
+
+
+def _with_shown_failure(course: Course, options: dict[str, Any]) -> tuple[Course, dict[str, Any]]:
+    """Return the course and the options that repeat the latest failure. Options that the user has typed stay."""
+    from labs.debugger.cause import SCHEDULE
+    from labs.runner.shown_failure import ShownFailure
+
+    shown = ShownFailure.latest()
+    source_of = click.get_current_context().get_parameter_source
+    typed = {name: options[name] for name in options if source_of(name) == click.core.ParameterSource.COMMANDLINE}
+    simplest = Path(shown.folder, SCHEDULE)
+    is_same_run = typed.keys().isdisjoint({"seed", "episode", "patience"})
+    saved = {
+        "test": shown.test,
+        "seed": shown.seed,
+        "episode": shown.episode or None,
+        "patience": shown.patience,
+        "submission": Path(shown.submission) if shown.submission else None,
+        "schedule": simplest if is_same_run and simplest.is_file() else None,
+    }
+    if shown.course and shown.course != str(course.file):
+        course = choose(Path(shown.course))
+    return course, options | saved | typed
 
 
 @lab.command()
@@ -484,7 +513,7 @@ def replay(course: Course, **options: Any) -> int:
 
 
 @lab.command()
-@click.argument("test", metavar="TEST", required=False)
+@click.argument("test", metavar="[TEST]", required=False)
 @click.option("--seed", type=int, metavar="K", help="The seed of the run.  [default: 1]")
 @with_options("submission", "episode")
 @click.option("--schedule", type=EXISTING_FILE, metavar="FILE", help="A run that `lab shrink` or `save` has saved.")
@@ -493,12 +522,15 @@ def debug(course: Course, **options: Any) -> int:
     """Step forward and backward through a run of the simulation.
 
     \b
+    lab debug           the failure that `lab test` has just shown
     lab debug kvpaxos::test_servers_in_a_storm --seed 17 --submission mine
     lab debug --schedule small.json --submission mine
     lab debug kvpaxos::test_basic --seed 3 < commands.txt     without a terminal, one command per line
     """
     from labs.debugger import debugging
 
+    if options["test"] is None and options["schedule"] is None:
+        course, options = _with_shown_failure(course, options)
     return debugging.debug(course, **options)
 
 
@@ -564,7 +596,7 @@ def mutants(words: tuple[str, ...]) -> int:
     "--add", multiple=True, type=EXISTING_FILE, metavar="FILE", help="Also show results that --json saved earlier."
 )
 @click.option("--tables", "folder", type=FOLDER, metavar="DIR", help="Use these tables instead of the labs' own.")
-@click.option("--order", is_flag=True, help="Only write order.toml of these labs: which tests to simulate first.")
+@click.option("--order", is_flag=True, help="Only write order.toml of these labs: which tests --for tries first.")
 def mistakes(order: bool, **options: Any) -> int:
     """Plant mistakes in the reference and show which tests notice them.
 

@@ -26,7 +26,8 @@ from labs.runner.selection import select_one
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
-from labs.support.paths import command, short
+from labs.support.paths import command, runs_folder, short
+from labs.support.text import counted
 from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage
 
 ORDER: Final = ("late locks", "message delays", "disk events", "server and link faults", "test steps", "message faults")
@@ -37,27 +38,31 @@ def shrink(
     course: Course,
     test: str,
     seed: int,
-    out: Path,
+    out: Path | None,
     submission: Path | None = None,
     runs: int = 2000,
     seconds: float = 300.0,
     patience: float = 1.0,
     episode: str | None = None,
+    schedule: Path | None = None,
 ) -> int:
     """Find a simpler run that fails in the same way as the run with this seed, and save it in `out`.
 
-    `runs` and `seconds` limit the search.
+    `runs` and `seconds` limit the search. With a `schedule`, the search begins at that saved run.
 
     After Ctrl-C, the smallest run so far is saved. Return the exit status: 0 if the search ended without an error.
     Raises `BadUsage`.
     """
     item = select_one(course, test).playing(episode)
     job = job_of(course, item, seed, submission, patience)
+    if out is None:
+        out = runs_folder() / "shrunk.json"
+        out.parent.mkdir(exist_ok=True)
     if not out.absolute().parent.is_dir():
         raise BadUsage(f"cannot write {out}: there is no folder {out.absolute().parent}")
     console = Console(highlight=False, markup=False, soft_wrap=True)
     with SimWorker() as worker, console.status("the failing run itself") as status:
-        first = run(worker, job, None)
+        first = run(worker, job, Schedule.read(schedule).choices if schedule else None)
         if first.status != "failed":
             details = f"\n{first.message}".rstrip()
             raise BadUsage(
@@ -90,8 +95,8 @@ def shrink(
     why_stopped = ""
     if not shrinker.done:
         why_stopped = " (interrupted)" if interrupted else " (the limit)"
-    console.print(f"took    {shrinker.runs} runs, {shrinker.elapsed:.0f} s{why_stopped}")
-    console.print(listing(best.choices))
+    console.print(f"took    {counted(shrinker.runs, 'run')}, {shrinker.elapsed:.0f} s{why_stopped}")
+    console.print(listing(best.choices) or "The test fails without any random delay or fault.")
     console.print(f"\n{message}\n")
     submission_option = f" --submission {shlex.quote(short(submission))}" if submission else ""
     console.print(f"replay  {command()} replay {shlex.quote(short(out))}{submission_option}")

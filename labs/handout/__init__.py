@@ -20,7 +20,7 @@ from labs.course.version import version
 from labs.handout.course_files import add_course, place
 from labs.handout.guides import add_guides
 from labs.runner.course_tests import load_course
-from labs.runner.discovery import check_tests
+from labs.runner.discovery import check_stages, check_tests
 from labs.starter import Language
 from labs.starter.official import save_originals
 from labs.starter.update import LIST, Changes, apply, write_list
@@ -88,6 +88,7 @@ def build(
     course = course.for_students()
     load_course(course)  # staff should find a mistake in their tests before their students do
     check_tests(course, (file for suite in course.suites for file in suite.files if file.is_file()), strict=True)
+    check_stages(course, course.labs)
     add_course(course, folder, references, compiled, language)
     copy_all(_harness(course, STAFF if grading else (*STAFF, "labs/grade")), folder)
     add_guides(project_folder(), folder)

@@ -17,6 +17,7 @@ from labs.scoring.results import (
     RunResult,
     TestResult,
     by_test,
+    failures_in_order,
     read_attempts,
     summarise,
 )
@@ -42,6 +43,7 @@ class FailedTest:
     """Why the trace cannot be shown."""
     stuck: str = ""
     """What each server was waiting for when the test ran out of time."""
+    stage: int = 0
 
 
 @dataclass(slots=True)
@@ -72,7 +74,7 @@ def gather(place: Path) -> ReportedRun:
 def run_of(folder: Path, result: RunResult | None, attempts: list[Attempt]) -> ReportedRun:
     """Collect the report of a run. Traces in `folder` that belong to no failure are added at the end."""
     tests = result.tests if result else [summarise(each) for each in by_test(attempts)]
-    scenes = [_of_failure(each, folder) for each in attempts if each.failure]
+    scenes = [_of_failure(each, folder) for each in failures_in_order(attempts) if each.failure]
     if not scenes:
         scenes = list(_of_results(tests, folder))
     # If a test was run again, to record all messages or to find a simpler run, the files of the new run are in a
@@ -105,6 +107,7 @@ def _of_failure(attempt: Attempt, folder: Path) -> FailedTest:
     failure = attempt.failure
     assert failure, "this attempt must have failed"
     scene = FailedTest(attempt.title, attempt.suite, attempt.world, attempt.status, failure, stuck=failure.stuck)
+    scene.stage = attempt.stage
     failure_folder = _folder_of(failure, folder)
     if failure_folder:
         trace = failure_folder / events.FILE

@@ -19,6 +19,7 @@ from labs.course import Course
 from labs.report.columns import columns, meanings
 from labs.report.gathering import FailedTest, ReportedRun
 from labs.report.sequence import Diagram, diagram_of
+from labs.scoring.headlines import headline, unwritten
 from labs.story.telling import Story, story_of
 from labs.support.html import render
 from labs.support.paths import LABS, command, short
@@ -92,6 +93,7 @@ def page_with(run: ReportedRun, sections: list[Section]) -> str:
         name=name,
         run=run,
         sections=sections,
+        cards=_cards(run, sections),
         numbers=first_sections,
         counts=", ".join(f"{SIGNS[status]} {counts[status]} {status}" for status in SIGNS if counts[status]),
         world=WORLDS.get(run.result.world, run.result.world) if run.result else "",
@@ -99,6 +101,17 @@ def page_with(run: ReportedRun, sections: list[Section]) -> str:
         short=lambda folder: short(Path(folder)),
         script=_script(),
     )
+
+
+def _cards(run: ReportedRun, sections: list[Section]) -> list[tuple[Section, str]]:
+    """Return the failures that the overview lists, each with one line. Each piece of unwritten code is listed once."""
+    cards: list[tuple[Section, str]] = []
+    for section in sections:
+        if failure := section.scene.failure:
+            stub = unwritten(failure.message, run.result.submission if run.result else None)
+            if not stub or all(line != stub for _, line in cards):
+                cards.append((section, stub or headline(failure.message)))
+    return cards
 
 
 def sections_of(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[Section]:
@@ -135,7 +148,8 @@ def _fill(section: Section, trace: Path, course: Course | None) -> None:
 
 def _name(scene: FailedTest) -> str:
     seed = f"seed {scene.failure.seed}" if scene.failure else ""
-    details = ", ".join(part for part in (scene.suite, scene.world, seed) if part)
+    stage = f"stage {scene.stage}" if scene.stage else ""
+    details = ", ".join(part for part in (stage, scene.suite, scene.world, seed) if part)
     return f"{scene.title} ({details})" if details else scene.title
 
 

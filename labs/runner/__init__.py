@@ -13,7 +13,10 @@
 * `graded_item`: A test, the commands that repeat it, and its result.
 * `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `more_seeds`.
 * `failures`: Describes a failed run, and saves its logs, trace and history.
-* `display`: The output in the terminal. `progress` supplies the state of running tests, and `summary` the last screen.
+* `display`: The terminal while the tests run. `progress` supplies the state of running tests.
+* `last_screen`: The end of a run, with the figures of `summary` and the rows of `failure_text`.
+* `changes`: What was fixed or newly fails since the last run.
+* `shown_failure`: Saves the failure of the last screen for plain `lab debug` and `lab shrink`.
 * `early_notice`: Explains an essential test that has hung, so that the user need not wait for its second run.
 * `output`: What the servers wrote, for `lab test -s`.
 * `watching`: `lab test --watch` runs the tests again after each change.

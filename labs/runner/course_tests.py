@@ -79,6 +79,7 @@ class CourseTests:
             points=grade.points,
             essential=grade.essential,
             policy="all",
+            stage=item.position.stage,
         )
 
     def _share(self, name: str, total: float, points: dict[str, float]) -> None:

@@ -13,9 +13,9 @@ from types import ModuleType
 from typing import Any
 
 from labs.cluster.grading import grade_of
-from labs.course import COURSE, Course, helpers
+from labs.course import COURSE, Course, helpers, is_built_in
 from labs.course.loading import load_tests
-from labs.course.manifest import Suite
+from labs.course.manifest import MANIFEST, Lab, Suite, suggestion
 from labs.course.stages import position_of
 from labs.course.tracebacks import own_traceback
 from labs.runner.graded_item import GradedItem
@@ -212,6 +212,23 @@ def check_tests(course: Course, paths: Iterable[Path], strict: bool) -> None:
     for file in files:
         for name, reason in (file.skipped | file.unusable).items():
             remark(f"Left out: {name} in {short(file.path)} {reason}.")
+
+
+def check_stages(course: Course, labs: Iterable[Lab]) -> None:
+    """Print a remark about each name in the stages of the staff's own labs that means no test.
+
+    Our labs are not checked, because their stages also list the tests of all editions.
+    """
+    for lab in labs:
+        if is_built_in(lab) or not lab.stages:
+            continue
+        items = [item for suite in lab.suites for item in graded_items(course, suite).values()]
+        names = {name.lower(): name for item in items for name in item.names_in_stages}
+        for number, stage in enumerate(lab.stages, start=1):
+            for name in stage.tests:
+                if name.lower() not in names:
+                    advice = suggestion(name, names.values())
+                    remark(f"{short(lab.folder / MANIFEST)}: {name!r} in stage {number} names no test. {advice}")
 
 
 def _check_names(course: Course, files: list[GradedFile]) -> None:

@@ -1,4 +1,4 @@
-"""Show a run of `lab test`: first the running tests, then the points, one failure, and how to repeat it.
+"""Show the running tests of `lab test`, and collect their results for the last screen.
 
 `Reporter` is a pytest plugin. It replaces pytest's own terminal reporter in the main process.
 """
@@ -6,14 +6,15 @@
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Collection, Generator
+from collections.abc import Callable, Generator, Sequence
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from typing import Final
+from warnings import WarningMessage
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 from rich.console import Console, Group, RenderableType
 from rich.live import Live
 from rich.panel import Panel
@@ -21,42 +22,34 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
-from labs.course import Course
 from labs.processes.system import CRASHES
-from labs.runner import output, summary
+from labs.runner import failure_text, output, summary
+from labs.runner.early_notice import Hung
+from labs.runner.graded_item import GradedItem
 from labs.runner.in_simulation import SeedsLeft
+from labs.runner.last_screen import FinishedRun, LastScreen, Simplify
+from labs.runner.options import TestOptions
 from labs.runner.pytest_plugin import RUN
 from labs.runner.summary import COLOURS
+from labs.runner.variants import blank_attempts
+from labs.scoring.headlines import unwritten
 from labs.scoring.results import (
     ATTEMPTS,
     REMARK,
-    SEARCH,
     Attempt,
     Failure,
     TestResult,
-    assume,
     by_test,
+    failures_in_order,
     folder_name,
-    remarks,
     summarise,
 )
-from labs.story.explaining import explain
 from labs.support import jsonlines
-from labs.support.paths import command, runs_folder, short
-from labs.support.text import counted
+from labs.support.text import counted, printable
 from labs.support.usage import BadUsage, discard
 
-Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
-"""Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
-
-The arguments are the id of the test, its failure, and a function that shows the progress.
-"""
 RUNNING_LINES: Final = 8
 """The greatest number of running tests that the terminal shows at once."""
-PANEL_MARGINS: Final = 4
-"""The columns that the borders and the padding of a panel take up."""
-NARROWEST_STORY: Final = 40
-"""The story of a failure gets at least this many columns."""
 
 
 class Terminal(Console):
@@ -75,36 +68,23 @@ class Reporter:
         self,
         console: Console,
         heading: str,
-        expected: dict[str, Attempt],
-        report: "Callable[[Reporter], Path | None]",
-        total: str = "total",
-        simplify: Simplify | None = None,
-        table: bool = False,
-        out_of_100: Collection[str] = (),
-        counts_seeds: bool = False,
-        course: Course | None = None,
+        options: TestOptions,
+        items: Sequence[GradedItem],
+        report: "Callable[[Reporter], None]",
+        simplify: Simplify | None,
     ) -> None:
-        """`expected` has an empty result for each pytest item that will run.
-
-        `report` is a function that writes the HTML report and returns its file, or None if there is nothing to report.
-
-        `total` is the label before the sum of the points. With `table`, the results have a row for each test. The
-        points of the labs in `out_of_100` are also scaled to 100. With `counts_seeds`, a line says how many seeds ran.
-        """
-        self._out_of_100 = out_of_100
-        self._counts_seeds = counts_seeds
-        self._table = table
-        self._course = course
-        self._announced = False
-        """Whether the first failure has been printed."""
+        """`items` are the tests that will run, and `report` writes the HTML report."""
+        self._options = options
+        self._items = items
+        self._announced: Attempt | None = None
+        """The failure that has been printed before the end of the run."""
         self.animated = console.is_terminal
         """Whether to show the running tests. Turn this off for a debugger, whose prompt they would overwrite."""
         self._simplify = simplify
-        self._total = total
         self.console = console
         self.heading = heading
         self._report = report
-        self._expected = expected
+        self._expected = blank_attempts(options, items)
         """The results before any test has run, by the id of the pytest item, in the order of the test files."""
         self.folder = Path()
         """The run's folder."""
@@ -183,7 +163,8 @@ class Reporter:
         """Save the result of a test. Pytest reports each phase of a test; one of these reports has the result."""
         result = getattr(report, "lab", None)
         if result is not None:
-            self._attempts[report.nodeid] = attempt = msgspec.convert(result, Attempt)
+            attempt = replace(msgspec.convert(result, Attempt), rank=self._expected[report.nodeid].rank)
+            self._attempts[report.nodeid] = attempt
             test_folder = self.folder / folder_name(report.nodeid)
             if file := next(test_folder.rglob(REMARK), None):
                 attempt.remark = file.read_text()
@@ -207,21 +188,44 @@ class Reporter:
             if self._attempts[nodeid].suite in self.unbuilt:
                 return
             server_output = output.read(self.folder / folder_name(nodeid))
-            if self._live is None or server_output:
+            if server_output or (self._live is None and not _lacks_code(self._attempts[nodeid])):
                 self._print_line(self._attempts[nodeid])
             if server_output:
                 self.console.print(Text(server_output), soft_wrap=True)
-            self._announce(self._attempts[nodeid])
+            if self._live is None:
+                self._announce()
+
+    def pytest_warning_recorded(self, warning_message: WarningMessage, nodeid: str) -> None:
+        """Print the explanation of a test that has hung (see `early_notice`), if the run will end with that test."""
+        if warning_message.category is not Hung:
+            return
+        rank = next(blank.rank for blank in self._expected.values() if blank.test.removesuffix("[process]") == nodeid)
+        first = self._first_failure()
+        if self._has_finished_before(rank) and (first is None or first.rank > rank):
+            self.console.out(printable(str(warning_message.message)), highlight=False)
 
     # --- while it runs -----------------------------------------------------------------------------------------------
 
-    def _announce(self, attempt: Attempt) -> None:
-        """Print the first failure at once, so that the user need not wait for the other tests."""
-        if attempt.failure and attempt.status != "inconclusive" and not self._announced:
-            self._announced = True
-            hint = " (Ctrl-C skips the other tests)" if self._live and self._finished < len(self._expected) else ""
-            text = Text.assemble(("First failure: ", "bold red"), attempt.title, (hint, "dim"))
-            self.console.print(text, Text(f"  {summary.headline(attempt)}"), sep="\n", soft_wrap=True)
+    def _first_failure(self) -> Attempt | None:
+        """Return the failure that the last screen would show if the run ended now."""
+        attempts = [each for each in self.attempts() if each.suite not in self.unbuilt]
+        return next((each for each in failures_in_order(attempts) if each.status != "inconclusive"), None)
+
+    def _has_finished_before(self, rank: int) -> bool:
+        return all(nodeid in self._attempts for nodeid, blank in self._expected.items() if blank.rank < rank)
+
+    def _announce(self) -> None:
+        """Print the first failure as soon as the tests before it have passed.
+
+        The simulation reports a failure when these have passed their first seed. A later seed can still fail.
+        """
+        first = self._first_failure()
+        if first is None or _lacks_code(first) or (self._announced and self._announced.rank == first.rank):
+            return
+        if self._options.world == "sim" or self._has_finished_before(first.rank):
+            label = "An earlier test fails with more seeds" if self._announced else "First failure"
+            self.console.print(failure_text.notice(first, label), soft_wrap=True)
+            self._announced = first
 
     def _print_line(self, attempt: Attempt) -> None:
         details = f"{attempt.seconds:.1f} s"
@@ -246,11 +250,10 @@ class Reporter:
 
     def _live_view(self) -> RenderableType:
         now = time.monotonic()
-        counts = [("  ", ""), *summary.counts([attempt.status for attempt in self._attempts.values()])]
         head = Text.assemble(
             (self.heading, "bold"),
-            f"  {self._finished} of {len(self._expected)}",
-            *counts,
+            f"  {self._finished} of {len(self._expected)}  ",
+            summary.tally(self.results()),
             f"  {now - self._started:.0f} s",
         )
         bar = Table.grid()  # without the table, no line break would follow the progress bar
@@ -262,6 +265,9 @@ class Reporter:
             lines.add_row(f"{elapsed:5.1f} s", str(folder_name(nodeid)), self._progress_of(nodeid, elapsed))
         if len(running) > RUNNING_LINES:
             lines.add_row("", f"and {len(running) - RUNNING_LINES} more", "")
+        if first := self._first_failure():
+            hint = Text("Ctrl-C skips the other tests, and explains this one.", "dim")
+            return Group(failure_text.notice(first, "First failure so far"), hint, head, bar, lines)
         return Group(head, bar, lines)
 
     def _progress_of(self, nodeid: str, elapsed: float) -> str:
@@ -281,11 +287,16 @@ class Reporter:
         """Return one result for each test."""
         return [summarise(attempts) for attempts in self._tests()]
 
-    def selected(self, lab: str | None = None) -> list[TestResult]:
-        """Return a result for each selected test of all labs or of one lab, even if the test has not run."""
-        blanks = {blank.test: blank for blank in self._expected.values() if lab is None or blank.lab == lab}
-        finished = {result.id: result for result in self.results()}
-        return [finished.get(test) or assume(blank, "skipped") for test, blank in blanks.items()]
+    def selected(self) -> list[TestResult]:
+        """Return a result for each selected test, even if the test has not run."""
+        return [summarise(attempts) for attempts in by_test(self._with_skipped())]
+
+    def _with_skipped(self) -> list[Attempt]:
+        """Return the attempts, and a skipped one for each test that has not run."""
+        blanks = self._expected.values()
+        tests = {blank.test: [replace(blank, status="skipped", policy="all")] for blank in blanks}
+        tests |= {attempts[0].test: attempts for attempts in self._tests()}
+        return [attempt for attempts in tests.values() for attempt in attempts]
 
     def attempts(self) -> list[Attempt]:
         """Return the result of each finished pytest item, ordered as in the files."""
@@ -296,115 +307,29 @@ class Reporter:
         return by_test(self._attempts[nodeid] for nodeid in self._expected if nodeid in self._attempts)
 
     def _show_results(self) -> None:
-        """Print the points of each lab, and then the failures."""
-        tests = self._tests()
-        for lab in dict.fromkeys(attempts[0].lab for attempts in tests):
-            self._show_points(lab, [attempts for attempts in tests if attempts[0].lab == lab])
-        if self._counts_seeds and (line := summary.seeds(self.attempts())):
-            self.console.print(Text(line), soft_wrap=True)
-        self._show_sweeps()
-        for remark in remarks(self.attempts()):
-            self.console.print(Text(f"* {remark}", "yellow"), soft_wrap=True)
-        failed = []
-        for attempts in tests:
-            attempt = _first_failed(attempts)
-            if attempt is not None and attempt.suite not in self.unbuilt:
-                failed.append(attempt)
-        shown = self._show_failures(failed) if failed else None
+        """Explain one failure, write the report, and print the last screen."""
+        attempts = [each for each in self._with_skipped() if each.suite not in self.unbuilt]
+        run = FinishedRun(self.folder, attempts, time.monotonic() - self._started, self.interrupted)
+        screen = LastScreen(self.console, self._options, self._items, run)
+        if failures := failures_in_order(attempts):
+            notice = failure_text.notice(failures[0])
+            with self.console.status(notice) as status:
+                screen.explain_failure(self._simplify, lambda step: status.update(notice + f"\n{step}"))
+                jsonlines.write(self.folder / ATTEMPTS, self.attempts())
+                self._report(self)
+        screen.show()
+        if self.unbuilt:
+            self.console.print(Text(f"Not built, and so not tested: {', '.join(sorted(self.unbuilt))}", "red"))
+        if self._seeds_left:
+            self.console.print(Text(self._seeds_left), soft_wrap=True)
         for problem in self.problems:
             self.console.print(
                 Panel(Text(problem), title="outside of the tests", border_style="red", title_align="left")
             )
-        report = self._report(self)
-        if report is not None:
-            self.console.print(Text(f"report  {short(report)}"), soft_wrap=True)
-        if shown is not None:
-            self._show_commands(shown)
-        self._show_counts(tests)
-
-    def _show_points(self, lab: str, tests: list[list[Attempt]]) -> None:
-        """Print the points of a lab. `tests` has the attempts at each of its finished tests."""
-        if self._table:
-            self.console.print(summary.table_of_tests(lab, tests, self.selected(lab), self._total))
-        else:
-            parts = {blank.test: blank.part for blank in self._expected.values()}
-            self.console.print(summary.points_of_parts(lab, parts, self.selected(lab), self._total))
-        if lab in self._out_of_100:
-            self.console.print(summary.out_of_100(lab, self.selected(lab)))
-
-    def _show_sweeps(self) -> None:
-        """Print how many episodes the simulated sweeps have played, unless a simulated test has failed."""
-        simulated = [attempt for attempt in self.attempts() if attempt.world == "sim"]
-        episodes = [attempt.episodes for attempt in simulated]
-        line = summary.sweeps(
-            played=sum(played for played, _ in episodes),
-            missed=sum(attempt.missed_episodes for attempt in simulated),
-            known=sum(known for _, known in episodes),
-        )
-        if line and not any(attempt.failure for attempt in simulated):
-            self.console.print(Text(line), soft_wrap=True)
-
-    def _show_counts(self, tests: list[list[Attempt]]) -> None:
-        """Print how many tests have each status, how long the run took, and where its files are."""
-        counts = summary.counts([summarise(attempts).status for attempts in tests])
-        not_run = len(by_test(self._expected.values())) - len(tests)
-        if not_run:
-            separator = ", " if counts else ""
-            counts.append((f"{separator}{not_run} not run", "yellow"))
-        preposition = " in" if counts else "after"
-        took = f"{preposition} {time.monotonic() - self._started:.1f} s; files in {short(self.folder)}"
-        stopped = ("interrupted: ", "red") if self.interrupted else ""
-        self.console.print(Text.assemble(stopped, *counts, took), soft_wrap=True)
-        if self._seeds_left:
-            self.console.print(Text(self._seeds_left), soft_wrap=True)
-
-    def _show_failures(self, failed: list[Attempt]) -> Failure | None:
-        """Show the failure that is best to read first, and return it. List the others by their causes."""
-        first = min(failed, key=partial(summary.difficulty, [*self._expected.values()]))
-        others = summary.other_failures(failed, first, self.console.width)
-        if others:
-            self.console.print(Text(summary.begin_with(failed, first), "bold"), soft_wrap=True)
-        assert first.failure
-        announced = first.failure
-        first.failure = self._explained(first)
-        jsonlines.write(self.folder / ATTEMPTS, self.attempts())
-        if first.failure.message != announced.message:
-            self.console.print(Text("This is a simpler run of that test, which fails, too:"), soft_wrap=True)
-        self.console.print(summary.panel(first))
-        if first.failure.again:
-            self.console.print(Text(first.failure.again), soft_wrap=True)
-        if others:
-            self.console.print(Text("The other failures (the report has their details; -v lists all tests):", "bold"))
-            self.console.print(Text("\n".join(others)), no_wrap=True, overflow="ellipsis")
-        return first.failure
-
-    def _explained(self, attempt: Attempt) -> Failure:
-        """Return the failure of an attempt, with its story and its state table added.
-
-        In the simulation, first look for a simpler run that fails, too. If there is one, return its failure instead.
-        """
-        failure = attempt.failure
-        assert failure
-        if attempt.world == "sim" and attempt.status == "failed" and self._simplify and not self.interrupted:
-            test = attempt.test.removesuffix("[sim]")
-            with self.console.status("looking for the simplest run that fails") as status, suppress(KeyboardInterrupt):
-                failure = self._simplify(test, failure, status.update) or failure
-        return explain(failure, self._course, max(NARROWEST_STORY, self.console.width - PANEL_MARGINS))
-
-    def _show_commands(self, failure: Failure) -> None:
-        """Print what to do next. Inside the panel, long commands would be wrapped, and hard to copy."""
-        place = "" if self.folder.parent == runs_folder() else f" {short(self.folder)}"
-        self.console.print(Text(f"picture {command()} show{place}"), soft_wrap=True)
-        self.console.print(Text(f"files   {short(Path(failure.folder))}"), soft_wrap=True)
-        if failure.replay:
-            self.console.print(Text(f"replay  {failure.replay}", "bold"), soft_wrap=True)
-        if failure.search:
-            self.console.print(Text(f"{SEARCH}\nsearch  {failure.search}"), soft_wrap=True)
 
 
-def _first_failed(attempts: list[Attempt]) -> Attempt | None:
-    """Return the first attempt at a test that failed, or None."""
-    return next((attempt for attempt in attempts if attempt.failure), None)
+def _lacks_code(attempt: Attempt) -> bool:
+    return attempt.failure is not None and unwritten(attempt.failure.message) != ""
 
 
 def _was_killed(report: pytest.TestReport) -> bool:

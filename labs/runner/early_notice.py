@@ -4,7 +4,6 @@ The second run only decides about the points, so the user need not wait for it t
 The text is sent as a pytest warning, because workers forward warnings while a test is still running.
 """
 
-from collections.abc import Callable
 from warnings import WarningMessage
 
 import pytest
@@ -24,17 +23,3 @@ def send(config: pytest.Config, item: GradedItem, failure: Failure) -> None:
     config.hook.pytest_warning_recorded.call_historic(
         kwargs={"warning_message": warning, "when": "runtest", "nodeid": item.id, "location": None}
     )
-
-
-class EarlyNotice:
-    """A pytest plugin of `lab test` that shows the first of these explanations."""
-
-    def __init__(self, show: Callable[[str], object]) -> None:
-        self._show = show
-        self._has_shown = False
-
-    def pytest_warning_recorded(self, warning_message: WarningMessage) -> None:
-        """Receive an explanation, or any other warning."""
-        if warning_message.category is Hung and not self._has_shown:
-            self._has_shown = True
-            self._show(str(warning_message.message))

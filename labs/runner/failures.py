@@ -24,8 +24,6 @@ LOG_LINES: Final = 8
 """A failure shows this many of the last lines of each server's log."""
 LONGEST_STATEMENT: Final = 100
 """A statement of several lines is only quoted if it has at most this many characters."""
-UNWRITTEN: Final = re.compile("NotImplementedError|is still to be written")
-"""Matches the error with which an unwritten part of a skeleton fails, in Python and in Go."""
 _SPACE_INSIDE_BRACKETS: Final = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")
 """Matches a space after an opening bracket, and a space or a comma and a space before a closing bracket."""
 

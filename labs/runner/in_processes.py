@@ -19,13 +19,14 @@ from labs.processes.crowding import WaitingRoom
 from labs.processes.interruption import run
 from labs.processes.launcher import Launcher
 from labs.runner import output
-from labs.runner.failures import UNWRITTEN, header_of, verdict_of
+from labs.runner.failures import header_of, verdict_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
 from labs.runner.process_run import ProcessRun
 from labs.runner.programs import Programs
 from labs.runner.progress import noting
 from labs.scoring.confidence import MOST_RUNS, RunCounts, decide
+from labs.scoring.headlines import unwritten
 from labs.scoring.results import REMARK, Failure, Status
 from labs.support.paths import short
 from labs.support.runfolders import RunLock
@@ -182,7 +183,7 @@ class ProcessRunner:
     def search(self, item: GradedItem, failure: Failure) -> str:
         """Return the command that looks for a seed with which the test fails, or "" if that would be of no use."""
         can_be_simulated = bool(self._programs.get(item.suite.package, "process").language)
-        is_certain = failure.cause == "not loaded" or UNWRITTEN.search(failure.message)
+        is_certain = failure.cause == "not loaded" or unwritten(failure.message)
         needs_threads = "WARNING: DATA RACE" in failure.message
         return item.search(self.options) if can_be_simulated and not is_certain and not needs_threads else ""
 

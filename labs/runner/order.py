@@ -1,10 +1,12 @@
 """The order in which tests run. It never changes a result.
 
-The simulation is used while the code is still wrong, so its first failure should come soon. In real processes, the
-whole run should end soon: if a long test started last, all other workers would wait for it.
+The simulation is used while the code is still wrong, so it follows the stages. A search with `--for` should find a
+failure soon. In real processes, the whole run should end soon: if a long test started last, all other workers would
+wait for it.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Final, TypeVar
@@ -25,10 +27,33 @@ class _Order(msgspec.Struct):
     tests: list[str]
 
 
-def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
-    """Order tests for the simulation: lab by lab, as in each lab's `order.toml`.
+def ranks(course: Course, items: Iterable[GradedItem]) -> dict[str, int]:
+    """Number tests from 0, in the order in which students should pass them. The keys are the ids of the tests.
 
-    Tests that the file does not list are new, or the user's own. They come first, except for long tests and sweeps.
+    Tests that the stages do not order follow their suites, their parts, and then their order in `items`.
+    """
+    labs = [lab.name for lab in (*course.labs, *course.known.values())]
+
+    def key(item: GradedItem) -> tuple[object, ...]:
+        suites = [suite.name for suite in course.known[item.suite.lab].suite_tables]
+        # Split the part's name into numbers and single characters other than "+": "10A+" gives "10" and "A".
+        pieces = re.findall(r"\d+|[^\d+]", item.grade.part)
+        part = [(len(piece), piece) for piece in pieces]  # with the length first, "2" sorts before "10"
+        return labs.index(item.suite.lab), item.position, suites.index(item.suite.name), part
+
+    return {item.id: rank for rank, item in enumerate(sorted(items, key=key))}
+
+
+def in_learning_order(course: Course, items: Sequence[GradedItem]) -> list[GradedItem]:
+    """Sort tests by their `ranks`."""
+    rank_of = ranks(course, items)
+    return sorted(items, key=lambda item: rank_of[item.id])
+
+
+def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
+    """Order tests for a search: lab by lab, as in each lab's `order.toml`.
+
+    Tests that the file does not list come first, except for long tests and sweeps.
     """
     labs = list(dict.fromkeys(item.suite.lab for item in tests.values()))
     files = (lab.folder / FILE for lab in course.labs if lab.name in labs)

@@ -16,8 +16,8 @@ from rich.console import Console
 from labs.cluster.playlist import Tally
 from labs.runner import suites_run, summary
 from labs.runner.discovery import remark
-from labs.runner.display import Simplify
 from labs.runner.graded_item import GradedItem
+from labs.runner.last_screen import Simplify
 from labs.runner.options import TestOptions
 from labs.runner.order import quick_first
 from labs.runner.programs import simulated_program

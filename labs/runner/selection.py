@@ -7,18 +7,22 @@ On a command line it can also be a file or a folder of tests, `FILE::TEST`, or a
 import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from itertools import groupby
 from pathlib import Path
 from typing import Final
+
+from msgspec.structs import replace
 
 from labs.course import Course
 from labs.course.manifest import MANIFEST, Lab, Suite, suggestion
 from labs.course.submission import FILE as LAB_TOML
 from labs.course.submission import packages
 from labs.runner.course_tests import course_tests
-from labs.runner.discovery import check_tests, graded_items, read_tests, remark, replacements, why_foreign
+from labs.runner.discovery import check_stages, check_tests, graded_items, read_tests, remark, replacements, why_foreign
 from labs.runner.graded_item import GradedItem
 from labs.runner.names import among, existing, named
 from labs.runner.options import TestOptions
+from labs.runner.order import in_learning_order, ranks
 from labs.scoring.results import Attempt
 from labs.support.files import matching
 from labs.support.paths import command, short
@@ -83,13 +87,20 @@ def select_for(options: TestOptions) -> list[GradedItem]:
 
 
 def titles(options: TestOptions) -> list[str]:
-    """Return the lines of `lab test --list`: each suite, and the parts and titles of its tests. Raises `BadUsage`."""
-    items = select_for(options)
+    """Return the lines of `lab test --list`: each stage or suite, with its tests. Raises `BadUsage`."""
+    course = options.course
+    items = in_learning_order(course, select_for(options))
+    check_stages(course, dict.fromkeys(course.known[item.suite.lab] for item in items))
     width = max(len(item.grade.part) for item in items)
+
+    def heading(item: GradedItem) -> str:
+        lab, stage = course.known[item.suite.lab], item.position.stage
+        return f"{lab.name}::{item.stage_name} ({lab.stages[stage - 1].title})" if stage else item.suite.name
+
     lines = []
-    for suite in dict.fromkeys(item.suite for item in items):
-        grades = sorted((item.grade for item in items if item.suite == suite), key=lambda grade: grade.part)
-        lines.append(f"{suite.name}: {counted(len(grades), 'test')}")
+    for name, tests in groupby(items, heading):
+        grades = [item.grade for item in tests]
+        lines.append(f"{name}: {counted(len(grades), 'test')}")
         lines += [f"  {grade.part:{width}}  {grade.title}" for grade in grades]
     return lines
 
@@ -107,6 +118,21 @@ def are_whole_labs(course: Course, items: Sequence[GradedItem]) -> bool:
     return ids == all_ids
 
 
+def whole_original_labs(course: Course, items: Sequence[GradedItem]) -> set[str]:
+    """Return the labs whose original tests are all among `items`. Omit a lab if an edition has replaced some tests."""
+    changed_by_edition = {item.suite.lab for item in items if item.file.parent == item.suite.edition}
+    labs = {item.suite.lab for item in items} - changed_by_edition
+    incomplete = set()
+    for suite in course.suites:
+        if suite.lab not in labs:
+            continue
+        for item in graded_items(course, suite).values():
+            is_wanted = item.grade.is_original and not course_tests(course).is_left_out(item)
+            if is_wanted and item not in items:
+                incomplete.add(item.suite.lab)
+    return labs - incomplete
+
+
 def select_one(course: Course, target: str) -> GradedItem:
     """Return the only test that a target names. Raises `BadUsage`."""
     _, items = _resolve(course, target, strict=False)
@@ -122,7 +148,9 @@ def catalogue(
     course: Course, targets: Sequence[str], keyword: str | None = None, original: bool = False
 ) -> list[Attempt]:
     """Return an empty result for each test that is selected for grading. Raises `BadUsage`."""
-    return [course_tests(course).blank(item) for item in select(course, targets, keyword, original, strict=True)]
+    items = select(course, targets, keyword, original, strict=True)
+    rank_of = ranks(course, items)
+    return [replace(course_tests(course).blank(item), rank=rank_of[item.id]) for item in items]
 
 
 def is_in_course(course: Course, item: GradedItem) -> bool:

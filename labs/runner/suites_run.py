@@ -11,26 +11,25 @@ import msgspec
 import pytest
 
 from labs.building.for_simulation import toolchain
-from labs.course import Course
 from labs.course.manifest import Suite
 from labs.course.submission import FILE as LAB_TOML
 from labs.course.submission import check_offered, commands, module_path, packages, unused_changes
 from labs.processes import quota
 from labs.runner.build_ahead import BuildAhead
-from labs.runner.course_tests import course_tests, load_course
-from labs.runner.discovery import graded_items, remark
-from labs.runner.display import Reporter, Simplify, Terminal
-from labs.runner.early_notice import EarlyNotice
+from labs.runner.course_tests import load_course
+from labs.runner.discovery import remark
+from labs.runner.display import Reporter, Terminal
 from labs.runner.graded_item import GradedItem
+from labs.runner.last_screen import Simplify
 from labs.runner.options import TestOptions
-from labs.runner.selection import are_whole_labs, select_for
-from labs.runner.variants import blank_attempts
+from labs.runner.order import in_learning_order
+from labs.runner.selection import select_for
+from labs.runner.variants import variants
 from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, RunResult, TestResult, folder_name
 from labs.simulation.guard import in_editor
 from labs.support.files import is_empty
 from labs.support.paths import command, packages_folder, root, runs_folder
-from labs.support.text import printable
 from labs.support.usage import BAD_USAGE, FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
 
 WIDTH: Final = 100
@@ -43,9 +42,9 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     _check_outputs(options)
     _check_folders(options, items)
     suites = list(dict.fromkeys(item.suite for item in items))
-    expected = blank_attempts(options, items)
-    workers = _workers(options, len(expected))
-    prompt = _prompt(options, len(expected))
+    runs = len(items) * len(variants(options))
+    workers = _workers(options, runs)
+    prompt = _prompt(options, runs)
     if in_editor():
         # The search for a simpler failure makes many runs, and the editor's debugger would stop in each of them.
         simplify = None
@@ -60,28 +59,12 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as terminal:
         width = None if terminal.isatty() else WIDTH
         report = partial(_report, options, lab)
-        total_label = "total" if are_whole_labs(options.course, items) else "total of these tests"
-        out_of_100 = _whole_labs(options.course, items) if options.original and not options.keyword else set()
-        # If tests are repeated, always show the table, because it has their pass rates.
-        shows_table = options.table or options.until_confident or options.repeat is not None
         console = Terminal(file=terminal, width=width)
-        reporter = Reporter(
-            console,
-            heading,
-            expected,
-            report,
-            total_label,
-            simplify,
-            shows_table,
-            out_of_100,
-            options.seeds_by_time,
-            options.course,
-        )
+        reporter = Reporter(console, heading, options, items, report, simplify)
         if prompt:
             reporter.animated = False
         os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
-        notice = EarlyNotice(lambda text: console.out(printable(text), highlight=False))
-        plugins = [reporter, BuildAhead(suites, reporter), notice]
+        plugins = [reporter, BuildAhead(suites, reporter)]
         code = pytest.main([*_arguments(options, items, workers), *prompt], plugins=plugins)
         if options.coverage:
             reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
@@ -118,21 +101,6 @@ def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
         raise BadUsage("--coverage works only for Python: leave it out for a solution in Go")
     if "sim" in options.worlds and is_go:
         toolchain(options.builds, remark, options.submission)
-
-
-def _whole_labs(course: Course, items: list[GradedItem]) -> set[str]:
-    """Return the labs whose original tests are all among `items`. Omit a lab if an edition has replaced some tests."""
-    changed_by_edition = {item.suite.lab for item in items if item.file.parent == item.suite.edition}
-    labs = {item.suite.lab for item in items} - changed_by_edition
-    incomplete = set()
-    for suite in course.suites:
-        if suite.lab not in labs:
-            continue
-        for item in graded_items(course, suite).values():
-            is_wanted = item.grade.is_original and not course_tests(course).is_left_out(item)
-            if is_wanted and item not in items:
-                incomplete.add(item.suite.lab)
-    return labs - incomplete
 
 
 def _prompt(options: TestOptions, tests: int) -> list[str]:
@@ -176,23 +144,16 @@ def _missing_layers(run: Path) -> list[str]:
     return [*missing_layers(run)]
 
 
-def _report(options: TestOptions, lab: str, reporter: Reporter) -> Path | None:
-    """Write the report about the failures, and return its file.
-
-    Return None if nothing failed, or if the report cannot be written.
-    """
-    attempts = reporter.attempts()
-    if not any(attempt.failure and attempt.suite not in reporter.unbuilt for attempt in attempts):
-        return None
+def _report(options: TestOptions, lab: str, reporter: Reporter) -> None:
+    """Write the report about the failures."""
     from labs.report.gathering import run_of
     from labs.report.showing import FILE, write
 
-    run = run_of(reporter.folder.resolve(), _run_result(options, lab, reporter), attempts)
+    run = run_of(reporter.folder.resolve(), _run_result(options, lab, reporter), reporter.attempts())
     try:
-        return write(reporter.folder / FILE, run)
+        write(reporter.folder / FILE, run)
     except BadUsage as error:  # for example, the disk is full. The results are still shown
         reporter.problems.append(str(error))
-        return None
 
 
 def _check_outputs(options: TestOptions) -> None:
@@ -295,6 +256,8 @@ def _arguments(options: TestOptions, items: list[GradedItem], workers: _Workers)
         arguments += ["--junit-xml", str(options.junit)]
     if options.record is not None:
         arguments += ["--record", str(options.record)]
+    if options.first:
+        items = in_learning_order(options.course, items)
     # The other options are passed as in `lab test`. Reset those that are handled above or that pytest does not need.
     for_pytest = replace(
         options,

@@ -1,11 +1,12 @@
 """The runs of one test in `lab test`: one in each world, and one for each repeat. Each is an item for pytest."""
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from labs.runner.course_tests import course_tests
 from labs.runner.graded_item import GradedItem, World
 from labs.runner.options import TestOptions
+from labs.runner.order import ranks
 from labs.scoring.results import Attempt
 
 
@@ -44,11 +45,13 @@ def blank_attempt(options: TestOptions, item: GradedItem, variant: RunVariant) -
     return attempt
 
 
-def blank_attempts(options: TestOptions, items: Iterable[GradedItem]) -> dict[str, Attempt]:
+def blank_attempts(options: TestOptions, items: Sequence[GradedItem]) -> dict[str, Attempt]:
     """Return an empty result for each variant of these tests, by pytest's id."""
     attempts = {}
+    rank_of = ranks(options.course, items)
     for item in items:
         for name, variant in variants(options).items():
             nodeid = f"{item.id}[{name}]" if name else item.id
             attempts[nodeid] = blank_attempt(options, item, variant)
+            attempts[nodeid].rank = rank_of[item.id]
     return attempts

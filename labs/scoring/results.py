@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path, PurePosixPath
-from typing import Final, Literal
+from typing import Final, Literal, TypeVar
 
 import msgspec
 
@@ -148,6 +148,10 @@ class Attempt(msgspec.Struct):
     """If the test is a sweep: how many episodes were played, and how many there are."""
     missed_episodes: int = 0
     """If the test is a sweep: how many more episodes were tried, but did not arise."""
+    stage: int = 0
+    """The number of the test's stage, or 0 if its lab has none."""
+    rank: int = 0
+    """The test's place among those of its run, in the order in which students should pass them."""
 
 
 class TestResult(msgspec.Struct):
@@ -176,6 +180,8 @@ class TestResult(msgspec.Struct):
     essential: bool = False
     cause: Cause = ""
     repeat: Repeat = ""
+    stage: int = 0
+    rank: int = 0
 
     @property
     def is_unclear(self) -> bool:
@@ -206,6 +212,18 @@ class RunResult(msgspec.Struct):
     """If there was a sandbox: the protections that this machine does not support."""
     limits: list[str] = []
     """If `points` is less than the sum of the tests' points: which essential tests are the reason."""
+
+
+R = TypeVar("R", bound=Attempt | TestResult)
+
+
+def failures_in_order(results: Iterable[R]) -> list[R]:
+    """Return the failures in the order in which a student should mend them. Those without a verdict come last.
+
+    The terminal, the report and the page of a grade all lead with the first one.
+    """
+    failed = [result for result in results if result.status not in ("passed", "skipped")]
+    return sorted(failed, key=lambda result: (result.status == "inconclusive", result.rank))
 
 
 def worst(statuses: Iterable[Status]) -> Status:
@@ -242,6 +260,8 @@ def summarise(attempts: list[Attempt]) -> TestResult:
         essential=first.essential,
         cause=failure.cause if failure else "",
         repeat=min((attempt.repeat for attempt in attempts), key=_WORST_REPEAT_FIRST.index),
+        stage=first.stage,
+        rank=first.rank,
     )
 
 

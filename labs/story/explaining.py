@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from labs.course import Course
 from labs.scoring.results import Failure
 from labs.story import table_text
+from labs.story.lines import rows_of
 from labs.story.telling import story_of
 from labs.traces import events
 from labs.traces.naming import named_run
@@ -15,7 +16,7 @@ from labs.traces.naming import named_run
 def explain(failure: Failure, course: Course | None, width: int) -> Failure:
     """Return the failure with its story and its state table, or unchanged if its trace cannot be read.
 
-    The table is at most `width` characters wide.
+    Both are at most `width` characters wide.
     """
     try:
         header, trace = events.read(Path(failure.folder) / events.FILE)
@@ -24,5 +25,5 @@ def explain(failure: Failure, course: Course | None, width: int) -> Failure:
     trace = named_run(trace, course)
     story = story_of(header, trace, course)
     table = table_text.at_the_failure(header, trace, story.end, course, width, story.subject, story.servers)
-    rows = [f"{story.heading}:", *story.rows] if story.lines else []
+    rows = [f"{story.heading}:", *rows_of(story.lines, width)] if story.lines else []
     return replace(failure, story=rows, table=table)

@@ -8,7 +8,7 @@ from typing import Final, Literal, NamedTuple
 from labs.support.text import visible
 
 WIDTH: Final = 86
-"""The text of a line is wrapped at this width. With the time, it fits into the panel of a terminal with 100 columns."""
+"""The text of a line is wrapped at this width. With the time, it fits into a terminal with 100 columns."""
 MOST_ROWS: Final = 4
 """A line that describes calls has at most this many rows."""
 MOST_ROWS_WITHOUT_CALLS: Final = 2
@@ -53,12 +53,20 @@ def _wrapped(text: str, most_rows: int) -> list[str]:
     return wrapper.wrap(visible(text))
 
 
-def rows_of(lines: Sequence[Line]) -> list[str]:
-    """Return the rows for the terminal. Each line begins with its time in seconds."""
+def rows_of(lines: Sequence[Line], columns: int = 100) -> list[str]:
+    """Return the rows for the terminal. Each line begins with its time in seconds.
+
+    With fewer `columns`, the same text takes more rows.
+    """
     width = max((len(f"{line.time:.4f}") for line in lines), default=0)
+    room = columns - width - 2
     rows = []
     for line in lines:
-        for number, row in enumerate(line.wrapped()):
+        wrapped = line.wrapped()
+        if room < WIDTH:
+            text = " ".join(row.strip() for row in wrapped)
+            wrapped = textwrap.wrap(text, room, subsequent_indent="    ", break_on_hyphens=False)
+        for number, row in enumerate(wrapped):
             time = "" if number else f"{line.time:.4f}"
             rows.append(f"{time:>{width}}  {row}")
     return rows

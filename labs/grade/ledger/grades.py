@@ -432,7 +432,7 @@ def on_scale(
         if test.max_points != blank.points:
             earned = rounded(_share_of_points(test, policy) * blank.points)
             test = msgspec.structs.replace(test, points=earned, max_points=blank.points)
-        scaled.append(msgspec.structs.replace(test, essential=blank.essential))
+        scaled.append(msgspec.structs.replace(test, essential=blank.essential, stage=blank.stage, rank=blank.rank))
     return scaled
 
 

@@ -10,7 +10,9 @@ from labs.grade.ledger.grades import Grade, points
 from labs.grade.output import provenance
 from labs.grade.output.look import MARKS, clock
 from labs.report import saved_diagrams
+from labs.scoring.headlines import headline, unwritten
 from labs.scoring.points import by_suite, percent
+from labs.scoring.results import failures_in_order
 from labs.support.html import render
 from labs.support.paths import LABS
 
@@ -22,6 +24,7 @@ def page(grade: Grade, class_page: str, lab: str = "") -> str:
     """Return the page. `class_page` is the address of the class's page, and `lab` names the graded lab."""
     name = grade.name if grade.name == grade.id else f"{grade.name} ({grade.id})"
     score = "no grade yet" if grade.is_pending else f"{grade.points:g} of {grade.max_points} points"
+    first = next((test for test in failures_in_order(grade.tests) if test.message and not test.hidden), None)
     return render(
         "grade/output/studentpage.html",
         title=f"{name}: {score} in {lab}" if lab else f"{name}: {score}",
@@ -32,6 +35,8 @@ def page(grade: Grade, class_page: str, lab: str = "") -> str:
         facts=provenance.facts(grade, lab),
         provenance=provenance,
         diagrams={test.id: saved_diagrams.unpacked(test.diagram) for test in grade.tests if test.diagram},
+        first=first,
+        first_line=(unwritten(first.message) or headline(first.message)) if first else "",
         scores=by_suite(grade.tests),
         has_few_failures=len(grade.tests) - grade.count("passed", "skipped") <= FEW,
         marks=MARKS,

@@ -1,0 +1,115 @@
+"""Compare the result of each test with its last one, for the same submission, course, world and settings.
+
+Each run in `runs` saves its verdicts together with those that it has inherited. So a run of one stage does not forget
+the others. A run with `--out` takes no part: its output must not depend on earlier runs.
+"""
+
+import hashlib
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Literal, NamedTuple, get_args
+
+import msgspec
+
+from labs.runner.options import TestOptions
+from labs.scoring.headlines import headline, unwritten
+from labs.scoring.results import Attempt, by_test
+from labs.support.paths import runs_folder
+from labs.support.text import shown_part
+
+Difference = Literal["fixed", "newly failing", "failing differently", "failing with a new seed"]
+
+
+class LastVerdict(NamedTuple):
+    """How a test ended in one world."""
+
+    failure: str
+    """A text that is equal for runs that fail in the same way. Empty if the test passed."""
+    first_seed: int = 0
+    last_seed: int = 0
+    """The seeds that passed, or the one that failed. Both are 0 in real processes, where a seed repeats nothing."""
+
+    def covers(self, other: "LastVerdict") -> bool:
+        """Whether this verdict is about all seeds of the other one."""
+        return self.first_seed <= other.first_seed and other.last_seed <= self.last_seed
+
+
+def key(test: str, world: str) -> str:
+    """Return the key of a test's verdict, given the id of the test or of its result."""
+    return f"{test.removesuffix(f'[{world}]')}[{world}]"
+
+
+def load(options: TestOptions) -> dict[str, LastVerdict]:
+    """Return the last verdicts of all runs that can be compared with this one."""
+    if options.out:
+        return {}
+    try:
+        newest = max(runs_folder().glob(f"[0-9]*/{_file_name(options)}"), key=lambda file: file.stat().st_mtime)
+        return msgspec.json.decode(newest.read_bytes(), type=dict[str, LastVerdict])
+    except (OSError, ValueError, msgspec.MsgspecError):  # there is no such run, or it has just been deleted
+        return {}
+
+
+def record(options: TestOptions, attempts: Iterable[Attempt], folder: Path) -> str:
+    """Save the verdicts of a run in its folder. Return a sentence about what has changed, or ""."""
+    if options.out:
+        return ""
+    verdicts = load(options)
+    titles: dict[Difference, list[str]] = {each: [] for each in get_args(Difference)}
+    has_old_failure = False
+    for repeats in by_test(attempt for attempt in attempts if attempt.status != "inconclusive"):
+        attempt = next((each for each in repeats if each.failure), repeats[0])
+        name = key(attempt.test, attempt.world)
+        old, new = verdicts.get(name), _verdict(attempt, options.seeds_from()[0])
+        if old and old.failure and not new.failure and not new.covers(old):
+            continue  # the seed that failed has not run again
+        verdicts[name] = new
+        if old and (difference := compare(old, new)):
+            titles[difference].append(attempt.title)
+        elif old and old.failure:
+            has_old_failure = True
+    with suppress(OSError):  # for example, the disk is full. The results are still shown
+        (folder / _file_name(options)).write_bytes(msgspec.json.encode(verdicts))
+    return _sentence(titles) or ("Since the last run: nothing fixed, nothing newly failing." if has_old_failure else "")
+
+
+def compare(old: LastVerdict, new: LastVerdict) -> Difference | None:
+    """Say how a test's verdict has changed."""
+    if old.failure == new.failure:
+        return None
+    if not new.failure:
+        return "fixed"
+    if old.failure:
+        return "failing differently"
+    return "newly failing" if old.covers(new) else "failing with a new seed"
+
+
+def _sentence(titles: Mapping[Difference, list[str]]) -> str:
+    counts = ", ".join(f"{len(tests)} {difference}" for difference, tests in titles.items() if tests)
+    lines = [f"Since the last run: {counts}."] if counts else []
+    for difference in ("fixed", "newly failing"):
+        names = "; ".join(titles[difference])
+        if names:
+            lines.append(f"  {difference}: {names}")
+    return "\n".join(lines)
+
+
+def _verdict(attempt: Attempt, first_seed: int) -> LastVerdict:
+    failure = attempt.failure
+    if failure is None:
+        return LastVerdict("", first_seed, first_seed + attempt.runs - 1) if attempt.world == "sim" else LastVerdict("")
+    if unwritten(failure.message):
+        way = "unwritten"
+    elif failure.finding.symptom in ("wrong", "hang"):
+        way = " ".join([*failure.signature, failure.where])
+    else:  # the signature has a line of the solution, whose number changes with each edit above it
+        way = f"stopped: {shown_part(headline(failure.message))}"
+    return LastVerdict(way, failure.seed, failure.seed) if attempt.world == "sim" else LastVerdict(way)
+
+
+def _file_name(options: TestOptions) -> str:
+    submission = options.submission.resolve() if options.submission else None
+    settings = options.words("patience", "episode", "sandbox", "limits", "race", "reference")
+    digest = hashlib.sha256(ascii([submission, options.course.file, settings]).encode()).hexdigest()
+    return f".verdicts-{digest[:16]}.json"

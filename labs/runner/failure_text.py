@@ -1,0 +1,106 @@
+"""A failure as rows of the terminal: in full, shortened to the room that is left, or as an entry of a list."""
+
+import textwrap
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from rich.console import Console
+from rich.text import Text
+
+from labs.scoring.headlines import headline, unwritten
+from labs.scoring.results import CATCHES, Attempt, Failure
+from labs.support.paths import root, short
+
+INDENT: Final = "  "
+MAX_OTHERS: Final = 8
+"""At most this many other failures are listed."""
+ROWS_OF_OTHERS: Final = 3
+"""Each of them gets at most this many rows. One is too few: the end of a message often names the cause."""
+MIN_MESSAGE_ROWS: Final = 3
+"""A message keeps this many rows, however small the terminal is."""
+
+
+def notice(attempt: Attempt, label: str = "First failure") -> Text:
+    """Return the title and the headline of a failure, to be shown while the run goes on."""
+    assert attempt.failure
+    return Text.assemble((f"{label}: ", "bold red"), f"{attempt.title}\n{INDENT}{headline(attempt.failure.message)}")
+
+
+def whole(console: Console, failure: Failure, is_simplified: bool) -> list[Text]:
+    """Return the message of a failure with all its details. Without a story, these are the ends of the logs."""
+    rows = [*_rows(console, failure.message), *_rows(console, failure.where, "dim"), *_hint(console, failure)]
+    if failure.stuck:
+        rows += [Text(), *_rows(console, failure.stuck)]
+    rows += _section(console, failure.story)
+    if not failure.story:
+        for name, tail in failure.logs.items():
+            rows += _section(console, [f"{name} wrote", tail])
+    rows += [*_rows(console, failure.parting), *_section(console, failure.table), *_rows(console, failure.again)]
+    if is_simplified:
+        rows += _rows(console, f"This is a simpler run than that of seed {failure.seed}, whose message differs.", "dim")
+    return [*rows, Text(f"files   {short(Path(failure.folder))}")]
+
+
+def shortened_to(console: Console, failure: Failure, room: int) -> list[Text]:
+    """Return the message, with the details that fit into `room` rows. The last row points to the rest."""
+    room = max(room - 1, MIN_MESSAGE_ROWS)
+    rows = _rows(console, failure.message)
+    for part in (_hint(console, failure), _rows(console, failure.stuck), _section(console, failure.story)):
+        if len(rows) + len(part) <= room:
+            rows += part
+    if len(rows) > room:  # the end of a traceback has the line and the error
+        at_start = room // 3
+        at_end = room - at_start - 1
+        rows[at_start:-at_end] = [Text(f"{INDENT}…")]
+    return [*rows, Text(f"{INDENT}Scroll up for all details.", "dim")]
+
+
+def others(console: Console, failed: Sequence[Attempt]) -> list[Text]:
+    """List the failures that are in the same stage as the first one. The later stages can wait."""
+    first, *rest = failed
+    assert first.failure
+    messages: dict[str, str] = {}
+    for attempt in rest:
+        assert attempt.failure
+        if (attempt.lab, attempt.stage) == (first.lab, first.stage) and not unwritten(attempt.failure.message):
+            messages.setdefault(_name(attempt), headline(attempt.failure.message))
+    messages.pop(_name(first), None)  # a repeat, or the other world
+    if not messages:
+        return []
+    rows = []
+    for name, message in list(messages.items())[:MAX_OTHERS]:
+        line = f"{INDENT}{name}: {message}"
+        rows += textwrap.wrap(line, console.width, subsequent_indent="    ", max_lines=ROWS_OF_OTHERS, placeholder=" …")
+    if len(messages) > MAX_OTHERS:
+        rows.append(f"{INDENT}… and {len(messages) - MAX_OTHERS} more, which the report lists")
+    heading = f"Other failures in stage {first.stage}:" if first.stage else "Other failures:"
+    return [Text(), Text(heading, "bold"), *map(Text, rows)]
+
+
+def _name(attempt: Attempt) -> str:
+    """Return the short name of a test, as in `kvpaxos::test_basic`. A user's own test is named by its file."""
+    file, _, name = attempt.test.removesuffix(f"[{attempt.world}]").rpartition("::")
+    if Path(file).stem.startswith(f"test_{attempt.suite}"):
+        return f"{attempt.suite}::{name}"
+    return f"{short(root() / file)}::{name}"
+
+
+def _hint(console: Console, failure: Failure) -> list[Text]:
+    return _rows(console, f"{CATCHES} {failure.catches}", "italic") if failure.catches else []
+
+
+def _section(console: Console, lines: list[str]) -> list[Text]:
+    """Return a heading and the rows below it."""
+    if not lines:
+        return []
+    return [Text(), *_rows(console, lines[0], "bold"), *_rows(console, "\n".join(lines[1:]))]
+
+
+def _rows(console: Console, text: str, style: str = "") -> list[Text]:
+    """Wrap and indent a text. The paths in a traceback become relative, so that they fit into a row."""
+    if not text:
+        return []
+    text = text.replace(f'File "{Path.cwd()}/', 'File "')
+    rows = Text(text).wrap(console, console.width - len(INDENT))
+    return [Text(f"{INDENT}{row.plain}".rstrip(), style) for row in rows]

@@ -1,0 +1,237 @@
+"""The end of `lab test`: the progress, what has changed, one failure, and the next command.
+
+These always fit the terminal. If the failure's details do not fit, too, they are printed above.
+"""
+
+import os
+import shlex
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from rich.console import Console
+from rich.text import Text
+
+from labs.runner import changes, failure_text, summary
+from labs.runner.graded_item import GradedItem
+from labs.runner.options import TestOptions
+from labs.runner.selection import are_whole_labs, select, whole_original_labs
+from labs.runner.shown_failure import ShownFailure
+from labs.scoring.headlines import unwritten
+from labs.scoring.results import SEARCH, Attempt, Failure, by_test, failures_in_order, remarks, summarise
+from labs.story.explaining import explain
+from labs.support.paths import command, short
+from labs.support.usage import BadUsage
+
+Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
+"""Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
+
+The arguments are the id of the test, its failure, and a function that shows the progress.
+"""
+NARROWEST_STORY: Final = 40
+"""The story of a failure gets at least this many columns."""
+ROWS_BELOW: Final = 2
+"""The rows that stay free for the shell's prompt, or for the line of `--watch`."""
+
+
+@dataclass(frozen=True, slots=True)
+class FinishedRun:
+    """What the last screen shows."""
+
+    folder: Path
+    attempts: list[Attempt]
+    """The results of all selected tests. Those that have not run are "skipped"."""
+    seconds: float
+    interrupted: bool
+
+
+class LastScreen:
+    """Prepares and prints the end of a run of the tests `items`."""
+
+    def __init__(self, console: Console, options: TestOptions, items: Sequence[GradedItem], run: FinishedRun) -> None:
+        self._console = console
+        self._options = options
+        self._items = items
+        self._run = run
+        self._failed = failures_in_order(run.attempts)
+        self._changes = changes.record(options, [each for each in run.attempts if each.status != "skipped"], run.folder)
+        self._is_simplified = False
+
+    def explain_failure(self, simplify: Simplify | None, progress: Callable[[str], object]) -> None:
+        """Add a story to the failure that will be shown. In the simulation, first look for a simpler run."""
+        attempt = self._failed[0]
+        failure = attempt.failure
+        assert failure
+        can_simplify = attempt.world == "sim" and attempt.status == "failed" and not unwritten(failure.message)
+        if simplify and can_simplify and not self._run.interrupted:
+            with suppress(KeyboardInterrupt):
+                simpler = simplify(self._item(attempt).id, failure, progress)
+                self._is_simplified = simpler is not None and simpler.message != failure.message
+                failure = simpler or failure
+        width = max(NARROWEST_STORY, self._console.width - len(failure_text.INDENT))
+        attempt.failure = explain(failure, self._options.course, width)
+        if not self._options.out:
+            self._remember(attempt, failure)
+
+    def _remember(self, attempt: Attempt, failure: Failure) -> None:
+        options, item = self._options, self._item(attempt)
+        shown = ShownFailure(
+            course=str(options.course.file or ""),
+            submission=os.path.abspath(options.submission) if options.submission else "",
+            test=f"{item.file}::{item.name}",
+            seed=failure.seed,
+            episode=failure.episode,
+            patience=options.patience,
+            folder=failure.folder,
+            search="" if attempt.world == "sim" else item.search(options),
+        )
+        with suppress(OSError):  # for example, the disk is full. The results are still shown
+            shown.write(self._run.folder)
+
+    def _item(self, attempt: Attempt) -> GradedItem:
+        return next(item for item in self._items if item.id == attempt.test.removesuffix(f"[{attempt.world}]"))
+
+    def show(self) -> None:
+        """Print the screen."""
+        self._show_tables()
+        self._print([Text(f"* {remark}", "yellow") for remark in remarks(self._run.attempts)])
+        if self._failed:
+            self._show_failure(self._failed[0])
+        else:
+            self._print([*self._effort(), self._counts(), *self._progress(), *self._next_stage()])
+
+    def _show_failure(self, attempt: Attempt) -> None:
+        console, failure = self._console, attempt.failure
+        assert failure
+        title = Text.assemble(("Next: ", "bold red"), (attempt.title, "bold"))
+        head = [Text(), self._counts(), *self._progress(), Text(), *title.wrap(console, console.width)]
+        page = self._page(attempt.lab, attempt.stage)
+        if line := unwritten(failure.message, self._options.submission):
+            test = (
+                self._stage_command(attempt.lab, attempt.stage) if attempt.stage else Text(f"replay  {failure.replay}")
+            )
+            self._print([*head, Text(failure_text.INDENT + line), *page, test])
+            return
+        self._print(failure_text.others(console, self._failed))
+        whole = failure_text.whole(console, failure, self._is_simplified)
+        foot = [*page, *self._failure_commands(failure)]
+        room = console.height - ROWS_BELOW - self._height([*head[2:], *foot])
+        if console.is_terminal and self._height(whole) > room:
+            self._print([Text(), Text(attempt.title, "bold"), *whole])
+            whole = failure_text.shortened_to(console, failure, room)
+        self._print([*head, *whole, *foot])
+
+    def _print(self, lines: list[Text]) -> None:
+        for line in lines:
+            self._console.print(line, soft_wrap=True)  # a command with line breaks could not be copied
+
+    def _height(self, lines: list[Text]) -> int:
+        return sum(1 + max(0, line.cell_len - 1) // self._console.width for line in lines)
+
+    # --- progress ----------------------------------------------------------------------------------------------------
+
+    def _by_lab(self) -> dict[str, list[list[Attempt]]]:
+        """Return the attempts at each test, by lab."""
+        labs: dict[str, list[list[Attempt]]] = {}
+        for attempts in by_test(self._run.attempts):
+            labs.setdefault(attempts[0].lab, []).append(attempts)
+        return labs
+
+    def _total_label(self) -> str:
+        return "total" if are_whole_labs(self._options.course, self._items) else "total of these tests"
+
+    def _show_tables(self) -> None:
+        options = self._options
+        # If tests are repeated, always show the table, because it has their pass rates.
+        if options.table or options.until_confident or options.repeat is not None:
+            for lab, tests in self._by_lab().items():
+                self._console.print(summary.table_of_tests(lab, tests, self._total_label()))
+
+    def _progress(self) -> list[Text]:
+        """Return the points of each lab, the stages of the lab to work on, and the changes."""
+        options, labs = self._options, self._by_lab()
+        scaled = whole_original_labs(options.course, self._items) if options.original and not options.keyword else ()
+        current = self._failed[0] if self._failed else None
+        lines = []
+        for lab, tests in labs.items():
+            results = [summarise(attempts) for attempts in tests]
+            lines += summary.points_of_lab(f"{lab} {self._total_label()}", results)
+            if lab in scaled:
+                lines.append(summary.out_of_100(lab, results))
+            if len(labs) == 1 or (current and current.lab == lab):
+                lines += summary.stages(options.course.known[lab], results, current)
+        for number, line in enumerate(self._changes.splitlines()):
+            lines.append(Text(line))
+            if number:  # a list of titles
+                lines[-1].truncate(self._console.width, overflow="ellipsis")
+        return lines
+
+    def _effort(self) -> list[Text]:
+        """Say how hard the simulation has looked for a failure."""
+        simulated = [attempt for attempt in self._run.attempts if attempt.world == "sim"]
+        seeds = summary.seeds(simulated) if self._options.seeds_by_time else ""
+        sweeps = summary.sweeps(
+            played=sum(attempt.episodes[0] for attempt in simulated),
+            missed=sum(attempt.missed_episodes for attempt in simulated),
+            known=sum(attempt.episodes[1] for attempt in simulated),
+        )
+        return [Text(line) for line in (seeds, sweeps) if line]
+
+    def _counts(self) -> Text:
+        counts = summary.tally([summarise(attempts) for attempts in by_test(self._run.attempts)])
+        stopped = ("interrupted: ", "red") if self._run.interrupted else ""
+        return Text.assemble(stopped, counts, f" in {self._run.seconds:.1f} s")
+
+    # --- what to do next ---------------------------------------------------------------------------------------------
+
+    def _next_stage(self) -> list[Text]:
+        """If all tests have passed, and they include all of their last stage, name the stage after it."""
+        options, attempts = self._options, self._run.attempts
+        last = max(attempts, key=lambda attempt: attempt.rank)
+        if not last.stage or options.episode or len(self._by_lab()) > 1:
+            return []
+        try:
+            stage_of = {item.id: item.position.stage for item in select(options.course, [last.lab])}
+        except BadUsage:  # tests that the user has not asked for have an error
+            return []
+        wanted = {test for test, stage in stage_of.items() if stage == last.stage}
+        is_whole_stage = wanted and wanted <= {item.id for item in self._items}
+        if not is_whole_stage or any(attempt.status != "passed" for attempt in attempts):
+            return []
+        if following := min((stage for stage in stage_of.values() if stage > last.stage), default=0):
+            title = options.course.known[last.lab].stages[following - 1].title
+            line = Text(f"Stage {last.stage} passes. Next is stage {following}: {title}.", "bold green")
+            return [line, *self._page(last.lab, following), self._stage_command(last.lab, following)]
+        lines = [Text(f"Stage {last.stage} passes. It is the last one.", "bold green")]
+        if options.world == "sim" or len(self._items) < len(stage_of):
+            lines.append(Text(f"For your points, use real processes: {self._test_command(last.lab)}"))
+        return lines
+
+    def _page(self, lab: str, stage: int) -> list[Text]:
+        """Say where to read about a stage, if the submission has the assignment."""
+        page = Path(self._options.submission or "", self._options.course.known[lab].package, "README.md")
+        return [Text(f"read    stage {stage} in {short(page)}")] if stage and os.path.isfile(page) else []
+
+    def _stage_command(self, lab: str, stage: int) -> Text:
+        return Text("test    " + self._test_command(f"{lab}::stage{stage}", "world", "sandbox", "reference"), "bold")
+
+    def _test_command(self, target: str, *kept_options: str) -> str:
+        submission = Path(short(self._options.submission)) if self._options.submission else None
+        words = replace(self._options, submission=submission).words("submission", "patience", *kept_options)
+        return f"{command()} test {shlex.join([target, *words])}"
+
+    def _failure_commands(self, failure: Failure) -> list[Text]:
+        if self._options.out:  # the plain commands would take `runs/latest`
+            show, debug = f"{command()} show {shlex.quote(short(self._run.folder))}", failure.debug
+        else:
+            show, debug = f"{command()} show", f"{command()} debug"
+        lines = [Text(f"picture {show}")]
+        if failure.debug:
+            lines.append(Text(f"debug   {debug}"))
+        if failure.replay:
+            lines.append(Text(f"replay  {failure.replay}", "bold"))
+        if failure.search:
+            lines += [Text(SEARCH), Text(f"search  {failure.search}")]
+        return lines

@@ -1,0 +1,42 @@
+"""Say in one line how a test has failed, for the lists of failures in the terminal and on pages."""
+
+import re
+from pathlib import Path
+from typing import Final
+
+from labs.support.paths import short
+
+_TRACEBACK: Final = "Traceback (most recent call last):"
+_PANIC: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
+_QUOTED: Final = re.compile(r'"([^"]*)"')
+_VALUE_ENDS: Final = 20
+"""A long value keeps this many characters at each end."""
+_STUB: Final = re.compile(r": (?P<what>[\w. ]{1,80}) is still to be written: (?P<file>[\w/]+\.\w+)")
+"""The error with which an unwritten part of our skeletons fails, in Python and in Go."""
+_OTHER_STUB: Final = re.compile(
+    r'File "(?P<file>[^"\n]+)", line \d+, in (?P<what>\w+)\n +raise NotImplementedError.*\nNotImplementedError'
+)
+
+
+def headline(message: str) -> str:
+    """Return the line that says most about a failure: an exception or a panic, or else the first line."""
+    if panic := _PANIC.search(message):
+        return panic[0]
+    _, _, text = message.rpartition(_TRACEBACK)  # without a traceback, this is the whole message
+    lines = text.strip("\n").splitlines() or [""]
+    first, *rest = [line for line in lines if line[:1].strip()] or lines
+    line = f"{first} {rest[0]}" if first.endswith(":") and rest else first
+    return _QUOTED.sub(_short_value, line)
+
+
+def _short_value(quoted: re.Match[str]) -> str:
+    value = quoted[1]
+    return f'"{value[:_VALUE_ENDS]}…{value[-_VALUE_ENDS:]}"' if len(value) > 3 * _VALUE_ENDS else quoted[0]
+
+
+def unwritten(message: str, submission: str | Path | None = None) -> str:
+    """If a test has reached code that is not written yet, return a line with the file to open. Otherwise return ""."""
+    stub = _STUB.search(message) or _OTHER_STUB.search(message)
+    if stub is None:
+        return ""
+    return f"Write {stub['what']} in {short(Path(submission or '', stub['file']))}"
