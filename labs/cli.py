@@ -169,7 +169,7 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
     page = package / "README.md"
     click.echo(
         f"Created {package}. Start with {page if page.is_file() else 'your assignment'}. "
-        f"Then run {command()} test {name} --submission {folder}"
+        f"Then run {command()} test {name} --submission {folder} --world sim"
     )
     return PASSED
 

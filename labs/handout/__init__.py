@@ -102,7 +102,11 @@ def build(
     first = (course.main_labs or course.labs)[0]
     offered = [lab for lab in course.labs if starter.language_of(lab, language)]
     rows = "\n".join(_row(lab, folder) for lab in sorted(offered, key=lambda lab: not lab.tutorial))
-    blanks = {"@LABS@": rows, "@LAB@": first.name, "@SUITE@": first.suites[0].name, "@MESSAGES@": _messages(first)}
+    page = _page_of(first, folder)
+    start = f"[the assignment of {first.name}]({page.relative_to(folder)})" if page else "your first assignment"
+    if first.stages:
+        start += ", and read to the end of stage 1"
+    blanks = {"@LABS@": rows, "@LAB@": first.name, "@FIRST@": start, "@MESSAGES@": _messages(first)}
     (folder / "README.md").write_text(filled(HERE / ("student-go.md" if language == "go" else "student.md"), blanks))
 
 

@@ -78,6 +78,8 @@ class Reporter:
         self._items = items
         self._announced: Attempt | None = None
         """The failure that has been printed before the end of the run."""
+        self._unwritten_lines: set[str] = set()
+        """The lines that have been printed about unwritten code. Each stands for all tests that reach it."""
         self.animated = console.is_terminal
         """Whether to show the running tests. Turn this off for a debugger, whose prompt they would overwrite."""
         self._simplify = simplify
@@ -188,7 +190,7 @@ class Reporter:
             if self._attempts[nodeid].suite in self.unbuilt:
                 return
             server_output = output.read(self.folder / folder_name(nodeid))
-            if server_output or (self._live is None and not _lacks_code(self._attempts[nodeid])):
+            if self._live is None or server_output:
                 self._print_line(self._attempts[nodeid])
             if server_output:
                 self.console.print(Text(server_output), soft_wrap=True)
@@ -220,14 +222,22 @@ class Reporter:
         The simulation reports a failure when these have passed their first seed. A later seed can still fail.
         """
         first = self._first_failure()
-        if first is None or _lacks_code(first) or (self._announced and self._announced.rank == first.rank):
+        if first is None or self._unwritten(first) or (self._announced and self._announced.rank == first.rank):
             return
         if self._options.world == "sim" or self._has_finished_before(first.rank):
             label = "An earlier test fails with more seeds" if self._announced else "First failure"
             self.console.print(failure_text.notice(first, label), soft_wrap=True)
             self._announced = first
 
+    def _unwritten(self, attempt: Attempt) -> str:
+        return unwritten(attempt.failure.message, self._options.submission) if attempt.failure else ""
+
     def _print_line(self, attempt: Attempt) -> None:
+        if line := self._unwritten(attempt):
+            if line not in self._unwritten_lines:
+                self._unwritten_lines.add(line)
+                self.console.print(Text(f"lacking code {line}"), soft_wrap=True)
+            return
         details = f"{attempt.seconds:.1f} s"
         if attempt.world == "sim":
             details += ", 1 seed" if attempt.runs == 1 else f", {attempt.runs} seeds"
@@ -326,10 +336,6 @@ class Reporter:
             self.console.print(
                 Panel(Text(problem), title="outside of the tests", border_style="red", title_align="left")
             )
-
-
-def _lacks_code(attempt: Attempt) -> bool:
-    return attempt.failure is not None and unwritten(attempt.failure.message) != ""
 
 
 def _was_killed(report: pytest.TestReport) -> bool:

@@ -72,8 +72,7 @@ class LastScreen:
                 failure = simpler or failure
         width = max(NARROWEST_STORY, self._console.width - len(failure_text.INDENT))
         attempt.failure = explain(failure, self._options.course, width)
-        if not self._options.out:
-            self._remember(attempt, failure)
+        self._remember(attempt, failure)
 
     def _remember(self, attempt: Attempt, failure: Failure) -> None:
         options, item = self._options, self._item(attempt)

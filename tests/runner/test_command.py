@@ -410,7 +410,7 @@ def test_a_failure_in_the_simulation_is_told_by_its_simplest_run(lab: Lab, tmp_p
 
 
 @pytest.mark.slow
-def test_one_failure_is_shown_in_full_and_the_others_in_one_line_each(lab: Lab, tmp_path: Path, broken: Path) -> None:
+def test_one_failure_is_shown_in_full_and_those_of_later_stages_wait(lab: Lab, tmp_path: Path, broken: Path) -> None:
     server = broken / "lab1_pbservice" / "viewservice" / "server.py"
     text = server.read_text()
     assert "        view = self.service.ping(" in text
@@ -420,10 +420,10 @@ def test_one_failure_is_shown_in_full_and_the_others_in_one_line_each(lab: Lab, 
     for world in ("process", "sim"):
         words = ["-k", "first_primary or first_backup or waits_for", "--world", world, "-n0"]
         done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / world, status=1)
-        assert "3 tests fail. Begin with this one." in done.stdout
-        assert done.stdout.count("╭") == 1
+        assert re.findall("(?m)^(?:First failure|Next): (.*)", done.stdout) == ["First primary"] * 2
+        assert done.stdout.count("Traceback") == 1
         assert "This test catches: a breach of rule" in done.stdout  # no test is written for a crash
-        assert re.search(r"^  viewservice::test_\w+ and 1 more: fails in the same way$", done.stdout, re.MULTILINE)
+        assert "Other failures" not in done.stdout
         assert done.stdout.count("replay  ") == 1
 
 

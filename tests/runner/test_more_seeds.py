@@ -34,6 +34,6 @@ def test_a_folder_of_tests_runs_and_keeps_only_short_histories_of_the_first_seed
     (tmp_path / "tests/test_unit.py").write_text("raise SystemExit")
     done = lab("test", "tests", "--world", "sim", "-n", 1, "--out", "run", folder=tmp_path, status=0)
     assert "Left out: tests/test_unit.py has no SUITE" in done.stderr
-    assert "Each passed test ran with 20 seeds. More seeds" in done.stdout
+    assert "Each test ran with 20 seeds." in done.stdout
     assert len(json.loads((tmp_path / "run/result.json").read_text())["tests"]) == 2
     assert [file.parts[-3:-1] for file in tmp_path.glob("run/**/history.jsonl")] == [("test_10", "1")]

@@ -1,4 +1,4 @@
-"""Long tests start first in real processes, and quick ones in the simulation."""
+"""Long tests start first in real processes, and quick ones in a search."""
 
 from itertools import product
 
@@ -15,15 +15,14 @@ def test_quick_tests_with_new_topics_come_first():
     assert best_first(topics, seconds, ["basic"]) == ["basic", "new", "same", "slow"]
 
 
-def test_the_simulation_follows_the_saved_order_or_else_plays_slow_tests_last(monkeypatch):
+def test_a_search_follows_the_saved_order_or_else_plays_slow_tests_last(monkeypatch, tmp_path):
     course = read_course("")
     tests = {item.key: item for item in select(course, ["lab3"])}
-    ordered = order.quick_first(course, tests)
-    assert sorted(ordered) == sorted(tests)
-    assert ordered.index("shardkv::test_basic_join_leave") < ordered.index("shardmaster::test_memory")
-    monkeypatch.setattr(order, "FILE", "missing.toml")
     slow = [key for key, item in tests.items() if item.grade.long or item.grade.episodes]
     assert order.quick_first(course, tests) == [key for key in tests if key not in slow] + slow
+    monkeypatch.setattr(order, "FILE", tmp_path / "order.toml")
+    order.FILE.write_text(f"tests = {sorted(tests)}")
+    assert order.quick_first(course, tests) == sorted(tests)
 
 
 def test_each_worker_begins_with_its_share_of_the_long_tests():

@@ -5,10 +5,9 @@ import re
 import pytest
 from rich.console import Console
 
-from labs.cluster.grading import NO_START
-from labs.runner import summary
-from labs.scoring.results import Attempt, Failure, summarise
-from labs.traces.findings import Finding
+from labs.runner import failure_text, summary
+from labs.scoring.headlines import headline, unwritten
+from labs.scoring.results import Attempt, Failure, failures_in_order, summarise
 from tests import commands
 
 
@@ -21,34 +20,47 @@ def attempt(name, message="", points=1, essential=False):
 
 def test_the_points_show_the_limit_by_an_essential_test():
     results = [summarise([attempt("survives", "lost", essential=True)]), summarise([attempt("other", points=9)])]
-    console = Console(width=120, record=True)
-    console.print(summary.points_of_parts("lab0", {each.id: "A" for each in results}, results, "total"))
-    assert [" ".join(line.split()) for line in console.export_text().splitlines()] == [
-        "part A: s 5/10 1 passed, 1 failed",
+    assert [line.plain for line in summary.points_of_lab("lab0 total", results)] == [
         "lab0 total 5/10 points",
         's gives 5 points instead of 9, because the essential test "survives" fails, which limits it to half.',
     ]
 
 
-def test_failures_are_grouped_by_their_signature_and_keep_the_end_of_their_message():
+def test_each_other_failure_of_the_stage_has_its_name_and_the_end_of_its_message():
     crash = 'a ended.\nTraceback (most recent call last):\n  File "a.py", line 1, in f\n    d[k]\nKeyError: 5'
-    long = f"the masters differ: {'1, ' * 20}does the result depend on the order of a map?"
-    found = [(crash, "a.py:1"), (crash, "a.py:1"), (crash, "a.py:2"), (long, "test.py:3"), ("others", "test.py:3")]
-    failed = [attempt(f"t{number}", message) for number, (message, _) in enumerate(found)]
-    for each, (_, origin) in zip(failed, found, strict=True):
-        each.failure.finding = Finding("AssertionError", origin)
-    assert " ".join(" ".join(summary.other_failures(failed, failed[0], 60)).split()) == (
-        f"s::t3 and 1 more: {long} s::t1: fails in the same way s::t2: KeyError: 5"
-    )
+    messages = ["shown in full", crash, f'Get("k") gave "{"0" * 160}": it was lost', "of a later stage"]
+    failed = [attempt(f"t{number}", message) for number, message in enumerate(messages)]
+    failed[-1].stage = 2
+    assert [row.plain for row in failure_text.others(Console(width=100), failed)][2:] == [
+        "  s::t1: KeyError: 5",
+        f'  s::t2: Get("k") gave "{"0" * 20}…{"0" * 20}": it was lost',
+    ]
 
 
-def test_a_failure_that_repeats_and_is_simple_is_shown_first():
-    rare, busy, unknown, episode, plain = failed = [attempt(name, "wrong") for name in "abcde"]
-    rare.failure.repeats, episode.failure.repeats, plain.failure.repeats = False, True, True
-    unknown.part = episode.part = plain.part = "B"
-    busy.status, episode.failure.episode = "inconclusive", "an episode"
-    assert sorted(failed, key=lambda each: summary.difficulty(failed, each)) == [plain, episode, unknown, rare, busy]
-    assert summary.begin_with(failed, plain) == "5 tests do not pass. Begin with this one."
+def test_failures_follow_their_ranks_but_those_without_a_verdict_come_last():
+    late, busy, early = failed = [attempt(name, "wrong") for name in "abc"]
+    busy.status, early.rank, late.rank = "inconclusive", 1, 2
+    assert failures_in_order([*failed, attempt("passes")]) == [early, late, busy]
+
+
+def test_a_headline_keeps_a_line_of_code_that_ends_with_a_colon():
+    assert headline("at a.py:3 in f: while True:\nthis blocks") == "at a.py:3 in f: while True: this blocks"
+
+
+@pytest.mark.parametrize(
+    ("message", "line"),
+    [
+        ("NotImplementedError: the server is still to be written: p/server.py", "Write the server in mine/p/server.py"),
+        ("panic: Clerk.Get is still to be written: p/client.go\n  at", "Write Clerk.Get in mine/p/client.go"),
+        (
+            'File "/a/b.py", line 3, in take\n    raise NotImplementedError\nNotImplementedError',
+            "Write take in /a/b.py",
+        ),
+        ('File "/a/b.py", line 3, in take\n    loop.add_reader(1, f)\nNotImplementedError', ""),
+    ],
+)
+def test_unwritten_code_gets_one_line(message, line):
+    assert unwritten(message, "mine") == line
 
 
 TEST = """
@@ -61,13 +73,6 @@ async def test_{0}(cluster):
 """
 
 
-def test_a_failure_of_a_fixture_is_not_shown_first():
-    early, own = attempt("a", f"{NO_START}: no backup"), attempt("b", "a wrong view")
-    early.suite = own.suite = "viewservice"
-    early.failure.cause = "no start"
-    assert min([early, own], key=lambda each: summary.difficulty([own], each)) is own
-
-
 @pytest.mark.slow
 def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):
     tests = "".join(TEST.format(*each) for each in (("a", 0), ("b", 2), ("c", 1)))
@@ -75,5 +80,7 @@ def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):
     done = commands.lab("test", "test_own.py", "--world=sim", "--seeds=3", "-n0", "-v", "--out=run", folder=tmp_path)
     assert list(dict.fromkeys((tmp_path / "order").read_text().split())) == ["a1", "b1", "c1", "a2", "a3", "b2"]
     assert done.stdout.splitlines()[1:3] == ["First failure: Test c", "  an unlucky seed"]
+    assert "An earlier test fails with more seeds: Test b" in done.stdout
+    assert "Next: Test b" in done.stdout
     assert re.search(r"│ Test b .* failed \(seed 2\)", done.stdout)
     assert "--seed 2" in (tmp_path / "run/test_b/2/trace.jsonl").read_text().partition("\n")[0]

@@ -8,18 +8,18 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, Self
 from uuid import uuid4
 
-import msgspec
 import psutil
 import pytest
 
 from labs.course import inherited_course
-from labs.runner import options, watching
-from labs.runner.watching import WatchPlan, syntax_errors, watched
-from labs.scoring.results import Attempt, assume
+from labs.runner.order import in_learning_order
+from labs.runner.selection import select
+from labs.runner.watching import plan, syntax_errors, watched
 from tests.commands import LIMIT, ROOT
 from tests.marked import MARK, marked
 
@@ -29,59 +29,36 @@ WAITS: Final = "\n        if not self.acknowledged:\n            return\n"
 # --- the plan --------------------------------------------------------------------------------------------------------
 
 
-def test_failed_tests_run_first_and_then_the_others() -> None:
-    plan = WatchPlan(dict.fromkeys("abcd", Attempt("test", "Title", "A", "paxos", "lab2", "sim", 5)))
-    assert plan.next() == list("abcd")
-    plan.note({"a": True, "b": False, "c": True, "d": False})
-    assert plan.next() == []
-    plan.change()
-    assert plan.next() == ["b", "d"]
-    assert plan.total() == "10 of 20 points"
-    plan.note({"b": True, "d": True})
-    assert plan.next() == ["a", "c"]
-    assert plan.total() == "20 of 20 points", "tests that passed before the change count, too"
-    plan.note({"a": True, "c": True})
-    assert (plan.next(), plan.verdict()) == ([], "all 4 passed")
+def runs(failed_before, failing_now):
+    """Play a plan for lab 1, in which these stages fail. Return the stages of each run, hidden ones in brackets."""
+    tests = in_learning_order(inherited_course(), select(inherited_course(), ["lab1"]))
+    planned = plan(tests, {test.id for test in tests if test.position.stage in failed_before})
+    played, failed = [], None
+    with suppress(StopIteration):
+        while run := planned.send(failed):
+            stages = "all" if run.tests == tests else "".join(sorted({str(test.position.stage) for test in run.tests}))
+            played.append(stages if run.is_shown else f"({stages})")
+            failed = {test.id for test in run.tests if test.position.stage in failing_now}
+    return " ".join(played)
 
 
-def test_the_watch_begins_with_the_tests_that_failed_last_for_this_submission(tmp_path, monkeypatch) -> None:
-    blanks = {name: Attempt(name, "Title", "A", "paxos", "lab2", "sim", 5) for name in "abcd"}
-    for number, (submission, passed, failed) in enumerate([("mine", "", "abc"), ("mine", "a", ""), ("other", "", "d")]):
-        tests = [assume(blanks[name], "passed" if name in passed else "failed") for name in passed + failed]
-        (tmp_path / str(number)).mkdir()
-        result = {"version": 1, "lab": "lab2", "submission": submission, "world": "sim", "points": 0, "max_points": 0}
-        (tmp_path / f"{number}/result.json").write_bytes(msgspec.json.encode(result | {"tests": tests}))
-    monkeypatch.setattr(watching, "runs_folder", lambda: tmp_path)
-    plan = WatchPlan(blanks)
-    plan.begin_with(watching.failed_last(options.TestOptions(course=inherited_course(), submission=Path("mine"))))
-    assert plan.next() == ["b", "c"]
+@pytest.mark.parametrize(
+    ("before", "now", "expected"),
+    [
+        ([], [4], "all"),
+        ([1, 2], [1, 2], "1"),
+        ([4, 5], [4, 5], "4 (123)"),
+        ([4, 5], [5], "4 all"),
+        ([4, 5], [2, 3, 4], "4 (123) 2 (1)"),
+    ],
+)
+def test_the_current_stage_runs_first_and_the_earliest_failure_is_shown_last(before, now, expected):
+    assert runs(before, now) == expected
 
 
-def test_the_others_only_run_when_the_failed_tests_pass() -> None:
-    plan = WatchPlan(dict.fromkeys("abc", Attempt("test", "Title", "A", "paxos", "lab2", "sim", 5)))
-    plan.note({"a": False, "b": False, "c": True})
-    plan.change()
-    plan.note({"a": True, "b": False})
-    assert (plan.next(), plan.verdict()) == ([], "2 of 3 tests have run")
-    plan.change()
-    assert plan.next() == ["b"]
-
-
-def test_the_results_of_an_interrupted_run_count() -> None:
-    plan = WatchPlan(dict.fromkeys("abc", Attempt("test", "Title", "A", "paxos", "lab2", "sim", 5)))
-    plan.note({"a": False})
-    plan.change()
-    assert plan.next() == ["a"]
-    plan.note({"a": True})
-    assert plan.next() == ["b", "c"]
-
-
-def test_after_a_run_without_results_nothing_runs_until_the_next_change() -> None:
-    plan = WatchPlan(dict.fromkeys("ab", Attempt("test", "Title", "A", "paxos", "lab2", "sim", 5)))
-    plan.give_up()
-    assert plan.next() == []
-    plan.change()
-    assert plan.next() == ["a", "b"]
+def test_without_stages_the_failed_tests_run_first():
+    tests = select(inherited_course(), ["counter"])
+    assert next(plan(tests, {tests[1].id, tests[3].id})).tests == [tests[1], tests[3]]
 
 
 # --- what is watched -------------------------------------------------------------------------------------------------
@@ -203,23 +180,21 @@ def test_watching_while_a_mistake_is_corrected_and_a_syntax_error_is_made(mine: 
     wrong = core_of(mine).read_text()
     selection = ["viewservice", "-k", "first_primary or waits_for_ack", "--world", world, "-n0", "--submission", mine]
     with Watching(*selection) as watching:
-        watching.until("2 of 2 tests")
-        watching.until("1 of 2 did not pass; watching")
+        watching.until("Next: Viewserver waits for primary to ack view")
+        watching.until("Watching for changes")
+        core_of(mine).write_text(wrong + "\n")
+        read = watching.until("The earlier tests still pass. Watching for changes")
+        assert not any("First primary" in line for line in read)
         core_of(mine).write_text(right)
-        watching.until("core.py has changed; first what failed last: 1 of 2 tests")
-        watching.until("the rest: 1 of 2 tests")
-        read = watching.until("all 2 passed; watching")
-        assert any("First primary" in line for line in read)
-        assert not any("waits for primary to ack" in line for line in read), (
-            "this test has just passed, so it need not run again"
-        )
+        watching.until("Since the last run: 1 fixed.")
+        watching.until("2 passed in")
+        watching.until("Watching for changes")
 
         core_of(mine).write_text(wrong.replace("class ", "clas ", 1))
-        read = watching.until("Python cannot parse the code, so no tests were run")
+        read = watching.until("Python cannot parse the code")
         assert any("core.py, line" in line for line in read)
         core_of(mine).write_text(wrong)
-        watching.until("core.py has changed; 2 of 2 tests")
-        watching.until("1 of 2 did not pass; watching")
+        watching.until("Since the last run: 1 newly failing.")
         watching.end()
 
 
@@ -240,7 +215,7 @@ def test_a_change_interrupts_the_run_and_starts_another(mine: Path) -> None:
 @pytest.mark.slow
 def test_a_watch_is_ended_by_sigterm_too(mine: Path) -> None:
     with Watching("viewservice", "-k", "first_primary", "-n0", "--submission", mine) as watching:
-        watching.until("all 1 passed; watching")
+        watching.until("Watching for changes")
         watching.end(signal.SIGTERM)
 
 

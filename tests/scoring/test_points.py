@@ -7,7 +7,6 @@ import pytest
 from labs.cluster.grading import GradingInfo
 from labs.grade.ledger import grades
 from labs.grade.output import classpage, classroom, studentpage
-from labs.runner.watching import WatchPlan
 from labs.scoring.points import limits, max_points, total
 from labs.scoring.results import Attempt, assume
 from tests.commands import lab
@@ -63,12 +62,6 @@ def attempts(essential="failed", other="passed"):
 def test_a_failed_essential_test_limits_its_own_suite_to_half(essential, other, points, explained):
     tests = [assume(each, each.status) for each in attempts(essential, other)]
     assert (str(total(tests)), str(max_points(tests)), limits(tests)) == (points, "30", explained)
-
-
-def test_watching_counts_in_the_same_way():
-    plan = WatchPlan({each.test: each for each in attempts()})
-    plan.note({"a": False, "b": True})
-    assert plan.total() == "5 of 30 points"
 
 
 def grade_with(name, essential):

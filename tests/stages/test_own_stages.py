@@ -1,0 +1,55 @@
+"""Authors can give their labs stages, and courses can name stages."""
+
+import pytest
+
+from labs.course import read_course
+from labs.course.stages import Stage, position_of
+from labs.runner.options import TestOptions as Options
+from labs.runner.order import in_learning_order
+from labs.runner.selection import catalogue, select, titles
+from labs.support.usage import BadUsage
+
+MANIFEST = 'name = "toy"\ntitle = "Toy"\npackage = "toy"\n[[suites]]\nname = "toy"\ntitle = "Toy"\n'
+TEST = '@graded(part="{1}", points=1, within=9)\nasync def test_{0}(cluster):\n "Test {0}."\n'
+
+
+def course_with(folder, *stages):
+    tables = [f'[[stages]]\ntitle = "Step"\ntests = {tests}\n' for tests in stages]
+    (folder / "manifest.toml").write_text(MANIFEST + "".join(tables))
+    tests = [TEST.format(*each) for each in ("aB", "bA", "cA")]
+    (folder / "test_toy.py").write_text('from labs.testing import graded\nSUITE = "toy"\n' + "".join(tests))
+    return read_course(str(folder))
+
+
+def test_the_narrowest_name_decides_and_a_misspelt_one_is_reported(tmp_path, capsys):
+    course = course_with(tmp_path, ["toy"], ["toy::test_c", "toy::B", "toy::test_bb"])
+    assert titles(Options(course=course)) == [
+        "toy::stage1 (Step): 1 test",
+        "  A  Test b",
+        "toy::stage2 (Step): 2 tests",
+        "  A  Test c",
+        "  B  Test a",
+    ]
+    assert "'toy::test_bb' in stage 2 names no test. Did you mean 'toy::test_b'?" in capsys.readouterr().err
+
+
+def test_a_lab_without_stages_follows_its_parts_and_tests(tmp_path):
+    course = course_with(tmp_path)
+    assert [item.name for item in in_learning_order(course, select(course, []))] == ["test_b", "test_c", "test_a"]
+
+
+def test_a_test_cannot_be_in_two_stages(tmp_path):
+    with pytest.raises(BadUsage, match="the stages list 'toy::test_a' twice"):
+        course_with(tmp_path, ["toy::test_a"], ["toy::test_a"])
+
+
+def test_an_unlisted_test_ends_the_last_stage_of_its_suite():
+    stages = [Stage("", ("a::x",)), Stage("", ("a::y",)), Stage("", ("b::z",))]
+    assert position_of(stages, "a", ["a::y"]) < position_of(stages, "a", ["a::hidden"]) < (3, 0)
+
+
+def test_a_checkpoint_can_consist_of_stages(tmp_path):
+    (tmp_path / "course.toml").write_text('[checkpoints]\nweek1 = ["lab1::stage1", "lab1::stage2"]\n')
+    course = read_course(str(tmp_path))
+    expected = {test.test: test.points for test in catalogue(course, ["lab1"]) if test.stage <= 2}
+    assert {test.test: test.points for test in catalogue(course, ["week1"])} == expected

@@ -1,0 +1,96 @@
+"""In a handout and a terminal of 80 by 24, each run says what to do next."""
+
+import os
+import pty
+import re
+import shutil
+import subprocess
+import sys
+from contextlib import suppress
+
+import pytest
+
+from labs.handout import handout
+from tests.commands import lab, lab_of, planted
+from tests.stages.solutions import HERE, course_of, write_solution
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(scope="module")
+def published(tmp_path_factory):
+    handout(course_of(), folder := tmp_path_factory.mktemp("published"))
+    return folder
+
+
+@pytest.fixture
+def project(published, tmp_path):
+    return shutil.copytree(published, tmp_path / "project")
+
+
+def screen(project, *words):
+    """Simulate tests in a terminal of 80 by 24, and return the rows that stay visible above the prompt."""
+    ours, theirs = pty.openpty()
+    settings = {"PYTHONPATH": str(project), "LAB_COURSE": "", "COLUMNS": "80", "LINES": "24", "TERM": "xterm"}
+    command = [sys.executable, "-P", "-m", "labs", "test", *words, "--world", "sim"]
+    output = b""
+    with subprocess.Popen(command, cwd=project, env=os.environ | settings, stdin=subprocess.DEVNULL, stdout=theirs):
+        os.close(theirs)
+        with suppress(OSError):  # Linux reports the end of a terminal as an error
+            while chunk := os.read(ours, 65536):
+                output += chunk
+    os.close(ours)
+    after_last_erasure = output.decode().rpartition("\x1b[2K")[2]
+    lines = re.sub(r"\x1b\[[\d;?]*\w", "", after_last_erasure).splitlines()
+    return "\n".join([line[start : start + 80] for line in lines for start in range(0, len(line) or 1, 80)][-23:])
+
+
+def test_the_first_test_needs_little_reading(published):
+    readme = (published / "README.md").read_text().partition("## Every day")[0]
+    assignment = (published / "mine/lab1_pbservice/README.md").read_text().partition("## Stage 2")[0]
+    skeleton = (published / "mine/lab1_pbservice/viewservice/server.py").read_text()
+    assert "read to the end of stage 1" in readme
+    assert len(f"{readme} {assignment} {skeleton}".split()) <= 1200
+
+
+def test_a_handout_has_no_staged_solution(published):
+    secret = {file.read_bytes() for file in HERE.glob("*/lab*/**/*.py") if b"STAGE" in file.read_bytes()}
+    assert secret
+    assert secret.isdisjoint(file.read_bytes() for file in published.rglob("*.py"))
+
+
+def test_the_skeleton_leads_to_a_file_and_a_finished_stage_to_the_next(project):
+    assert screen(project, "lab1").endswith(
+        "Next: First primary\n"
+        "  Write the view service in mine/lab1_pbservice/viewservice/server.py\n"
+        "read    stage 1 in mine/lab1_pbservice/README.md\n"
+        "test    ./lab test lab1::stage1 --world sim"
+    )
+    write_solution(course_of(), "lab1", 1, project / "mine")
+    assert "Stage 1 passes" not in screen(project, "viewservice::test_first_primary")
+    (line,) = re.findall("Stage 1 passes.*", screen(project, "lab1::stage1"))
+    assert line in (project / "mine/lab1_pbservice/README.md").read_text()
+    assert "the latest run has shown no failure" in lab_of(project, "debug").stderr
+
+
+def test_the_screen_the_report_and_the_debugger_have_the_same_failure(project):
+    planted("lab1_pbservice", "Gets do not ask the backup", project / "wrong")
+    visible = screen(project, "lab1", "--seeds=1", "--submission=wrong")
+    title, message = re.search(r"(?s)lab1 total .*\n> stage .*\nNext: (.*?)\n  (.*?)\n.*lab debug\n", visible).groups()
+    report = (project / "runs/latest/report.html").read_text()
+    assert title in report.partition("Begin with this failure")[2].partition("</li>")[0]
+    assert message in lab_of(project, "debug").stdout
+    assert message in lab_of(project, "shrink").stdout
+    assert lab_of(project, "replay", "runs/shrunk.json", "--submission=wrong").returncode == 1
+
+
+def test_a_failure_in_real_processes_leads_to_the_simulation(project):
+    lab_of(project, "test", "viewservice::test_first_primary")
+    assert "./lab test viewservice -k test_first_primary --world sim" in lab_of(project, "debug").stderr
+
+
+def test_the_page_of_a_grade_leads_with_the_earliest_stage(tmp_path):
+    write_solution(course_of(), "lab1", 1, tmp_path / "class/ada")
+    tests = ["--lab=pbservice::test_single_primary", "--lab=viewservice::test_first_backup"]
+    lab("grade", "class", "--out=grades", "--no-sandbox", *tests, folder=tmp_path, status=0)
+    assert '<a href="#first">First backup</a> (stage 2)' in (tmp_path / "grades/students/ada.html").read_text()
