@@ -15,7 +15,7 @@ import msgspec
 
 from labs.course.helpers import suite_files
 from labs.course.loading import load_module
-from labs.course.stages import Stage, repeated_names
+from labs.course.stages import LabStage, repeated_names
 from labs.support import size_limit
 from labs.support.paths import LABS, lab_folders, packages_folder
 from labs.support.usage import BadUsage
@@ -130,7 +130,7 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     mistakes: Path
     """The folder with the tables for `lab mistakes` and `lab freedoms`. Students do not get it."""
     parameters: tuple[Parameter, ...] = ()
-    stages: tuple[Stage, ...] = ()
+    stages: tuple[LabStage, ...] = ()
 
     @property
     def suites(self) -> tuple[Suite, ...]:

@@ -7,7 +7,7 @@ from typing import Annotated, NamedTuple
 import msgspec
 
 
-class Stage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class LabStage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A table `[[stages]]` of a manifest. Its number is its position there, from 1."""
 
     title: str
@@ -21,10 +21,10 @@ class Position(NamedTuple):
     stage: int = 0
     """The number of the stage, or 0 if the lab has none."""
     entry: int = 0
-    """The index of the name in `Stage.tests` that means the test."""
+    """The index of the name in `LabStage.tests` that means the test."""
 
 
-def position_of(stages: Sequence[Stage], suite: str, names: Iterable[str]) -> Position:
+def position_of(stages: Sequence[LabStage], suite: str, names: Iterable[str]) -> Position:
     """Return the position of a test. `names` are the names that mean it, the narrowest first.
 
     A test that no stage names, such as a hidden one, may need all of its suite. So it ends that suite's last stage.
@@ -40,7 +40,7 @@ def position_of(stages: Sequence[Stage], suite: str, names: Iterable[str]) -> Po
     return Position(max(of_suite, default=len(stages)), len(positions))
 
 
-def repeated_names(stages: Sequence[Stage]) -> list[str]:
+def repeated_names(stages: Sequence[LabStage]) -> list[str]:
     """Return the names that the stages list more than once."""
     counts = Counter(name.lower() for stage in stages for name in stage.tests)
     return [name for name, count in counts.items() if count > 1]

@@ -45,7 +45,8 @@ def whole(console: Console, failure: Failure, is_simplified: bool) -> list[Text]
 def shortened_to(console: Console, failure: Failure, room: int) -> list[Text]:
     """Return the message, with the details that fit into `room` rows. The last row points to the rest."""
     room = max(room - 1, MIN_MESSAGE_ROWS)
-    rows = _rows(console, failure.message)
+    summary, _, _ = failure.message.partition("\n\nTraceback")  # see `labs.course.slips.error_first`
+    rows = _rows(console, summary)
     for part in (_hint(console, failure), _rows(console, failure.stuck), _section(console, failure.story)):
         if len(rows) + len(part) <= room:
             rows += part

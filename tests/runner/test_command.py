@@ -108,7 +108,7 @@ def test_json_has_one_entry_per_test(lab: Lab, tmp_path: Path) -> None:
     test = "tests/graded/lab1/test_viewservice.py::test_first_primary"
     common: dict[str, Any] = {"title": "First primary", "suite": "viewservice", "status": "passed", "failed_seeds": []}
     common |= {"pass_rate": 1.0, "decision": "", "starved": 0, "message": "", "replay": "", "essential": False}
-    common |= {"cause": "", "repeat": ""}
+    common |= {"cause": "", "repeat": "", "stage": 1, "rank": 0}
     twice = {"points": 2, "max_points": 2, "runs": 2, "passes": 2, "interval": [0.3424, 1.0]}
     thrice = {"points": 0, "max_points": 0, "runs": 3, "passes": 3, "interval": [0.4385, 1.0]}
     assert found == {
@@ -293,7 +293,7 @@ def test_the_replay_command_of_a_users_own_test_has_the_same_options(lab: Lab, t
     done = lab("test", file, *words, "--out", tmp_path / "run", status=1)
     (replay,) = re.findall("^replay  (.*)$", done.stdout, re.MULTILINE)
     assert replay.endswith(f"::test_wrong' --world {world} --seed 1 --patience 2.5")
-    assert not re.search("^(shrink|debug)  ", done.stdout, re.MULTILINE)
+    assert ("\ndebug   " in done.stdout) == (world == "sim")
     again = lab(*shlex.split(replay)[1:], "--out", tmp_path / "again", status=1)
     assert replay in again.stdout
 

@@ -51,6 +51,8 @@ def test_one_failed_run_of_many_fails_the_test() -> None:
         "essential": False,
         "cause": "",
         "repeat": "",
+        "stage": 0,
+        "rank": 0,
     }
 
 

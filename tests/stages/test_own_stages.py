@@ -3,7 +3,7 @@
 import pytest
 
 from labs.course import read_course
-from labs.course.stages import Stage, position_of
+from labs.course.stages import LabStage, position_of
 from labs.runner.options import TestOptions as Options
 from labs.runner.order import in_learning_order
 from labs.runner.selection import catalogue, select, titles
@@ -44,7 +44,7 @@ def test_a_test_cannot_be_in_two_stages(tmp_path):
 
 
 def test_an_unlisted_test_ends_the_last_stage_of_its_suite():
-    stages = [Stage("", ("a::x",)), Stage("", ("a::y",)), Stage("", ("b::z",))]
+    stages = [LabStage("", ("a::x",)), LabStage("", ("a::y",)), LabStage("", ("b::z",))]
     assert position_of(stages, "a", ["a::y"]) < position_of(stages, "a", ["a::hidden"]) < (3, 0)
 
 
