@@ -36,6 +36,7 @@ from common.wire import (
     Request,
     RequestFrame,
     ResponseFrame,
+    UnreadableReply,
     decode_frame,
     decode_result,
     decode_single,
@@ -389,7 +390,10 @@ class Served(Channel):
     def _answer(self, msgid: int | None, method: type[Request[Any]], reply: Any) -> None:
         if msgid is None:
             return
-        self.send(self._methods.encode_reply(method, reply, msgid), alone=not self._running)
+        try:
+            self.send(self._methods.encode_reply(method, reply, msgid), alone=not self._running)
+        except UnreadableReply as error:
+            self._refuse(msgid, error)
         if self.writing_paused and self.backlog() > MAX_UNSENT:
             self.malformed(f"the peer does not read: {self.backlog()} bytes of answers are waiting")
             self.abort()

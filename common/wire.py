@@ -155,6 +155,10 @@ def decode_result(request: type[Request[R]], result: msgspec.Raw | bytes) -> R:
     return reply
 
 
+class UnreadableReply(TypeError):
+    """A reply that its caller could not decode. The server sends this error instead, because it knows the handler."""
+
+
 class Methods:
     """The requests that a service answers, by method name."""
 
@@ -202,11 +206,14 @@ class Methods:
             known.add(type(reply))
         try:
             encoded = encode(reply) if msgid is None else encode_result(msgid, reply)
-            if len(encoded) <= MAX_CHECKED:
-                decode_result(request, encoded if msgid is None else encode(reply))
-        except (TypeError, ValueError):
+        except TypeError:
             self._check(request, reply)
             raise
+        if len(encoded) <= MAX_CHECKED:
+            try:
+                decode_result(request, encoded if msgid is None else encode(reply))
+            except ValueError:
+                raise UnreadableReply(wrong_reply(self._handlers[request], reply, reply_type(request))) from None
         return encoded
 
     def _check(self, request: type[Request[Any]], reply: Any) -> None:

@@ -8,6 +8,7 @@ from typing import Any, Final, Literal
 
 from msgspec.structs import replace as replace_fields
 
+from common.host import CallRefused
 from labs.cluster.episodes import Episode
 from labs.cluster.grading import GradedTest, GradingInfo
 from labs.cluster.playlist import Tally
@@ -54,7 +55,7 @@ class GradedItem:
 
     def hint_for(self, finding: Finding) -> str:
         """Return the rules of the check that has failed, after the test's "Catches" if that fits. It may be empty."""
-        if finding.cause in ("not loaded", "not built", "crash"):
+        if finding.cause in ("not loaded", "not built", "crash") or finding.error == CallRefused.__name__:
             return ""
         if finding.symptom not in ("wrong", "hang"):  # a server has stopped or blocks, so no check has failed
             return self._in_this_course(Hint("", self.grade.rules))

@@ -108,10 +108,7 @@ class LastScreen:
         head = [Text(), self._counts(), *self._progress(), Text(), *title.wrap(console, console.width)]
         page = self._page(attempt.lab, attempt.stage)
         if line := unwritten(failure.message, self._options.submission):
-            test = (
-                self._stage_command(attempt.lab, attempt.stage) if attempt.stage else Text(f"replay  {failure.replay}")
-            )
-            self._print([*head, Text(failure_text.INDENT + line), *page, test])
+            self._print([*head, Text(failure_text.INDENT + line), *page, Text(f"replay  {failure.replay}", "bold")])
             return
         self._print(failure_text.others(console, self._failed))
         whole = failure_text.whole(console, failure, self._is_simplified)

@@ -27,6 +27,7 @@ from common.wire import (
     MAX_FRAME,
     Methods,
     Request,
+    UnreadableReply,
     decode_result,
     encodable,
     encode,
@@ -220,8 +221,8 @@ class SimProcess:
             self.world.reply(call, result)
 
     def _fail_to_reply(self, call: "SimCall[Any]", error: Exception) -> None:
-        """Handle an exception of a handler. If it is `BadRequest`, refuse the request. Otherwise, end the process."""
-        if isinstance(error, BadRequest):
+        """Handle an exception of a handler. Two kinds refuse the request, and all others end the process."""
+        if isinstance(error, BadRequest | UnreadableReply):
             self.world.reply(call, NOTHING, error_text(error))
         else:
             self.crash(error)

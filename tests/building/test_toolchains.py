@@ -3,6 +3,7 @@
 import csv
 import json
 import os
+import re
 import subprocess
 import zipfile
 from pathlib import Path
@@ -112,4 +113,4 @@ def test_go_with_embedded_data_is_built_in_the_sandbox_for_all_workers():
     Path("mine/viewservice/data.txt").touch()
     Path("mine/viewservice/more.go").write_text('package viewservice\nimport _ "embed"\n//go:embed *.txt\nvar x string')
     done = lab("test", TEST, "--submission", "mine", "--sandbox", "--no-trace", "-n", 1, folder=Path(), status=1)
-    assert "is still to be written: viewservice/server.go" in done.stdout
+    assert re.search(r"Write ViewServer.\w+ in .*viewservice/server.go", done.stdout)

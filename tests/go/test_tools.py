@@ -26,7 +26,7 @@ LATE = r"comes \d+\.\d ms late to the Lock at src/viewservice/tricks.go:\d+"
 
 def flat(text):
     """Return the text without the frames and line breaks of a panel."""
-    return " ".join(text.replace("│", " ").split())
+    return " ".join(text.split())
 
 
 @pytest.mark.parametrize("name", ["lab1", "lab2", "lab3"])

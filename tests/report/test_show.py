@@ -45,7 +45,7 @@ def test_a_failed_test_has_a_report_with_all_details(lab: Lab, tmp_path: Path) -
     mistakes.plant(mistake, ROOT / "lab1_pbservice", tmp_path / "mine")
     words = ["-k", "old_primary_serves_no_gets or basic_fail", "--world", "sim", "--seeds", 2, "--submission", "mine"]
     done = lab("test", "pbservice", *words, "--out", tmp_path / "run", status=1)
-    assert "report  run/report.html" in done.stdout.splitlines()
+    assert "lab show run\n" in done.stdout
     whole = (tmp_path / "run" / "report.html").read_text()
     for part in (
         "Old primary does not serve Gets",

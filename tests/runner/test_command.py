@@ -242,7 +242,7 @@ def test_a_server_that_crashes_is_shown_with_its_traceback(lab: Lab, tmp_path: P
         words = ["-k", "backup_takes_over", "--world", world, "-n0"]
         done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / world, status=1)
         assert "AssertionError: too new" in done.stdout
-        assert "viewservice/server.py" in done.stdout.replace(" │\n│ ", "")
+        assert "viewservice/server.py" in done.stdout.replace("\n  ", "")
 
 
 @pytest.mark.slow

@@ -248,6 +248,15 @@ ERRORS: Final = [
         """,
         "Forward.write is a DoWrite | DoGet, which cannot be sent: DoWrite and DoGet look the same when they arrive",
     ),
+    Error(
+        "a wrong reply after a right one",
+        """
+        def ping(self, request: Ping) -> View:  # here
+            self.pings = getattr(self, "pings", 0) + 1
+            return self.view if self.pings == 1 else View(1, request.me, None)
+        """,
+        "was refused: ViewServer.ping returned a wrong View: backup is None, expected str",
+    ),
 ]
 
 SLIPS: Final = [
@@ -287,15 +296,6 @@ SLIPS: Final = [
             return await self.host.call(None, GetView())  # here
         """,
         "the empty address None",
-    ),
-    Error(
-        "a wrong reply after a right one",
-        """
-        def ping(self, request: Ping) -> View:  # here
-            self.pings = getattr(self, "pings", 0) + 1
-            return self.view if self.pings == 1 else View(1, request.me, None)
-        """,
-        'Use "" instead of None',
     ),
     Error(
         "a class as a request",

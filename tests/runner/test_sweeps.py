@@ -53,7 +53,7 @@ def test_more_seeds_play_the_rest(counter_sweep, more):
 def test_a_failure_names_an_episode_that_fails_alone_in_either_world(counter_sweep, tmp_path, world, other):
     wrong = mistaken(tmp_path / "wrong", COUNTER, "server.py", "number > newest", "number != newest")
     done = lab("test", counter_sweep, "--submission", wrong, "--world", world, status=1)
-    said = " ".join(done.stdout.replace("│", " ").split())
+    said = " ".join(done.stdout.split())
     assert (
         "The episode's plan: ck-1 gives up on the Add from ck-1 to counter, which arrives after the clerk goes on."
         in said
@@ -67,7 +67,7 @@ def test_a_failure_names_an_episode_that_fails_alone_in_either_world(counter_swe
 def test_the_failure_of_an_episode_has_the_hint_of_its_meanwhile(counter_sweep, tmp_path):
     wrong = mistaken(tmp_path / "wrong", COUNTER, "server.py", "number > newest", "number != newest")
     done = lab("test", counter_sweep, "--submission", wrong, "--world", "sim", "--seed", 1, status=1)
-    said = " ".join(done.stdout.replace("│", " ").split())
+    said = " ".join(done.stdout.split())
     assert "a late request that counts again after the clerk's next one." in said
     assert "a request that counts twice." not in said
 

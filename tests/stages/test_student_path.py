@@ -64,7 +64,7 @@ def test_the_skeleton_leads_to_a_file_and_a_finished_stage_to_the_next(project):
         "Next: First primary\n"
         "  Write the view service in mine/lab1_pbservice/viewservice/server.py\n"
         "read    stage 1 in mine/lab1_pbservice/README.md\n"
-        "test    ./lab test lab1::stage1 --world sim"
+        "replay  ./lab test viewservice -k test_first_primary --world sim --seed 1"
     )
     write_solution(course_of(), "lab1", 1, project / "mine")
     assert "Stage 1 passes" not in screen(project, "viewservice::test_first_primary")
