@@ -42,7 +42,7 @@ STOP_WITHIN: Final = 20.0
 SUFFIX: Final = ".py"
 
 
-class PlannedRun(NamedTuple):
+class WatchRun(NamedTuple):
     """One `lab test` of a watch."""
 
     tests: list[GradedItem]
@@ -50,7 +50,7 @@ class PlannedRun(NamedTuple):
     """If False, the run only looks for a failure. It leaves the screen and `runs/latest` as they are."""
 
 
-WatchPlan = Generator[PlannedRun, Collection[str], str]
+WatchPlan = Generator[WatchRun, Collection[str], str]
 """Yields runs, is sent the ids of the tests that failed in each, and returns a sentence about what was not shown."""
 
 
@@ -61,16 +61,16 @@ def plan(tests: list[GradedItem], failed: Collection[str]) -> WatchPlan:
     have broken an earlier one, which then becomes the current stage.
     """
     while (current := _current_stage(tests, failed)) and current != tests:
-        failed = yield PlannedRun(current)
+        failed = yield WatchRun(current)
         if not failed:
             break
         earlier = tests[: tests.index(current[0])]
         if not earlier:
             return "Later tests have not run."
-        failed = yield PlannedRun(earlier, is_shown=False)
+        failed = yield WatchRun(earlier, is_shown=False)
         if not failed:
             return "The earlier tests still pass."
-    yield PlannedRun(tests)
+    yield WatchRun(tests)
     return ""
 
 
@@ -210,7 +210,7 @@ class _Watcher:
         except StopIteration as end:
             self._wait(end.value)
 
-    def _start(self, run: PlannedRun) -> None:
+    def _start(self, run: WatchRun) -> None:
         self._result_file.unlink(missing_ok=True)
         targets = tuple(f"{test.file}::{test.name}" for test in run.tests)
         options = replace(self._options, targets=targets, keyword=None, json=self._result_file)
