@@ -8,7 +8,7 @@ import hashlib
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Literal, NamedTuple, get_args
+from typing import Final, Literal, NamedTuple, get_args
 
 import msgspec
 
@@ -19,6 +19,7 @@ from labs.support.paths import runs_folder
 from labs.support.text import shown_part
 
 Difference = Literal["fixed", "newly failing", "failing differently", "failing with a new seed"]
+_UNWRITTEN: Final = "unwritten"
 
 
 class LastVerdict(NamedTuple):
@@ -65,9 +66,11 @@ def record(options: TestOptions, attempts: Iterable[Attempt], folder: Path) -> s
         if old and old.failure and not new.failure and not new.covers(old):
             continue  # the seed that failed has not run again
         verdicts[name] = new
-        if old and (difference := compare(old, new)):
+        if old is None or (old.failure == _UNWRITTEN and new.failure):
+            continue  # this is the first real result, or there is none yet
+        if difference := compare(old, new):
             titles[difference].append(attempt.title)
-        elif old and old.failure:
+        elif old.failure:
             has_old_failure = True
     with suppress(OSError):  # for example, the disk is full. The results are still shown
         (folder / _file_name(options)).write_bytes(msgspec.json.encode(verdicts))
@@ -100,7 +103,7 @@ def _verdict(attempt: Attempt, first_seed: int) -> LastVerdict:
     if failure is None:
         return LastVerdict("", first_seed, first_seed + attempt.runs - 1) if attempt.world == "sim" else LastVerdict("")
     if unwritten(failure.message):
-        way = "unwritten"
+        way = _UNWRITTEN
     elif failure.finding.symptom in ("wrong", "hang"):
         way = " ".join([*failure.signature, failure.where])
     else:  # the signature has a line of the solution, whose number changes with each edit above it

@@ -34,6 +34,7 @@ def run(tmp_path, monkeypatch):
 
 
 def test_a_fix_that_uncovers_another_mistake_is_a_change(run):
+    assert run("panic: Get is still to be written: p/client.go") == ""
     assert run("KeyError") == ""
     assert run("KeyError") == UNCHANGED
     assert run("TypeError") == "Since the last run: 1 failing differently."
