@@ -19,6 +19,8 @@ REMEDIES: Final = {
     r"a coroutine was expected, got <(bound method|function)": "Call the function, as in host.spawn(self.work()).",
     r"'coroutine' object (has no attribute|is not)": "Put `await` before the call that returned this value.",
     r"expected a method that this server has": "Add a handler for this request to the receiver's host.serve({…}).",
+    r"unsupported operand .*'method'|not supported between .*'method'": "Is a () missing, as in host.now()?",
+    r"no attribute 'items'\n.*\.serve\(": "Pass a dict, as in host.serve({Ping: self.ping}).",
     r"is None, expected str$": 'Use "" instead of None.',
 }
 """What to do about errors whose own text does not say it. A pattern sees the error and its line of code."""

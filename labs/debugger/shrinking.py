@@ -67,7 +67,7 @@ def shrink(
             details = f"\n{first.message}".rstrip()
             raise BadUsage(
                 f"{item.name} with seed {seed} has {first.status}, so there is no failure to shrink."
-                f" Choose a seed that fails{details}"
+                f" Run the tests to find a seed that fails{details}"
             )
         item = item.playing(first.episode)
         trial = partial(run, worker, replace(job, episode=item.episode))

@@ -59,12 +59,14 @@ def record(options: TestOptions, attempts: Iterable[Attempt], folder: Path) -> s
     verdicts = load(options)
     titles: dict[Difference, list[str]] = {each: [] for each in get_args(Difference)}
     has_old_failure = False
-    for repeats in by_test(attempt for attempt in attempts if attempt.status != "inconclusive"):
+    for repeats in by_test(attempt for attempt in attempts if _has_verdict(attempt)):
         attempt = next((each for each in repeats if each.failure), repeats[0])
         name = key(attempt.test, attempt.world)
         old, new = verdicts.get(name), _verdict(attempt, options.seeds_from()[0])
         if old and old.failure and not new.failure and not new.covers(old):
-            continue  # the seed that failed has not run again
+            if not tries_again(options, old):
+                continue
+            new = new._replace(last_seed=new.last_seed - 1)  # one of its runs had the seed that failed
         verdicts[name] = new
         if old is None or (old.failure == _UNWRITTEN and new.failure):
             continue  # this is the first real result, or there is none yet
@@ -75,6 +77,16 @@ def record(options: TestOptions, attempts: Iterable[Attempt], folder: Path) -> s
     with suppress(OSError):  # for example, the disk is full. The results are still shown
         (folder / _file_name(options)).write_bytes(msgspec.json.encode(verdicts))
     return _sentence(titles) or ("Since the last run: nothing fixed, nothing newly failing." if has_old_failure else "")
+
+
+def tries_again(options: TestOptions, failed: LastVerdict) -> bool:
+    """Whether a simulation with these options has the seed that failed. It is added unless the user chooses seeds."""
+    return failed.last_seed > 0 if options.seeds_by_time else failed.last_seed in options.seeds_from()
+
+
+def _has_verdict(attempt: Attempt) -> bool:
+    could_not_run = attempt.failure and attempt.failure.cause in ("not loaded", "not built")
+    return attempt.status not in ("skipped", "inconclusive") and not could_not_run
 
 
 def compare(old: LastVerdict, new: LastVerdict) -> Difference | None:

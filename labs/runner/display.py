@@ -216,15 +216,19 @@ class Reporter:
     def _has_finished_before(self, rank: int) -> bool:
         return all(nodeid in self._attempts for nodeid, blank in self._expected.items() if blank.rank < rank)
 
-    def _announce(self) -> None:
-        """Print the first failure as soon as the tests before it have passed.
+    def _is_settled(self, failed: Attempt) -> bool:
+        """Whether the tests before this one have run.
 
         The simulation reports a failure when these have passed their first seed. A later seed can still fail.
         """
+        return self._options.world == "sim" or self._has_finished_before(failed.rank)
+
+    def _announce(self) -> None:
+        """Print the first failure as soon as the tests before it have passed."""
         first = self._first_failure()
         if first is None or self._unwritten(first) or (self._announced and self._announced.rank == first.rank):
             return
-        if self._options.world == "sim" or self._has_finished_before(first.rank):
+        if self._is_settled(first):
             label = "An earlier test fails with more seeds" if self._announced else "First failure"
             self.console.print(failure_text.notice(first, label), soft_wrap=True)
             self._announced = first
@@ -236,7 +240,7 @@ class Reporter:
         if line := self._unwritten(attempt):
             if line not in self._unwritten_lines:
                 self._unwritten_lines.add(line)
-                self.console.print(Text(f"lacking code {line}"), soft_wrap=True)
+                self.console.print(Text(f"lacking code: {line}"), soft_wrap=True)
             return
         details = f"{attempt.seconds:.1f} s"
         if attempt.world == "sim":
@@ -275,7 +279,8 @@ class Reporter:
             lines.add_row(f"{elapsed:5.1f} s", str(folder_name(nodeid)), self._progress_of(nodeid, elapsed))
         if len(running) > RUNNING_LINES:
             lines.add_row("", f"and {len(running) - RUNNING_LINES} more", "")
-        if first := self._first_failure():
+        first = self._first_failure()
+        if first and (self._is_settled(first) or not self._unwritten(first)):
             hint = Text("Ctrl-C skips the other tests, and explains this one.", "dim")
             return Group(failure_text.notice(first, "First failure so far"), hint, head, bar, lines)
         return Group(head, bar, lines)
@@ -323,9 +328,10 @@ class Reporter:
         screen = LastScreen(self.console, self._options, self._items, run)
         if failures := failures_in_order(attempts):
             notice = failure_text.notice(failures[0])
-            with self.console.status(notice) as status:
+            with self.console.status(notice) as status, suppress(KeyboardInterrupt):
                 screen.explain_failure(self._simplify, lambda step: status.update(notice + f"\n{step}"))
                 jsonlines.write(self.folder / ATTEMPTS, self.attempts())
+                status.update(notice + "\nwriting the report")
                 self._report(self)
         screen.show()
         if self.unbuilt:

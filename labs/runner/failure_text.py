@@ -47,7 +47,8 @@ def shortened_to(console: Console, failure: Failure, room: int) -> list[Text]:
     room = max(room - 1, MIN_MESSAGE_ROWS)
     summary, _, _ = failure.message.partition("\n\nTraceback")  # see `labs.course.slips.error_first`
     rows = _rows(console, summary)
-    for part in (_hint(console, failure), _rows(console, failure.stuck), _section(console, failure.story)):
+    rows += _rows(console, failure.stuck)[: max(0, room - len(rows))]  # it has the lines at which the servers wait
+    for part in (_hint(console, failure), _section(console, failure.story)):
         if len(rows) + len(part) <= room:
             rows += part
     if len(rows) > room:  # the end of a traceback has the line and the error

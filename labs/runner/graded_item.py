@@ -55,10 +55,10 @@ class GradedItem:
 
     def hint_for(self, finding: Finding) -> str:
         """Return the rules of the check that has failed, after the test's "Catches" if that fits. It may be empty."""
-        if finding.cause in ("not loaded", "not built", "crash") or finding.error == CallRefused.__name__:
+        # If a server has stopped, blocks or refuses a call, no check has failed, and a rule would mislead.
+        is_check = finding.symptom in ("wrong", "hang") and finding.error != CallRefused.__name__
+        if finding.cause in ("not loaded", "not built", "crash") or not is_check:
             return ""
-        if finding.symptom not in ("wrong", "hang"):  # a server has stopped or blocks, so no check has failed
-            return self._in_this_course(Hint("", self.grade.rules))
         catches, rules = self._planned_hint(finding)
         check_rules = tuple(rule for rule in finding.subject.rules if rule not in self.dropped_rules)
         if check_rules and self.grade.rules:

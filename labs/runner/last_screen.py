@@ -56,7 +56,7 @@ class LastScreen:
         self._items = items
         self._run = run
         self._failed = failures_in_order(run.attempts)
-        self._changes = changes.record(options, [each for each in run.attempts if each.status != "skipped"], run.folder)
+        self._changes = changes.record(options, run.attempts, run.folder)
         self._is_simplified = False
 
     def explain_failure(self, simplify: Simplify | None, progress: Callable[[str], object]) -> None:
@@ -106,14 +106,14 @@ class LastScreen:
         assert failure
         title = Text.assemble(("Next: ", "bold red"), (attempt.title, "bold"))
         head = [Text(), self._counts(), *self._progress(), Text(), *title.wrap(console, console.width)]
-        page = self._page(attempt.lab, attempt.stage)
+        page = self._unfinished_before(attempt) or self._page(attempt.lab, attempt.stage)
         if line := unwritten(failure.message, self._options.submission):
             self._print([*head, Text(failure_text.INDENT + line), *page, Text(f"replay  {failure.replay}", "bold")])
             return
         self._print(failure_text.others(console, self._failed))
         whole = failure_text.whole(console, failure, self._is_simplified)
         foot = [*page, *self._failure_commands(failure)]
-        room = console.height - ROWS_BELOW - self._height([*head[2:], *foot])
+        room = console.height - ROWS_BELOW - self._height([*head[1:], *foot])
         if console.is_terminal and self._height(whole) > room:
             self._print([Text(), Text(attempt.title, "bold"), *whole])
             whole = failure_text.shortened_to(console, failure, room)
@@ -153,9 +153,10 @@ class LastScreen:
         lines = []
         for lab, tests in labs.items():
             results = [summarise(attempts) for attempts in tests]
-            lines += summary.points_of_lab(f"{lab} {self._total_label()}", results)
-            if lab in scaled:
-                lines.append(summary.out_of_100(lab, results))
+            if all(result.status != "skipped" for result in results):  # an unfinished test has lost no points
+                lines += summary.points_of_lab(f"{lab} {self._total_label()}", results)
+                if lab in scaled:
+                    lines.append(summary.out_of_100(lab, results))
             if len(labs) == 1 or (current and current.lab == lab):
                 lines += summary.stages(options.course.known[lab], results, current)
         for number, line in enumerate(self._changes.splitlines()):
@@ -204,6 +205,15 @@ class LastScreen:
         if options.world == "sim" or len(self._items) < len(stage_of):
             lines.append(Text(f"For your points, use real processes: {self._test_command(last.lab)}"))
         return lines
+
+    def _unfinished_before(self, failed: Attempt) -> list[Text]:
+        """If a run in real processes was stopped before an earlier stage had finished, lead to that stage."""
+        unfinished = [each for each in self._run.attempts if each.status == "skipped" and each.world == "process"]
+        stage = min((each.stage for each in unfinished if each.lab == failed.lab), default=failed.stage)
+        if stage >= failed.stage:
+            return []
+        line = Text(f"But test stage {stage} first, because it has not finished:", "yellow")
+        return [line, self._stage_command(failed.lab, stage)]
 
     def _page(self, lab: str, stage: int) -> list[Text]:
         """Say where to read about a stage, if the submission has the assignment."""

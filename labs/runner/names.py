@@ -28,7 +28,11 @@ def existing(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
     """Like `among`, but raise `BadUsage` with a suggestion if the name means none of the tests."""
     tests = among(name, items)
     if not tests and "::" in name:
-        scope = name.partition("::")[0]
+        scope, _, word = name.partition("::")
+        stages = sorted({item.position.stage for item in items} - {0})
+        if stages and word.lower().removeprefix("stage").strip().isdigit():
+            numbers = ", ".join(map(str, stages))
+            raise BadUsage(f"{name!r} names no test. Write {scope}::stageN, where N is one of {numbers}")
         choices = (f"{scope}::{each}" for each in _choices(items))
         raise BadUsage(f"{name!r} names no test. {suggestion(name, choices)}")
     return tests

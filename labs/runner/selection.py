@@ -214,6 +214,8 @@ def _without_suite(course: Course, name: str) -> GradedItem | None:
         raise BadUsage(f"several suites have this test. Choose one of {', '.join(item.key for item in found)}")
     if not found and re.fullmatch(r"test_\w+", name):
         raise BadUsage(f"{name!r} names no test. {suggestion(name, (item.name for item in items))}")
+    if in_stage := [item for item in items if not found and name and item.stage_name == name]:
+        raise BadUsage(f"name the lab of this stage, as in {in_stage[0].suite.lab}::{name}")
     return found[0] if found else None
 
 

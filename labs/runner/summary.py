@@ -122,7 +122,11 @@ def table_of_tests(lab: str, tests: list[list[Attempt]], label: str) -> Table:
 def tally(results: Iterable[TestResult]) -> Text:
     """Say how many tests have each status. Those that reach unwritten code are counted apart."""
     counts = Counter("unwritten" if unwritten(test.message) else test.status for test in results)
-    words = {"skipped": "not run", "unwritten": "lacking code", "error": "errors" if counts["error"] > 1 else "error"}
+    words = {
+        "skipped": "not finished",
+        "unwritten": "lacking code",
+        "error": "errors" if counts["error"] > 1 else "error",
+    }
     colours = [*COLOURS.items(), ("unwritten", "dim")]
     parts = [Text(f"{counts[kind]} {words.get(kind, kind)}", colour) for kind, colour in colours if counts[kind]]
     return Text(", ").join(parts)

@@ -14,6 +14,7 @@ import tempfile
 from collections.abc import Collection, Generator, Iterable, Iterator
 from dataclasses import replace
 from functools import partial
+from itertools import product
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -63,7 +64,9 @@ def plan(tests: list[GradedItem], failed: Collection[str]) -> WatchPlan:
     while (current := _current_stage(tests, failed)) and current != tests:
         failed = yield WatchRun(current)
         if not failed:
-            break
+            failed = yield WatchRun(tests)
+            is_done = current[0].stage_name and not any(test.id in failed for test in current)
+            return f"The tests of stage {current[0].position.stage} pass now." if is_done else ""
         earlier = tests[: tests.index(current[0])]
         if not earlier:
             return "Later tests have not run."
@@ -108,7 +111,7 @@ def watch(options: TestOptions) -> int:
                 yield_on_timeout=True,
             ):
                 if files := {Path(file) for _, file in events if not is_system_file(Path(file).name)}:
-                    watcher.changed(sorted(files))
+                    watcher.changed(sorted(files, key=lambda file: (not file.exists(), file)))  # temporary files last
                 watcher.look()
         except KeyboardInterrupt:
             with handled(signal.SIGINT, signal.SIG_IGN):  # a second Ctrl-C must not stop the cleanup
@@ -138,8 +141,13 @@ def watched(course: Course, submission: Path | None, packages: Iterable[str]) ->
 
 def failed_last(options: TestOptions, tests: Iterable[GradedItem]) -> set[str]:
     """Return the ids of the tests that failed when they last ran with these options, also before the watch began."""
-    failed = {name for name, verdict in changes.load(options).items() if verdict.failure}
-    return {test.id for test in tests if any(changes.key(test.id, world) in failed for world in options.worlds)}
+    verdicts = changes.load(options)
+    failed = set()
+    for test, world in product(tests, options.worlds):
+        last = verdicts.get(changes.key(test.id, world))
+        if last and last.failure and (world == "process" or changes.tries_again(options, last)):
+            failed.add(test.id)
+    return failed
 
 
 def syntax_errors(folders: Iterable[Path]) -> Iterator[str]:

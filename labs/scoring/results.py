@@ -222,8 +222,12 @@ def failures_in_order(results: Iterable[R]) -> list[R]:
 
     The terminal, the report and the page of a grade all lead with the first one.
     """
-    failed = [result for result in results if result.status not in ("passed", "skipped")]
-    return sorted(failed, key=lambda result: (result.status == "inconclusive", result.rank))
+
+    def key(result: R) -> tuple[bool, int, bool]:
+        can_be_repeated = isinstance(result, Attempt) and result.world == "sim"
+        return result.status == "inconclusive", result.rank, not can_be_repeated
+
+    return sorted((result for result in results if result.status not in ("passed", "skipped")), key=key)
 
 
 def worst(statuses: Iterable[Status]) -> Status:

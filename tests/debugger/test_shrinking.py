@@ -252,7 +252,8 @@ def test_a_seed_that_passes_cannot_be_shrunk(tmp_path: Path) -> None:
     done = lab("shrink", "viewservice::test_first_primary", "--seed", 1, "--out", tmp_path / "x.json")
     assert (done.returncode, done.stderr) == (
         2,
-        "lab: test_first_primary with seed 1 has passed, so there is no failure to shrink. Choose a seed that fails\n",
+        "lab: test_first_primary with seed 1 has passed, so there is no failure to shrink."
+        " Run the tests to find a seed that fails\n",
     )
     assert not (tmp_path / "x.json").exists()
 

@@ -47,7 +47,7 @@ def test_a_fix_that_uncovers_another_mistake_is_a_change(run):
 def test_other_seeds_neither_break_nor_fix_a_test(run):
     run(seeds=3)
     assert run("rare", seeds=7) == "Since the last run: 1 failing with a new seed."
-    assert run(seeds=6) == ""
+    assert run(seed=6) == ""
     assert run(seed=7) == "Since the last run: 1 fixed."
 
 

@@ -192,7 +192,7 @@ def test_a_run_can_stop_after_the_first_failure(lab: Lab, tmp_path: Path, broken
         with (broken / "lab1_pbservice" / "roles.py").open("a") as roles:
             roles.write(CRASH)
     done = lab("test", "viewservice", "-x", *words, "--submission", broken, "--out", tmp_path / "run", status=1)
-    assert re.search(r"^(\d+ passed, )?[1-3] failed, \d+ not run in ", done.stdout, re.MULTILINE), done.stdout
+    assert re.search(r"^(\d+ passed, )?[1-3] failed, \d+ not finished in ", done.stdout, re.MULTILINE), done.stdout
 
 
 @pytest.mark.parametrize("world", ["process", "sim"])
@@ -422,7 +422,7 @@ def test_one_failure_is_shown_in_full_and_those_of_later_stages_wait(lab: Lab, t
         done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / world, status=1)
         assert re.findall("(?m)^(?:First failure|Next): (.*)", done.stdout) == ["First primary"] * 2
         assert done.stdout.count("Traceback") == 1
-        assert "This test catches: a breach of rule" in done.stdout  # no test is written for a crash
+        assert "This test catches" not in done.stdout  # no test is written for a crash
         assert "Other failures" not in done.stdout
         assert done.stdout.count("replay  ") == 1
 

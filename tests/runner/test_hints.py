@@ -44,7 +44,7 @@ def test_a_hint_with_a_symptom_fits_only_that_symptom(fitting, other):
 
 
 def test_a_stopped_server_names_only_the_rules_of_the_test():
-    assert item().hint_for(Finding(symptom="stop", subject=Subject(rules=("A9",)))) == "a breach of rules A1 and A2."
+    assert item().hint_for(Finding(symptom="stop", subject=Subject(rules=("A9",)))) == ""
 
 
 @pytest.mark.parametrize("cause", ["not loaded", "not built", "crash"])

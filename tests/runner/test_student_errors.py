@@ -261,6 +261,14 @@ ERRORS: Final = [
 
 SLIPS: Final = [
     Error(
+        "a method that is not called",
+        """
+        def ping(self, request: Ping) -> View:
+            self.age = self.host.now - 1.0  # here
+        """,
+        "Is a () missing",
+    ),
+    Error(
         "a typo that gather hides",
         """
         async def ping(self, request: Ping) -> View:

@@ -43,6 +43,18 @@ def test_failures_follow_their_ranks_but_those_without_a_verdict_come_last():
     assert failures_in_order([*failed, attempt("passes")]) == [early, late, busy]
 
 
+def test_a_test_that_fails_in_both_worlds_is_shown_in_the_simulation():
+    real, simulated = attempt("a", "wrong"), attempt("a", "wrong")
+    real.world = "process"
+    assert failures_in_order([real, simulated]) == [simulated, real]
+
+
+def test_a_hang_keeps_its_first_waiting_lines_on_a_small_screen():
+    failure = Failure("no answer", 1, "", "", catches="a hint", stuck="a waits at a.py:3\n" + "more\n" * 20)
+    rows = failure_text.shortened_to(Console(width=80), failure, 4)
+    assert [row.plain.strip() for row in rows[:-1]] == ["no answer", "a waits at a.py:3", "more"]
+
+
 def test_a_headline_keeps_a_line_of_code_that_ends_with_a_colon():
     assert headline("at a.py:3 in f: while True:\nthis blocks") == "at a.py:3 in f: while True: this blocks"
 

@@ -44,7 +44,7 @@ def test_a_mistake_is_noticed_and_its_story_rests_on_its_trace(lab, mistake, tmp
         outcome = first_failure(worker, first, tmp_path, folder=str(tmp_path), header=header)
         for item in others:
             first_failure(worker, item, tmp_path, failed_twice=False)
-    if lab in ("lab1", "lab2", "lab3"):
+    if lab in ("lab1", "lab2", "lab3") and outcome.finding.symptom in ("wrong", "hang"):
         assert re.search(r"rules? [A-Z]\d", first.hint_for(outcome.finding))
     place = tmp_path / str(outcome.seed)
     if not (place / events.FILE).exists():

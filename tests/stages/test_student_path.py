@@ -94,3 +94,20 @@ def test_the_page_of_a_grade_leads_with_the_earliest_stage(tmp_path):
     tests = ["--lab=pbservice::test_single_primary", "--lab=viewservice::test_first_backup"]
     lab("grade", "class", "--out=grades", "--no-sandbox", *tests, folder=tmp_path, status=0)
     assert '<a href="#first">First backup</a> (stage 2)' in (tmp_path / "grades/students/ada.html").read_text()
+
+
+def test_an_unfinished_run_shows_no_points(project):
+    write_solution(course_of(), "lab1", 1, project / "mine")
+    visible = screen(project, "viewservice", "-x")
+    assert "not finished" in visible
+    assert "points" not in visible
+
+
+def test_a_seed_that_has_failed_runs_again_until_it_passes(project):
+    header = 'from labs.testing import graded\nSUITE = "viewservice"\n@graded(part="A", points=1, within=9)\n'
+    test = header + 'async def test_rare(cluster):\n "Rare."\n assert cluster.seed != '
+    (project / "test_own.py").write_text(test + "137")
+    screen(project, "test_own.py", "--seed=137")
+    assert "--seed 137" in screen(project, "test_own.py")
+    (project / "test_own.py").write_text(test + "0")
+    assert "Since the last run: 1 fixed." in screen(project, "test_own.py")
