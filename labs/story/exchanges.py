@@ -267,7 +267,7 @@ def _without_repeats(calls: Sequence[Call]) -> list[Call]:
 
     If a caller sends A, B and A again with one method and gets replies, the second A is no repeat, because the order
     may matter. There is one exception: the caller is the test, and the replies contain data. The test may alternate
-    between several questions, or between several servers whose part it plays.
+    between several questions. If it plays the part of a server, as in `Ping(me=…)`, that server counts as the caller.
     """
     kept: list[Call] = []
     first_of_series: dict[tuple[object, ...], Call] = {}
@@ -275,8 +275,9 @@ def _without_repeats(calls: Sequence[Call]) -> list[Call]:
     for call in calls:
         request, reply = call.request, call.reply
         body = repr(request.body)
-        route = request.src, request.dst, request.method, call.lives
-        order_matters = reply is not None and (request.src != HARNESS or not parts_of(content(reply)))
+        caller = str(parts_of(content(request)).get("me", HARNESS)) if request.src == HARNESS else request.src
+        route = caller, request.dst, request.method, call.lives
+        order_matters = reply is not None and (caller != HARNESS or not parts_of(content(reply)))
         # If the order matters, all bodies share one series, so a request with another body ends that series.
         series = (route, "") if order_matters else (route, body)
         is_rare = reply is not None and answered[request.src, request.dst, body] <= RARE
