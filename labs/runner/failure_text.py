@@ -71,8 +71,10 @@ def others(console: Console, failed: Sequence[Attempt]) -> list[Text]:
     if not messages:
         return []
     rows = []
+    previous = ""
     for name, message in list(messages.items())[:MAX_OTHERS]:
-        line = f"{INDENT}{name}: {message}"
+        line = f"{INDENT}{name}: {'the same message' if message == previous else message}"
+        previous = message
         rows += textwrap.wrap(line, console.width, subsequent_indent="    ", max_lines=ROWS_OF_OTHERS, placeholder=" …")
     if len(messages) > MAX_OTHERS:
         rows.append(f"{INDENT}… and {len(messages) - MAX_OTHERS} more, which the report lists")

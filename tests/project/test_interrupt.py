@@ -69,7 +69,7 @@ def test_a_signal_inside_pytest_ends_the_run_without_a_traceback(tmp_path, phase
     """After Ctrl-C, each worker gets SIGTERM. Here it comes at the end of a `with` block of pytest."""
     done = interrupted(tmp_path, IN_PYTEST.format(phase=phase), "viewservice", "-n1")
     assert done.returncode == 130
-    assert "not run" in done.stdout
+    assert "not finished" in done.stdout
 
 
 @pytest.mark.parametrize(("error", "is_shown"), [(AssertionError, False), (KeyboardInterrupt, True)])

@@ -43,7 +43,7 @@ def test_a_hint_with_a_symptom_fits_only_that_symptom(fitting, other):
     assert test.hint_for(other) == ""
 
 
-def test_a_stopped_server_names_only_the_rules_of_the_test():
+def test_a_stopped_server_is_not_blamed_on_a_rule():
     assert item().hint_for(Finding(symptom="stop", subject=Subject(rules=("A9",)))) == ""
 
 
