@@ -267,7 +267,7 @@ def _without_repeats(calls: Sequence[Call]) -> list[Call]:
 
     If a caller sends A, B and A again with one method and gets replies, the second A is no repeat, because the order
     may matter. There is one exception: the caller is the test, and the replies contain data. The test may alternate
-    between several questions. If it plays the part of a server, as in `Ping(me=…)`, that server counts as the caller.
+    between several questions. If it plays the part of a server, that server counts as the caller.
     """
     kept: list[Call] = []
     first_of_series: dict[tuple[object, ...], Call] = {}
@@ -275,7 +275,7 @@ def _without_repeats(calls: Sequence[Call]) -> list[Call]:
     for call in calls:
         request, reply = call.request, call.reply
         body = repr(request.body)
-        caller = str(parts_of(content(request)).get("me", HARNESS)) if request.src == HARNESS else request.src
+        caller = played_server(request) or request.src
         route = caller, request.dst, request.method, call.lives
         order_matters = reply is not None and (caller != HARNESS or not parts_of(content(reply)))
         # If the order matters, all bodies share one series, so a request with another body ends that series.
@@ -294,6 +294,11 @@ def _without_repeats(calls: Sequence[Call]) -> list[Call]:
             first_of_series[series] = call
             kept.append(call)
     return kept
+
+
+def played_server(request: Event) -> str:
+    """Return the server in whose place the test has sent a request, as in `Ping(me="pb-1")`, or else ""."""
+    return str(parts_of(content(request)).get("me", "")) if request.src == HARNESS else ""
 
 
 def _is_repeat(call: Call, first: Call) -> bool:

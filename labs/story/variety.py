@@ -3,7 +3,7 @@
 from collections.abc import Callable, Hashable, Iterable
 from functools import partial
 
-from labs.story.exchanges import Exchange
+from labs.story.exchanges import Exchange, played_server
 from labs.story.shortening import is_status, parts_of
 from labs.story.slicing import Slice
 from labs.story.topics import numbers_named
@@ -54,6 +54,8 @@ def _kind(run: Slice, exchange: Exchange) -> Hashable:
 def _information(run: Slice, exchange: Exchange) -> Hashable:
     """Return a value that is equal for exchanges that tell the reader the same."""
     request, kind = exchange.request, _kind(run, exchange)
+    if played_server(request):  # the order matters: a second Ping(0) is a restart
+        return exchange.index
     if is_below(request):
         return kind, frozenset(numbers_named(content(request), "instance"))
     sender = run.groups.party(request.src)

@@ -116,4 +116,4 @@ def test_a_seed_that_has_failed_runs_again_until_it_passes(project):
 def test_the_story_of_stage_3_shows_a_restart_as_a_line_of_its_own(project):
     write_solution(course_of(), "lab1", 2, project / "mine")
     output = lab_of(project, "test", "viewservice::test_restarted_backup_is_announced", "--world=sim").stdout
-    assert re.findall(r'Ping\("pb-2", (\d)\)', output) == ["0", "2", "0", "2"]
+    assert re.findall(r'Ping\((?:me=)?"pb-2", (?:viewnum=)?(\d)\)', output) == ["0", "2", "0", "2"]
