@@ -243,7 +243,7 @@ class Query(Request[Config]):
 
 
 # --- lab 3: the sharded key/value service ----------------------------------------------------------------------------
-# The servers read the configurations from the masters, and move the shards between groups without being asked.
+# No message of the tests moves a shard between groups. Your assignment says which of your servers starts a move.
 
 
 def shard_of(key: str, shards: int) -> int:
