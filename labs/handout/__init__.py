@@ -37,6 +37,7 @@ REPOSITORY: Final = (
 """The files and folders that students get besides the harness, labs and guides. `setup.py` puts them into a wheel."""
 SETTINGS: Final = {
     "student.toml": "pyproject.toml",
+    "conftest.py.in": "conftest.py",
     "settings.json": ".vscode/settings.json",
     "launch.json": ".vscode/launch.json",
 }

@@ -9,7 +9,6 @@
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
 * `pytest_options`, `pytest_selection`: The options of that plugin, and the tests that it lets plain `pytest` collect.
 * `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
-* `pytest_environment`: Stops a `pytest` from outside a handout's environment.
 * `graded_item`: A test, the commands that repeat it, and its result.
 * `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `more_seeds`.
 * `failures`: Describes a failed run, and saves its logs, trace and history.
