@@ -64,8 +64,7 @@ class LastScreen:
         attempt = self._failed[0]
         failure = attempt.failure
         assert failure
-        can_simplify = attempt.world == "sim" and attempt.status == "failed" and not unwritten(failure.message)
-        if simplify and can_simplify and not self._run.interrupted:
+        if simplify and attempt.world == "sim" and attempt.status == "failed" and not self._run.interrupted:
             with suppress(KeyboardInterrupt):
                 simpler = simplify(self._item(attempt).id, failure, progress)
                 self._is_simplified = simpler is not None and simpler.message != failure.message

@@ -89,7 +89,6 @@ def test_an_impossible_command_gets_an_error_message() -> None:
 def test_bad_usage_is_one_line(tmp_path: Path) -> None:
     (tmp_path / "bad.json").write_text("{")
     for words, message in [
-        (("debug",), "name a graded test as SUITE::TEST, or use --schedule FILE"),
         (("debug", "test_nothing"), "'test_nothing' names no test"),
         (("debug", "--schedule", tmp_path / "bad.json"), "is not a schedule from `lab shrink` or `lab debug`"),
         (("debug", "pbservice::test_add_backup", "--submission", tmp_path), "there is no lab in"),

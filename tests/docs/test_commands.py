@@ -49,6 +49,8 @@ LONG = re.compile(r"lab test(?!.* --(out|help))|pytest| --web| --follow")
 """The commands that are interrupted. After `--out`, the next command needs the files."""
 AT_WORK = r"(?m)to be written|^(passed|inconclusive|lacking) |the panel is at|^ +\d+\.\d{6} |^(\S+\.py )?[.F]+( |$)"
 """A skeleton has run, a test has a result, a cluster is up, a trace has an event, or pytest shows progress."""
+INTERRUPTED = re.compile(r"\nKeyboardInterrupt|\nTypeError: expected a message argument")
+"""Python raises the second error if Ctrl-C comes while it formats the message of an `ImportError`."""
 
 
 def commands_in(text):
@@ -86,7 +88,7 @@ def run(project, line):
     done = forked(project, words, project, environment, until=AT_WORK if is_long else "")
     has_worked = done.returncode == 0 or (re.search(AT_WORK, done.stdout) and done.returncode != -SIGKILL)
     # Our Ctrl-C may hit the cleanup of a command that is ending by itself. That is no fault of the page.
-    if re.search(r"(?m)^(Traceback|lab: )", done.stderr) and "\nKeyboardInterrupt" not in done.stderr:
+    if re.search(r"(?m)^(Traceback|lab: )", done.stderr) and not INTERRUPTED.search(done.stderr):
         has_worked = False
     return "" if has_worked else f"$ {line}\nexit status {done.returncode}\n{done.stdout[-1500:]}{done.stderr[-1500:]}"
 

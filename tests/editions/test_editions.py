@@ -62,8 +62,7 @@ def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_pa
     assert "There are always 16 shards." in (tmp_path / "mine/lab3_shardkv/README.md").read_text()
     assert not [*tmp_path.glob("**/shardmaster/core.py"), *tmp_path.glob("**/shardkv/server.go")]
     said = lab_of(tmp_path, "test", "shardkv::test_change_is_complete_when_it_returns", "--world", "sim").stdout
-    assert "could not reach the starting state" in said
-    assert "This test catches: a breach of rule B3." in said
+    assert "Write the shard master in mine/lab3_shardkv/shardmaster/server.py" in said
 
 
 @pytest.mark.parametrize("name", ["eecs491", "mit2015"])

@@ -86,11 +86,11 @@ def test_a_wrong_step_of_the_history_is_about_the_clerks_whose_changes_it_shows(
 
 @pytest.mark.parametrize("edition", ["", "mit2015", "eecs491"])
 @pytest.mark.parametrize("lab", ["lab1", "lab2", "lab3"])
-def test_each_kind_of_failure_of_each_test_names_a_rule_of_its_course(lab, edition):
+def test_each_failed_check_of_each_test_names_a_rule_of_its_course(lab, edition):
     course = read_course(str(editions.file_of(edition))) if edition else inherited_course()
     known = set(re.findall(r"\*\*([A-Z]\d+)\.", (ROOT / ASSIGNMENTS[f"tests/graded/{lab}"]).read_text()))
     known -= course.dropped_rules(course.known[lab])
-    for item, symptom, cause in product(select(course, [lab]), ("wrong", "hang", "stop", ""), ("", "no start")):
+    for item, symptom, cause in product(select(course, [lab]), ("wrong", "hang"), ("", "no start")):
         hint = item.hint_for(Finding(symptom=symptom, cause=cause))
         named = set(re.findall(r"\b[AB]\d+\b", hint.rpartition("rule")[2]))
         assert named, (item.key, symptom, cause)

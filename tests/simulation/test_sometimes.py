@@ -21,7 +21,7 @@ from labs.traces.history import History
 
 HERE = Path(__file__).parent
 pytestmark = pytest.mark.simulated("echo_lab")
-ECHO = Suite("echo", "lab0", "echo_lab", "Echoes", Path())
+ECHO = Suite("counter", "counter", "echo_lab", "Echoes", Path())  # the runner orders only suites of its course
 
 
 @pytest.fixture
