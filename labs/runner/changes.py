@@ -37,8 +37,8 @@ class LastVerdict(NamedTuple):
 
 
 def key(test: str, world: str) -> str:
-    """Return the key of a test's verdict, given the id of the test or of its result."""
-    return f"{test.removesuffix(f'[{world}]')}[{world}]"
+    """Return the key of a test's verdict, given the id of the test."""
+    return f"{test}[{world}]"
 
 
 def load(options: TestOptions) -> dict[str, LastVerdict]:
@@ -61,7 +61,7 @@ def record(options: TestOptions, attempts: Iterable[Attempt], folder: Path) -> s
     has_old_failure = False
     for repeats in by_test(attempt for attempt in attempts if _has_verdict(attempt)):
         attempt = next((each for each in repeats if each.failure), repeats[0])
-        name = key(attempt.test, attempt.world)
+        name = key(attempt.item_id, attempt.world)
         old, new = verdicts.get(name), _verdict(attempt, options.seeds_from()[0])
         if old and old.failure and not new.failure and not new.covers(old):
             if not tries_again(options, old):

@@ -201,7 +201,7 @@ class Reporter:
         """Print the explanation of a test that has hung (see `early_notice`), if the run will end with that test."""
         if warning_message.category is not Hung:
             return
-        rank = next(blank.rank for blank in self._expected.values() if blank.test.removesuffix("[process]") == nodeid)
+        rank = next(blank.rank for blank in self._expected.values() if blank.item_id == nodeid)
         first = self._first_failure()
         if self._has_finished_before(rank) and (first is None or first.rank > rank):
             self.console.out(printable(str(warning_message.message)), highlight=False)

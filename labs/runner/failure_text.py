@@ -61,7 +61,6 @@ def shortened_to(console: Console, failure: Failure, room: int) -> list[Text]:
 def others(console: Console, failed: Sequence[Attempt]) -> list[Text]:
     """List the failures that are in the same stage as the first one. The later stages can wait."""
     first, *rest = failed
-    assert first.failure
     messages: dict[str, str] = {}
     for attempt in rest:
         assert attempt.failure
@@ -84,7 +83,7 @@ def others(console: Console, failed: Sequence[Attempt]) -> list[Text]:
 
 def _name(attempt: Attempt) -> str:
     """Return the short name of a test, as in `kvpaxos::test_basic`. A user's own test is named by its file."""
-    file, _, name = attempt.test.removesuffix(f"[{attempt.world}]").rpartition("::")
+    file, _, name = attempt.item_id.rpartition("::")
     if Path(file).stem.startswith(f"test_{attempt.suite}"):
         return f"{attempt.suite}::{name}"
     return f"{short(root() / file)}::{name}"

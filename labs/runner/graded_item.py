@@ -96,6 +96,11 @@ class GradedItem:
         return f"{scope}::{self.name}"
 
     @property
+    def target(self) -> str:
+        """The name that selects this test in any folder, in `lab` and in pytest."""
+        return f"{self.file}::{self.name}"
+
+    @property
     def names_in_stages(self) -> tuple[str, ...]:
         """The names by which a stage of the manifest can list this test, the narrowest first."""
         suite = self.suite.name

@@ -8,6 +8,7 @@ import shlex
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 from typing import Final
 
@@ -78,7 +79,7 @@ class LastScreen:
         shown = ShownFailure(
             course=str(options.course.file or ""),
             submission=os.path.abspath(options.submission) if options.submission else "",
-            test=f"{item.file}::{item.name}",
+            test=item.target,
             seed=failure.seed,
             episode=failure.episode,
             patience=options.patience,
@@ -89,7 +90,7 @@ class LastScreen:
             shown.write(self._run.folder)
 
     def _item(self, attempt: Attempt) -> GradedItem:
-        return next(item for item in self._items if item.id == attempt.test.removesuffix(f"[{attempt.world}]"))
+        return next(item for item in self._items if item.id == attempt.item_id)
 
     def show(self) -> None:
         """Print the screen."""
@@ -134,6 +135,7 @@ class LastScreen:
             labs.setdefault(attempts[0].lab, []).append(attempts)
         return labs
 
+    @cached_property
     def _total_label(self) -> str:
         return "total" if are_whole_labs(self._options.course, self._items) else "total of these tests"
 
@@ -142,7 +144,7 @@ class LastScreen:
         # If tests are repeated, always show the table, because it has their pass rates.
         if options.table or options.until_confident or options.repeat is not None:
             for lab, tests in self._by_lab().items():
-                self._console.print(summary.table_of_tests(lab, tests, self._total_label()))
+                self._console.print(summary.table_of_tests(lab, tests, self._total_label))
 
     def _progress(self) -> list[Text]:
         """Return the points of each lab, the stages of the lab to work on, and the changes."""
@@ -153,7 +155,7 @@ class LastScreen:
         for lab, tests in labs.items():
             results = [summarise(attempts) for attempts in tests]
             if all(result.status != "skipped" for result in results):  # an unfinished test has lost no points
-                lines += summary.points_of_lab(f"{lab} {self._total_label()}", results)
+                lines += summary.points_of_lab(f"{lab} {self._total_label}", results)
                 if lab in scaled:
                     lines.append(summary.out_of_100(lab, results))
             if len(labs) == 1 or (current and current.lab == lab):
@@ -186,7 +188,8 @@ class LastScreen:
         """If all tests have passed, and they include all of their last stage, name the stage after it."""
         options, attempts = self._options, self._run.attempts
         last = max(attempts, key=lambda attempt: attempt.rank)
-        if not last.stage or options.episode or len(self._by_lab()) > 1:
+        have_all_passed = all(attempt.status == "passed" for attempt in attempts)
+        if not have_all_passed or not last.stage or options.episode or len(self._by_lab()) > 1:
             return []
         try:
             stage_of = {item.id: item.position.stage for item in select(options.course, [last.lab])}
@@ -194,7 +197,7 @@ class LastScreen:
             return []
         wanted = {test for test, stage in stage_of.items() if stage == last.stage}
         is_whole_stage = wanted and wanted <= {item.id for item in self._items}
-        if not is_whole_stage or any(attempt.status != "passed" for attempt in attempts):
+        if not is_whole_stage:
             return []
         if following := min((stage for stage in stage_of.values() if stage > last.stage), default=0):
             title = options.course.known[last.lab].stages[following - 1].title

@@ -27,8 +27,8 @@ class _Order(msgspec.Struct):
     tests: list[str]
 
 
-def ranks(course: Course, items: Iterable[GradedItem]) -> dict[str, int]:
-    """Number tests from 0, in the order in which students should pass them. The keys are the ids of the tests.
+def in_learning_order(course: Course, items: Iterable[GradedItem]) -> list[GradedItem]:
+    """Sort tests into the order in which students should pass them.
 
     Tests that the stages do not order follow their suites, their parts, and then their order in `items`.
     """
@@ -41,13 +41,12 @@ def ranks(course: Course, items: Iterable[GradedItem]) -> dict[str, int]:
         part = [(len(piece), piece) for piece in pieces]  # with the length first, "2" sorts before "10"
         return labs.index(item.suite.lab), item.position, suites.index(item.suite.name), part
 
-    return {item.id: rank for rank, item in enumerate(sorted(items, key=key))}
+    return sorted(items, key=key)
 
 
-def in_learning_order(course: Course, items: Sequence[GradedItem]) -> list[GradedItem]:
-    """Sort tests by their `ranks`."""
-    rank_of = ranks(course, items)
-    return sorted(items, key=lambda item: rank_of[item.id])
+def ranks(course: Course, items: Iterable[GradedItem]) -> dict[str, int]:
+    """Number tests from 0, in learning order. The keys are the ids of the tests."""
+    return {item.id: rank for rank, item in enumerate(in_learning_order(course, items))}
 
 
 def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:

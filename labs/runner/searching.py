@@ -48,7 +48,7 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
     item, outcome = seed_search.failed
     # With only one seed, a run that cannot be repeated might pass.
     seeds = MANY_SEEDS if outcome.finding == NOT_REPEATABLE else None
-    again = replace(options, targets=(f"{item.file}::{item.name}",), keyword=None, seed=outcome.seed, seeds=seeds)
+    again = replace(options, targets=(item.target,), keyword=None, seed=outcome.seed, seeds=seeds)
     again = replace(again, episode=outcome.episode or None)
     status = suites_run.run(again, simplify)
     if status == PASSED:  # for example, another program has killed the worker
@@ -103,7 +103,7 @@ class _SeedSearch:
 
     def __init__(self, options: TestOptions) -> None:
         self._options = options
-        self._items = {f"{item.file}::{item.name}": item for item in suites_run.selected(options)}
+        self._items = {item.target: item for item in suites_run.selected(options)}
         packages = dict.fromkeys(item.suite.package for item in self._items.values())
         self._go = {package: simulated_program(options, package, remark) for package in packages}
         self._first = options.seeds_from()[0]

@@ -261,7 +261,7 @@ def _arguments(options: TestOptions, items: list[GradedItem], workers: _Workers)
     # The other options are passed as in `lab test`. Reset those that are handled above or that pytest does not need.
     for_pytest = replace(
         options,
-        targets=tuple(f"{item.file}::{item.name}" for item in items),
+        targets=tuple(item.target for item in items),
         keyword=None,
         table=False,
         workers=workers.tests or None,

@@ -220,7 +220,7 @@ class _Watcher:
 
     def _start(self, run: WatchRun) -> None:
         self._result_file.unlink(missing_ok=True)
-        targets = tuple(f"{test.file}::{test.name}" for test in run.tests)
+        targets = tuple(test.target for test in run.tests)
         options = replace(self._options, targets=targets, keyword=None, json=self._result_file)
         if not run.is_shown:
             shutil.rmtree(self._hidden_folder, ignore_errors=True)

@@ -153,6 +153,11 @@ class Attempt(msgspec.Struct):
     rank: int = 0
     """The test's place among those of its run, in the order in which students should pass them."""
 
+    @property
+    def item_id(self) -> str:
+        """The id of the graded test. In a run of both worlds, `test` also has the world."""
+        return self.test.removesuffix(f"[{self.world}]")
+
 
 class TestResult(msgspec.Struct):
     """The result of one test over all its seeds or repeats."""
