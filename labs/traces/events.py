@@ -98,6 +98,26 @@ class Subject(msgspec.Struct, frozen=True, omit_defaults=True):
     """The time at which the test sent the failing request. None if that was its latest request to `asked`."""
     rules: tuple[str, ...] = ()
     """The rules of the assignment that were broken. Only a check that watches many tests fills this in."""
+    operations: tuple[int, ...] = ()
+    """The ids of the clerks' operations that the check has compared, the one with the wrong answer first."""
+    requests: tuple[int, ...] = ()
+    """The same for the test's own requests, such as Status or Query."""
+    is_computation: bool = False
+    """Whether `requests` are the input and the output of a wrong computation. Then no message or fault explains it."""
+
+
+class RandomFault(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A random fault or delay that the search for a simpler run has kept."""
+
+    time: float
+    text: str
+    """The fault as a clause, such as `Transfer from pb-1 to pb-2 is lost`."""
+    call: int = 0
+    """The id of the call that the fault has hit. 0 if it is no fault of a message."""
+    is_needed: bool = False
+    """Whether the test was run with all other choices but without this one, and has passed."""
+    is_delay: bool = False
+    """Whether this is an ordinary variation of timing, as on a network without faults."""
 
 
 class RunVerdict(msgspec.Struct, omit_defaults=True):
@@ -123,6 +143,8 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     symptom: Symptom = ""
     catches: str | None = None
     """A hint on which mistakes cause this failure. None in traces of earlier releases: see `Header.catches` there."""
+    faults: list[RandomFault] = []
+    """The random faults that the search for a simpler run has kept, in order of time. Empty without a search."""
 
 
 class Event(msgspec.Struct, omit_defaults=True):
