@@ -165,8 +165,14 @@ def kind_of(choice: Choice) -> str:
     return "server and link faults" if choice.of in ("storm", "attack") else STEPS
 
 
+def is_timing(choice: Choice) -> bool:
+    """Whether a choice is an ordinary variation of timing, which also occurs without any fault."""
+    return choice.of.startswith((DELAY, LOCK, DISK)) and isinstance(choice.value, float)
+
+
 NOTHING: Final = "nothing"
 """The text for a choice whose outcome is that no fault happens, or that the test takes no step."""
+_BEFORE_METHOD: Final = {"request": "", "reply": "the reply to ", "failure": "the error for the failed "}
 
 
 def count(choices: Sequence[Choice]) -> str:
@@ -185,9 +191,11 @@ def listing(choices: Sequence[Choice]) -> str:
 
 
 def describe(choice: Choice) -> str:
-    """Describe a choice in one line, such as `0.1250 s  kv-1 > kv-2: message 3 takes 1.2 ms`."""
+    """Describe a choice in one line, such as `0.1250 s  kv-1 > kv-2: Prepare takes 1.2 ms`."""
     outcome = outcome_of(choice)
-    if choice.of.startswith(DELAY):
+    if choice.method:
+        outcome = f"{_BEFORE_METHOD[choice.leg]}{choice.method} {outcome}"
+    elif choice.of.startswith(DELAY):  # the files of earlier releases have no methods
         outcome = f"message {choice.number} {outcome}"
     elif choice.of.startswith(FATE):
         outcome = f"request {choice.number} {outcome}"

@@ -36,7 +36,7 @@ def whole(console: Console, failure: Failure, is_simplified: bool) -> list[Text]
     if not failure.story:
         for name, tail in failure.logs.items():
             rows += _section(console, [f"{name} wrote", tail])
-    rows += [*_rows(console, failure.parting), *_section(console, failure.table), *_rows(console, failure.again)]
+    rows += [*_section(console, failure.table), *_rows(console, failure.again)]
     if is_simplified:
         rows += _rows(console, f"This is a simpler run than that of seed {failure.seed}, whose message differs.", "dim")
     return [*rows, Text(f"files   {short(Path(failure.folder))}")]
@@ -48,9 +48,9 @@ def shortened_to(console: Console, failure: Failure, room: int) -> list[Text]:
     summary, _, _ = failure.message.partition("\n\nTraceback")  # see `labs.course.slips.error_first`
     rows = _rows(console, summary)
     rows += _rows(console, failure.stuck)[: max(0, room - len(rows))]  # it has the lines at which the servers wait
-    for part in (_hint(console, failure), _section(console, failure.story)):
-        if len(rows) + len(part) <= room:
-            rows += part
+    hint, story = _hint(console, failure), _section(console, failure.story)
+    alternatives = [*hint, *story], story, story[1:], hint  # the story's first row is empty
+    rows += next((details for details in alternatives if len(rows) + len(details) <= room), [])
     if len(rows) > room:  # the end of a traceback has the line and the error
         at_start = room // 3
         at_end = room - at_start - 1

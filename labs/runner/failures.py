@@ -16,7 +16,7 @@ from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Failure, Status
 from labs.simulation.one_run import Outcome
 from labs.traces import events, saved_calls
-from labs.traces.events import Event, Header, LastAnswer, RunVerdict
+from labs.traces.events import Event, Header, LastAnswer, RandomFault, RunVerdict
 from labs.traces.findings import Frame
 from labs.traces.history import History
 
@@ -72,26 +72,30 @@ def header_of_simulation(item: GradedItem, seed: int, replay: str, go: GoProgram
     return header
 
 
-def verdict_of(status: Status, time: float, failure: Failure, answers: Iterable[LastAnswer] = ()) -> Event:
+def verdict_of(
+    status: Status,
+    time: float,
+    failure: Failure,
+    answers: Iterable[LastAnswer] = (),
+    faults: Iterable[RandomFault] = (),
+) -> Event:
     """Make the last event of a trace. It contains the verdict."""
-    verdict = RunVerdict(status, answers=list(answers))
+    verdict = RunVerdict(status, answers=list(answers), faults=list(faults))
     if status == "passed":
         return Event(time, "verdict", body=verdict)
     finding = failure.finding
     verdict.where = failure.where
     verdict.catches = failure.catches
-    verdict.parting = failure.parting
-    verdict.turning = failure.turning
     verdict.subject = finding.subject
     verdict.symptom = finding.symptom
     verdict.proof = list(finding.proof)
     return Event(time, "verdict", body=verdict, text=failure.message)
 
 
-def keep(outcome: Outcome, folder: Path, failure: Failure) -> None:
+def keep(outcome: Outcome, folder: Path, failure: Failure, faults: Iterable[RandomFault] = ()) -> None:
     """Save the logs and the history of a simulated run next to its trace, and add the verdict to the trace."""
     if (folder / events.FILE).exists():
-        last = verdict_of(outcome.status, outcome.virtual_seconds, failure, outcome.answers)
+        last = verdict_of(outcome.status, outcome.virtual_seconds, failure, outcome.answers, faults)
         events.append(folder / events.FILE, last)
     logs = folder / "logs"
     logs.mkdir(parents=True, exist_ok=True)

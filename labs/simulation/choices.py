@@ -13,7 +13,7 @@ other messages.
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable
-from typing import Any, Final, TypeVar
+from typing import Any, Final, Literal, TypeVar
 
 import msgspec
 
@@ -31,6 +31,9 @@ LOCK: Final = "lock of "
 NEVER: Final = 1e6
 """The delay of a message that never arrives, in seconds."""
 
+Leg = Literal["request", "reply", "failure"]
+"""A part of a call that takes time. With `failure`, the caller learns that no reply will come."""
+
 
 class Choice(msgspec.Struct, omit_defaults=True):
     """One choice whose outcome was not the simplest."""
@@ -47,6 +50,16 @@ class Choice(msgspec.Struct, omit_defaults=True):
     """The simplest possible outcome."""
     place: str = ""
     """The file and the line in the solution, if the choice is about one. It is only shown to the user."""
+    method: str = ""
+    """The method of the call, if the choice is about a message. Like the next fields, a replay does not use it."""
+    leg: Leg = "request"
+    call: int = 0
+    """The id of the call in the trace. 0 if the run has no trace."""
+
+    @property
+    def key(self) -> tuple[str, int]:
+        """Identifies the choice within a run."""
+        return self.of, self.number
 
 
 class Choices:
@@ -81,7 +94,12 @@ class Choices:
             self.made.append(self.latest)
         return value
 
+    def label_latest(self, method: str, leg: Leg, call: int) -> None:
+        """Note which message the latest choice is about."""
+        assert self.latest is not None
+        self.latest.method, self.latest.leg, self.latest.call = method, leg, call
+
 
 def _values(choices: Iterable[Choice]) -> dict[tuple[str, int], Any]:
     """Return the outcome of each choice, by its `of` and its number."""
-    return {(choice.of, choice.number): choice.value for choice in choices}
+    return {choice.key: choice.value for choice in choices}

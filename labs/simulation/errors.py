@@ -15,6 +15,10 @@ class TimeLimit(SimulationError):
     """The run took more virtual time than its limit."""
 
 
+class StepLimit(SimulationError):
+    """The run took more steps than its job allows. This says nothing about the servers."""
+
+
 class Runaway(SimulationError):
     """Some code keeps running and never waits."""
 

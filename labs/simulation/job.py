@@ -30,6 +30,8 @@ class SimJob(msgspec.Struct):
     """The time limits of the test are multiplied by this."""
     limit: float = LIMIT
     """The limit for the virtual time of each run, in seconds."""
+    max_steps: int | None = None
+    """A run with more steps of the event loop is stopped, and has the status `error`. None means no limit."""
     folder: str | None = None
     """The folder for the traces of failed seeds, as `<seed>/trace.jsonl`. If it is None, no traces are saved."""
     header: Header | None = None

@@ -39,7 +39,7 @@ from labs.cluster import Link, MessageCounts
 from labs.cluster.faults import NONE, WATCHING, Fate, Faults, Slowdown, as_json
 from labs.cluster.traps import Catcher, Message, is_caught
 from labs.course.tracebacks import own_traceback
-from labs.simulation.choices import Choices
+from labs.simulation.choices import Choices, Leg
 from labs.simulation.digest import Digest
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import OWNER, SimFuture, SimHandle, SimLoop, wake
@@ -310,6 +310,8 @@ class Network:
         self.counted_bytes: Counter[tuple[str, str]] = Counter()
         """The total size of these requests' parameters, in bytes."""
         self.messages = 0
+        self.size = 0
+        """The total size of all requests and replies, in bytes."""
         self.seen = MessageCounts()
         self.choices: Choices | None = None
         self.recorder: Recorder | None = None
@@ -380,6 +382,14 @@ class Network:
             return delay
         return self.choices.choose(f"delay of {src} > {dst}", lambda: delay, USUAL_DELAY[0])
 
+    def _delay_of(self, call: SimCall[Any], leg: Leg) -> float:
+        """Choose the delay of a part of this call, in seconds."""
+        caller, callee = call.src.name, call.dst_name
+        delay = self.delay(caller, callee) if leg == "request" else self.delay(callee, caller)
+        if self.choices is not None:
+            self.choices.label_latest(call.request.__name__, leg, call.id)
+        return delay
+
     # --- a call, from start to end -----------------------------------------------------------------------------------
 
     def call(
@@ -400,6 +410,7 @@ class Network:
         """Like `call`, for a request that is already encoded."""
         loop = self.loop
         self._calls += 1
+        self.size += len(params)
         number = self._calls
         if len(params) > LARGE:
             _check_length(request_frame(number, method.__name__, params))
@@ -426,7 +437,7 @@ class Network:
             if not caught:
                 self._send_through_tap(call, link.tap)
             return call
-        self._send(call, self.delay(src.name, dst))
+        self._send(call, self._delay_of(call, "request"))
         return call
 
     def _send(self, call: SimCall[Any], delay: float) -> None:
@@ -461,11 +472,10 @@ class Network:
 
     def _send_through_tap(self, call: SimCall[Any], faults: Faults) -> None:
         """Send a request over a link with faults, which may lose, delay or duplicate it."""
-        src, dst = call.src.name, call.dst_name
         if faults is WATCHING:
-            self._send(call, self.delay(src, dst))
+            self._send(call, self._delay_of(call, "request"))
             return
-        fate = self._fate(src, dst, faults)
+        fate = self._fate(call, faults)
         call.silent = faults.silent
         if not fate.copies:
             self._digest_request("lose request", call)
@@ -474,15 +484,17 @@ class Network:
             return
         call.reply_lost, call.reply_delay = fate.reply_lost, fate.reply_delay
         for extra_delay in fate.copies:
-            self._send(call, extra_delay + self.delay(src, dst))
+            self._send(call, extra_delay + self._delay_of(call, "request"))
 
-    def _fate(self, src: str, dst: str, faults: Faults) -> Fate:
+    def _fate(self, call: SimCall[Any], faults: Faults) -> Fate:
+        src, dst = call.src.name, call.dst_name
         random = self.random(src, dst)
         if self.choices is None:
             return faults.draw(random)
         value = self.choices.choose(
             f"fate of {src} > {dst}", lambda: as_json(faults.draw(random)), as_json(faults.simplest)
         )
+        self.choices.label_latest(call.request.__name__, "request", call.id)
         return msgspec.convert(value, Fate)
 
     def _lose(self, call: SimCall[Any]) -> None:
@@ -491,7 +503,7 @@ class Network:
 
     def fail(self, call: SimCall[Any], reason: str) -> None:
         """Tell the caller, after a short delay, that no reply will come."""
-        delay = CONTROL_DELAY if call.control else self.delay(call.dst_name, call.src.name)
+        delay = CONTROL_DELAY if call.control else self._delay_of(call, "failure")
         self.loop.call_at(self.loop.now + delay, call.fail, reason, context=call.src.context)
 
     def _arrive(self, call: SimCall[Any]) -> None:
@@ -512,6 +524,7 @@ class Network:
         if process.incoming.pop(call.number, None) is None or call.hung_up:
             return  # nobody waits for this reply, for example because it answers a duplicate
         self.messages += 1
+        self.size += len(result)
         if self.recorder is not None:
             self.record_call(call, "reply", result, error or "")
         if not call.control:
@@ -530,7 +543,7 @@ class Network:
             self._send_reply(call, result, error)
 
     def _send_reply(self, call: SimCall[Any], result: bytes, error: str | None) -> None:
-        delay = CONTROL_DELAY if call.control else call.reply_delay + self.delay(call.dst_name, call.src.name)
+        delay = CONTROL_DELAY if call.control else call.reply_delay + self._delay_of(call, "reply")
         if self.digest is not None:
             self._digest_reply("reply", call, result, error)
         slowdown = self._slowdown(call) if self.slowdowns else None
@@ -616,7 +629,7 @@ class SimMessage(Message):
         network, target = self._network, self._network.processes[self.dst]
         if target.alive and target.handlers is not None:
             copy = msgspec.structs.replace(self.call, number=0, dst=target)  # no caller waits under this number
-            when = network.loop.now + network.delay(self.src, self.dst)
+            when = network.loop.now + network._delay_of(self.call, "request")
             network.loop.call_at(when, network._arrive, copy, context=target.context)
 
 

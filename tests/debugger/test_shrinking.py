@@ -14,7 +14,6 @@ import pytest
 
 from labs.course import inherited_course
 from labs.debugger import shrinking
-from labs.debugger.cause import Simplest, search
 from labs.debugger.schedules import VERSION, Schedule, count, describe, listing
 from labs.debugger.shrinking import Shrinker
 from labs.runner.selection import select_one
@@ -106,42 +105,6 @@ def test_a_fault_is_made_simpler() -> None:
     both = some("fate of a > b", 0, [[0.03, 0.0], True, 0.02], [[0.0], False, 0.0])
     _, shrinker = shrunk(Runs(lambda _, choices: any(choice.value[1] for choice in choices)), made=[both])
     assert [choice.value for choice in shrinker.best.choices] == [[[0.0], True, 0.0]]
-
-
-def searched(runs: Runs, seconds: float = 60.0) -> tuple[Simplest | None, int]:
-    """Search for the simplest run. Return it, and the number of runs that were tried."""
-    tried: list[Sequence[Choice] | None] = []
-
-    def play(choices: Sequence[Choice] | None) -> Outcome:
-        tried.append(choices)
-        return runs(MADE if choices is None else choices)
-
-    return search(play, lambda text: None, seconds), len(tried)
-
-
-def test_a_run_that_fails_without_any_choices_is_the_simplest() -> None:
-    found, tried = searched(Runs(lambda names, _: True))
-    assert found is not None
-    assert (found.outcome.choices, found.turning, tried) == ([], None, 1)
-
-
-def test_the_search_names_a_choice_without_which_the_test_passes() -> None:
-    needed = {("delay of a > b", 177), ("storm", 11)}
-    found, _ = searched(Runs(lambda names, _: needed <= names))
-    assert found is not None
-    assert found.turning is not None
-    assert {(choice.of, choice.number) for choice in found.outcome.choices} == needed
-    assert (found.turning.choice.of, found.turning.choice.number) in needed
-
-
-def test_a_search_without_time_still_returns_the_failing_run() -> None:
-    found, tried = searched(Runs(lambda names, _: ("storm", 11) in names), seconds=0.0)
-    assert found is not None
-    assert (len(found.outcome.choices), found.turning, tried) == (len(MADE), None, 2)
-
-
-def test_there_is_no_simplest_run_if_the_failure_does_not_repeat() -> None:
-    assert searched(Runs(lambda names, _: False)) == (None, 2)
 
 
 def test_it_ends_after_the_maximum_number_of_runs() -> None:
