@@ -17,6 +17,7 @@ from typing import Any, Final
 from labs.cluster.cluster import Cluster
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
+from labs.traces.events import EventData
 
 Fault = list[Any]
 """One fault as a JSON value: its kind, its duration in seconds, and the servers or links. `[]` means no fault."""
@@ -141,7 +142,8 @@ class Attack:
                     cluster.tap(target, Faults(**odds), sources=[source])
             case _:
                 return
-        cluster.record("note", "", text=" ".join(map(str, ["attack:", *fault])))
+        text = " ".join(map(str, ["attack:", *fault]))
+        cluster.record("note", "", text=text, subkind="attack", data=EventData(fault=fault[0]))
         seconds = fault[1]
         self._ends.append((cluster.now() + seconds, fault))
 

@@ -13,6 +13,7 @@ from typing import Final, Literal, Protocol, TypeVar
 from common.disk import CAPACITY, DiskFailed
 from labs.cluster.stored_files import KEPT, LOST, Change, DataChange, Fate, NameChange, StoredFiles
 from labs.traces.events import Kind
+from labs.traces.kinds import Subkind
 
 T = TypeVar("T")
 
@@ -72,7 +73,7 @@ class World(Protocol):
 
     def now(self) -> float: ...
     def choose(self, of: str, draw: Callable[[], T], simplest: T) -> T: ...
-    def record(self, kind: Kind, src: str, *, text: str) -> None: ...
+    def record(self, kind: Kind, src: str, *, text: str, subkind: Subkind = "") -> None: ...
 
 
 class ServerDisk:
@@ -200,6 +201,12 @@ class ServerDisk:
     def now(self) -> float:
         """Return the cluster's time."""
         return self._cluster.now()
+
+    def _set_faults(self, faults: DiskFaults) -> None:
+        """Replace the disk's faults, and record that in the trace."""
+        self.faults = faults
+        subkind: Subkind = "sound disk" if faults == SOUND else "faulty disk"
+        self._cluster.record("disk fault", self._name, text=faults.in_words(), subkind=subkind)
 
     def tell(self, text: str, is_fault: bool = False) -> None:
         """Add an event to the trace."""

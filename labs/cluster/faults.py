@@ -74,6 +74,11 @@ class Faults:
         """Return the delay of each copy of a request, without reordering."""
         return (self.delay, self.delay + self.copy_delay) if is_duplicated else (self.delay,)
 
+    @property
+    def is_harmless(self) -> bool:
+        """Whether every message passes as on a link without a tap."""
+        return not (self.request_lost or self.reply_lost or self.duplicate or self.reorder or self.delay)
+
     def in_words(self) -> str:
         """Describe these faults in words. Leave out faults that never happen."""
         phrases = []

@@ -23,6 +23,8 @@ from labs.cluster.faults import NONE, WATCHING, Faults, Slowdown
 from labs.cluster.recording import Recording
 from labs.cluster.subjects import about
 from labs.cluster.traps import MOST_CAUGHT, Catcher, Message, Trap
+from labs.traces.events import EventData
+from labs.traces.kinds import Subkind
 from labs.traces.recorder import Recorder
 
 CLOSED_WITHIN: Final = 0.05
@@ -381,7 +383,9 @@ class Links(Recording):
             self._catchers.insert(0, self._hold_back)
         if replies:
             state = "held back" if holds else "released"
-            self.record("note", "", text=f"the replies of {dst} to {src} are {state}")
+            subkind: Subkind = "hold replies" if holds else "release replies"
+            text = f"the replies of {dst} to {src} are {state}"
+            self.record("note", "", text=text, subkind=subkind, data=EventData(link=(src, dst)))
         for held in self.held(src, dst):
             if held.is_reply == replies:
                 self.deliver(src, dst, held.number)
@@ -469,6 +473,8 @@ class Links(Recording):
         if new.up != old.up:
             self.record("join" if new.up else "cut", src, dst)
         if new.tap != old.tap:
-            self.record("tap", src, dst, text="" if new.tap is None else new.tap.in_words())
+            text = "" if new.tap is None else new.tap.in_words()
+            is_reliable = new.tap is None or new.tap.is_harmless
+            self.record("tap", src, dst, text=text, subkind="untap" if is_reliable else "")
         if new.held != old.held:
             self.record("hold" if new.held else "release", src, dst)

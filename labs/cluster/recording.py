@@ -8,8 +8,9 @@ from typing import Any
 
 from labs.cluster.timing import Timing
 from labs.traces.bodies import BODY_CHARACTERS, cut_text
-from labs.traces.events import Event, Kind, LastAnswer
+from labs.traces.events import NO_DATA, Event, EventData, Kind, LastAnswer
 from labs.traces.history import History, Operation
+from labs.traces.kinds import Subkind
 from labs.traces.recorder import Recorder
 from labs.traces.shapes import Shape
 
@@ -60,7 +61,17 @@ class Recording(Timing):
         """What the simulated network has counted, such as `repeated` and `duplicates`."""
 
     def record(
-        self, kind: Kind, src: str, dst: str = "", number: int = 0, method: str = "", body: Any = None, text: str = ""
+        self,
+        kind: Kind,
+        src: str,
+        dst: str = "",
+        number: int = 0,
+        method: str = "",
+        body: Any = None,
+        text: str = "",
+        *,
+        subkind: Subkind = "",
+        data: EventData = NO_DATA,
     ) -> None:
         """Add an event to the trace, with the current time. See `labs.traces.events.Event`."""
         if kind == "start":
@@ -69,7 +80,7 @@ class Recording(Timing):
             if kind == "start" and not self._has_started:
                 self._has_started = True
                 body = self.shapes or None
-            self.recorder.add(Event(self.now(), kind, src, dst, number, method, body, text))
+            self.recorder.add(Event(self.now(), kind, src, dst, number, method, body, text, subkind, data))
 
     def stop_recording(self) -> None:
         """End the recording, because the test is over. Calling this again does nothing."""

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from labs.cluster import Cluster
 from labs.cluster.faults import Faults
+from labs.traces.events import EventData
 
 DEATH_WITHIN: Final = 2.0
 """The longest time in seconds from the first sign that a server died until its death is detected."""
@@ -72,7 +73,7 @@ class Storm:
         Killed servers stay dead, unless the storm has `restarts`.
         """
         mix = ", ".join(f"{draw.__name__.strip('_')} {odds:.2f}" for draw, odds in self._odds.items())
-        self.cluster.record("note", "", text=f"storm: {mix}, {self.deaths} deaths")
+        self.cluster.record("note", "", text=f"storm: {mix}, {self.deaths} deaths", subkind="storm")
         end = self.cluster.now() + seconds
         self._death_times = sorted(end - self.random.uniform(0.0, seconds) for _ in range(self.deaths))
         while self.cluster.now() < end:
@@ -94,7 +95,8 @@ class Storm:
     async def _strike(self, kind: str, *details: Any) -> None:
         """Carry out a fault, if it is possible. It can be impossible if `lab shrink` has left out earlier faults."""
         cluster = self.cluster
-        cluster.record("note", "", text=" ".join(["storm:", kind, *map(str, details)]))
+        text = " ".join(["storm:", kind, *map(str, details)])
+        cluster.record("note", "", text=text, subkind="storm", data=EventData(fault=kind))
         if kind == "partition":
             cluster.partition(*details)
         elif kind == "cut":

@@ -19,7 +19,9 @@ MOST_CAUGHT: Final = 2000
 class Message(ABC):
     """A request or a reply that a trap has caught."""
 
-    def __init__(self, src: str, dst: str, method: str, is_reply: bool) -> None:
+    def __init__(self, src: str, dst: str, method: str, is_reply: bool, call_id: int = 0) -> None:
+        self._call_id = call_id
+        """The id of the call in the trace, or 0 if it is not recorded."""
         self.src = src
         """The caller. A reply travels from `dst` to `src`."""
         self.dst = dst

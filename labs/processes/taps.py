@@ -35,7 +35,8 @@ from labs.cluster.traps import Catcher, Message, is_caught
 from labs.processes.pacing import PacedChannel
 from labs.support.text import params_text
 from labs.traces.bodies import BODY_CHARACTERS, body_of, cut_text
-from labs.traces.events import Event, Kind
+from labs.traces.events import NO_DATA, Event, EventData, Kind
+from labs.traces.kinds import FailReason
 from labs.traces.recorder import Recorder
 
 FOLDER: Final = ".taps"
@@ -124,7 +125,7 @@ class Tap:
         call = TappedCall(self, caller, frame)
         call.record("request", frame.params)
         if self.is_cut:
-            call.fail()
+            call.fail("no link")
         elif self.waiting > MOST_WAITING:
             call.lost("lose request")
         elif not call.is_caught():
@@ -159,19 +160,19 @@ class Tap:
         the call fails.
         """
         if endpoint is None or endpoint is not self._server():
-            call.fail()
+            call.fail("not listening" if endpoint is None else "died")
             return
         if self._upstream is None or self._upstream.closed:
             self._upstream = Upstream(self, endpoint)
         call.record("arrive")
         self._upstream.relay(call)
 
-    def record(self, call: "TappedCall", kind: Kind, encoded: msgspec.Raw | None, text: str) -> None:
+    def record(self, call: "TappedCall", kind: Kind, encoded: msgspec.Raw | None, text: str, data: EventData) -> None:
         """Record one event of a call."""
         if self.recorder is not None:
             call.id = call.id or self.recorder.number()
             body = None if encoded is None else body_of(encoded)
-            self.recorder.add(Event(self.now(), kind, self._src, self._dst, call.id, call.method, body, text))
+            self.recorder.add(Event(self.now(), kind, self._src, self._dst, call.id, call.method, body, text, "", data))
 
     def pause_reading(self, paused: bool) -> None:
         """Stop reading from src while dst does not read. If `paused` is false, continue.
@@ -248,10 +249,10 @@ class TappedCall:
         copy._is_over = True
         return copy
 
-    def record(self, kind: Kind, encoded: msgspec.Raw | None = None, text: str = "") -> None:
+    def record(self, kind: Kind, encoded: msgspec.Raw | None = None, text: str = "", data: EventData = NO_DATA) -> None:
         """Record one event of this call."""
         if self._is_recorded:
-            self._tap.record(self, kind, encoded, text)
+            self._tap.record(self, kind, encoded, text, data)
 
     def lost(self, kind: Literal["lose request", "lose reply"]) -> None:
         """Lose the request or its reply. Unless the faults are silent, tell the caller that no reply will come."""
@@ -259,14 +260,14 @@ class TappedCall:
         if self.silent:
             self._is_over = True
         else:
-            self.fail()
+            self.fail("lost")
 
-    def fail(self) -> None:
+    def fail(self, reason: FailReason) -> None:
         """Tell the caller that no reply will come, as if the connection had closed."""
         if not self._is_over:
             assert self.frame.msgid is not None
             self._is_over = True
-            self.record("fail", text=LOST)
+            self.record("fail", text=LOST, data=EventData(reason=reason))
             self._caller.send(encode_error(self.frame.msgid, LOST))
 
     def replied(self, frame: ResponseFrame) -> None:
@@ -308,13 +309,13 @@ class TappedMessage(Message):
     """A request, or its reply, while it passes a tap."""
 
     def __init__(self, tap: Tap, call: TappedCall, reply: ResponseFrame | None) -> None:
-        super().__init__(tap._src, tap._dst, call.method, reply is not None)
+        super().__init__(tap._src, tap._dst, call.method, reply is not None, call.id)
         self._tap = tap
         self._call = call
         self._reply = reply
 
     def hang_up(self) -> None:
-        self._call.fail()
+        self._call.fail("closed")
 
     def text(self) -> str:
         return params_text(self._call.frame.params if self._reply is None else self._reply.result)
@@ -327,7 +328,7 @@ class TappedMessage(Message):
 
     def _lose(self) -> None:
         self._call.record("lose reply" if self.is_reply else "lose request")
-        self._call.fail()
+        self._call.fail("dropped")
 
     def _copy(self) -> None:
         self._tap._forward(self._call.copy(), self._tap._server())
@@ -429,4 +430,4 @@ class Upstream(TapConnections):
         self.tap.pause_reading(False)
         calls, self._calls = self._calls, {}
         for call in calls.values():
-            call.fail()
+            call.fail("closed")

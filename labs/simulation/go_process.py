@@ -26,6 +26,7 @@ from labs.simulation.errors import NotSimulated, Runaway, SimulationError
 from labs.simulation.event_loop import SimHandle
 from labs.simulation.go_child import MOST_BUSY, Ended, GoChild, Hangs, Kind, frame
 from labs.simulation.network import NOTHING, USUAL_DELAY, Network, SimCall, SimProcess
+from labs.traces.events import EventData
 
 SHORTEST_SLEEP: Final = 1_000_000
 """An idle process sleeps for at least this many nanoseconds, as on Linux.
@@ -274,7 +275,7 @@ class GoProcess(SimProcess):
             seconds = self.world.choices.choose(f"{LOCK}{self.name} in {site}", lambda: drawn, 0.0, place)
         if seconds and self.world.recorder is not None:
             text = f"{self.name} comes {1000 * seconds:.1f} ms late to the Lock at {place}"
-            self.world.record("note", self.name, text)
+            self.world.record("note", self.name, text, "late lock", EventData(seconds=seconds, place=place))
         self._child.send(frame(Kind.ANSWER, round(seconds * 1e9)))
 
     def _take_printed(self) -> str:

@@ -45,7 +45,8 @@ from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import OWNER, SimFuture, SimHandle, SimLoop, wake
 from labs.support.text import params_text
 from labs.traces.bodies import body_of
-from labs.traces.events import Event, Kind
+from labs.traces.events import NO_DATA, Event, EventData, Kind
+from labs.traces.kinds import FailReason, Subkind
 from labs.traces.recorder import Recorder
 
 R = TypeVar("R")
@@ -135,7 +136,7 @@ class SimProcess:
         self.alive = False
         self.world.loop.stop_owner(self)
         for call in self.incoming.values():
-            self.world.fail(call, f"{self.name} died")
+            self.world.fail(call, "died", f"{self.name} died")
         if not self.serving.done():
             self.serving.set_result(None)
 
@@ -266,17 +267,17 @@ class SimCall(msgspec.Struct, Generic[R], eq=False):
     hung_up: bool = False
     """Whether the test has told the caller that no reply will come."""
 
-    def fail(self, reason: str) -> None:
+    def fail(self, reason: FailReason, text: str) -> None:
         """Tell the caller that no reply will come."""
         if not self.future.done():
-            self.src.world.record_call(self, "fail", text=reason)
+            self.src.world.record_call(self, "fail", text=text, data=EventData(reason=reason))
             self.future.set_exception(
-                CallFailed(f"{self.src.name} called {self.dst_name}.{self.request.__name__}: {reason}")
+                CallFailed(f"{self.src.name} called {self.dst_name}.{self.request.__name__}: {text}")
             )
 
     def time_out(self, seconds: float) -> None:
         """End the call because no reply came in time."""
-        self.fail(f"no reply within {seconds:g} s")
+        self.fail("timeout", f"no reply within {seconds:g} s")
 
     def refuse(self, reason: str) -> None:
         """End the call: the server refused the request, or the caller cannot decode the reply."""
@@ -347,12 +348,14 @@ class Network:
         if self.digest is not None:
             self.digest.add(self.loop.now, f"{kind} {call.dst_name} {call.src.name} {error}", result)
 
-    def record(self, kind: Kind, name: str, text: str = "") -> None:
+    def record(self, kind: Kind, name: str, text: str = "", subkind: Subkind = "", data: EventData = NO_DATA) -> None:
         """Record an event of a process in the trace."""
         if self.recorder is not None:
-            self.recorder.add(Event(self.loop.now, kind, name, text=text))
+            self.recorder.add(Event(self.loop.now, kind, name, text=text, subkind=subkind, data=data))
 
-    def record_call(self, call: "SimCall[Any]", kind: Kind, encoded: bytes = b"", text: str = "") -> None:
+    def record_call(
+        self, call: "SimCall[Any]", kind: Kind, encoded: bytes = b"", text: str = "", data: EventData = NO_DATA
+    ) -> None:
         """Record an event of a call in the trace. The cluster itself records the calls of the harness."""
         if self.recorder is None or call.control:
             return
@@ -360,7 +363,9 @@ class Network:
             call.id = self.recorder.number()
         body = body_of(encoded) if encoded else None
         self.recorder.add(
-            Event(self.loop.now, kind, call.src.name, call.dst_name, call.id, call.request.__name__, body, text)
+            Event(
+                self.loop.now, kind, call.src.name, call.dst_name, call.id, call.request.__name__, body, text, "", data
+            )
         )
 
     def random(self, src: str, dst: str) -> Random:
@@ -427,7 +432,7 @@ class Network:
             self._look_for_repetition(call)
         link = self.links.get((src.name, dst))
         if link is None or not link.up:
-            self.fail(call, "there is no link")
+            self.fail(call, "no link", "there is no link")
             return call
         if link.tap is not None:
             self.counted[src.name, dst] += 1
@@ -443,7 +448,7 @@ class Network:
     def _send(self, call: SimCall[Any], delay: float) -> None:
         target = self.processes.get(call.dst_name)
         if target is None or not target.alive or target.handlers is None:
-            self.fail(call, "nobody listens there")
+            self.fail(call, "not listening", "nobody listens there")
             return
         call.dst = target
         target.incoming[call.number] = call
@@ -499,12 +504,12 @@ class Network:
 
     def _lose(self, call: SimCall[Any]) -> None:
         if not call.silent:
-            self.fail(call, "the request or its reply was lost")
+            self.fail(call, "lost", "the request or its reply was lost")
 
-    def fail(self, call: SimCall[Any], reason: str) -> None:
+    def fail(self, call: SimCall[Any], reason: FailReason, text: str) -> None:
         """Tell the caller, after a short delay, that no reply will come."""
         delay = CONTROL_DELAY if call.control else self._delay_of(call, "failure")
-        self.loop.call_at(self.loop.now + delay, call.fail, reason, context=call.src.context)
+        self.loop.call_at(self.loop.now + delay, call.fail, reason, text, context=call.src.context)
 
     def _arrive(self, call: SimCall[Any]) -> None:
         """Handle a request that has arrived. Runs in the context of the called process."""
@@ -592,7 +597,7 @@ class SimMessage(Message):
     """A request or a reply while it passes a tap. For a reply, `reply` has the encoded result and the error."""
 
     def __init__(self, network: Network, call: SimCall[Any], reply: tuple[bytes, str | None] | None = None) -> None:
-        super().__init__(call.src.name, call.dst_name, call.request.__name__, reply is not None)
+        super().__init__(call.src.name, call.dst_name, call.request.__name__, reply is not None, call.id)
         self.call = call
         self._network = network
         self._reply = reply
@@ -604,7 +609,7 @@ class SimMessage(Message):
     def hang_up(self) -> None:
         if not self.call.hung_up:
             self.call.hung_up = True
-            self._network.fail(self.call, "the connection was closed")
+            self._network.fail(self.call, "closed", "the connection was closed")
 
     def text(self) -> str:
         if self._reply is None:
@@ -623,7 +628,9 @@ class SimMessage(Message):
         kind: Kind = "lose reply" if self.is_reply else "lose request"
         self._network._digest_request(kind, self.call)
         self._network.record_call(self.call, kind)
-        self._network.fail(self.call, "the reply was dropped" if self.is_reply else "the request was dropped")
+        self._network.fail(
+            self.call, "dropped", "the reply was dropped" if self.is_reply else "the request was dropped"
+        )
 
     def _copy(self) -> None:
         network, target = self._network, self._network.processes[self.dst]

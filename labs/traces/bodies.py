@@ -1,6 +1,7 @@
 """Convert the bodies of messages to JSON for the trace, and cut long ones."""
 
 import math
+import re
 from functools import lru_cache
 from typing import Any, Final
 
@@ -14,6 +15,9 @@ COST_OF_VALUE: Final = 2
 """Each value counts as this many characters, in addition to its text."""
 LARGE: Final = 16 * 1024
 """Parts of a body with more encoded bytes than this are not decoded, because they would be cut anyway."""
+
+_CUT_MARK: Final = re.compile(r"… \((?P<size>\d{1,18}) (?P<unit>characters|bytes|more)\)\Z")
+"""Ends a text that was cut, or stands for values that were left out. These marks are part of the file format."""
 
 _parts: msgspec.msgpack.Decoder[list[msgspec.Raw]] = msgspec.msgpack.Decoder(list[msgspec.Raw])
 
@@ -48,6 +52,18 @@ def plain(value: Any) -> Any:
 def cut_text(text: str, most: int) -> str:
     """Return at most `most` characters of a text. If the text is longer, add its full length."""
     return text if len(text) <= most else f"{text[:most]}… ({len(text)} characters)"
+
+
+def is_cut(body: Any, large: bool = False) -> bool:
+    """Whether the trace has left out a part of this body. With `large`, only parts of over `LARGE` bytes count."""
+    match body:
+        case str() if mark := _CUT_MARK.search(body):
+            return not large or (mark["unit"] == "bytes" and int(mark["size"]) > LARGE)
+        case list():
+            return any(is_cut(item, large) for item in body)
+        case dict():
+            return ("…" in body and not large) or is_cut([*body, *body.values()], large)
+    return False
 
 
 def _decoded(raw: Any) -> Any:

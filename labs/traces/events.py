@@ -10,6 +10,9 @@ from typing import Any, Final, Literal, TypeVar
 import msgspec
 
 from labs.support.garbage import no_collection
+from labs.traces.kinds import KINDS, FailReason, KindInfo, Subkind
+from labs.traces.kinds import Kind as Kind
+from labs.traces.legacy import facts_in
 
 T = TypeVar("T")
 
@@ -29,43 +32,6 @@ EPISODE_BEGINS: Final = "the episode begins at"
 """When a sweep stops a request or a reply, the next event is a note that begins with these words."""
 MESSAGES_GO_ON: Final = "the stopped messages go on"
 """The note at the end of an episode's fault."""
-
-Kind = Literal[
-    # A process. `src` is its name.
-    # In the first "start" event of a run, `body` describes the solution's types of messages: see `shapes.py`.
-    "start",  # The process begins. `text` is its role.
-    "serve",  # The process now listens, and its socket file exists.
-    "kill",  # The harness killed the process with SIGKILL.
-    "crash",  # The process ended by itself. `text` is the reason.
-    "pause",
-    "resume",
-    "disk",  # The process used its disk. `text` describes the operation.
-    "disk fault",  # The harness changed the disk, or the disk has failed.
-    # The network. The event is about the link from `src` to `dst`.
-    "cut",  # The socket file was deleted, so no new calls are possible.
-    "join",  # The socket file exists again.
-    "tap",  # From now on, a tap causes the faults that `text` describes. If `text` is empty, the tap was removed.
-    "hold",  # Requests are held back.
-    "release",
-    # A message. All events of one call have the same `id`. `src` is always the caller, even in events about the reply.
-    "request",  # `src` sends the request. `body` contains the parameters.
-    "arrive",  # The request reaches `dst`. If it was duplicated, there are two such events.
-    "reply",  # `dst` answers. `body` is the result, or `text` is the error.
-    "return",  # The reply reaches `src`.
-    "lose request",  # The request is lost on its way.
-    "lose reply",
-    "fail",  # `src` learns that no reply will come. `text` is the reason.
-    # An operation of a client. `src` is the client. `id` is the number of the operation. Messages are numbered
-    # separately.
-    "call",  # `method` is get, put, append or cas. `body` contains key and value.
-    "answer",  # `body` is the result.
-    # Texts.
-    "log",  # `src` wrote this line to its log.
-    # A "note" has a `src` if it reports that the simulation delays a goroutine of that Go server before a call of Lock.
-    "note",  # The harness wrote the remark in `text`.
-    "verdict",  # The run ended. `text` is the failure message, and `body` is a `RunVerdict`.
-]
-
 
 Symptom = Literal["wrong", "hang", "stop", ""]
 """How a run fails: a check finds something wrong, a wait runs out of time, or a server stops. "" is none of these."""
@@ -147,6 +113,24 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     """The random faults that the search for a simpler run has kept, in order of time. Empty without a search."""
 
 
+class EventData(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The facts in an event's text, for programs. `Subkind` says which fields are used."""
+
+    link: tuple[str, str] | None = None
+    """The caller and the server that it calls."""
+    call: int = 0
+    is_reply: bool = False
+    seconds: float = 0.0
+    place: str = ""
+    count: int = 0
+    fault: str = ""
+    reason: FailReason = ""
+    """In a "fail" event, why no reply will come."""
+
+
+NO_DATA: Final = EventData()
+
+
 class Event(msgspec.Struct, omit_defaults=True):
     """One event of a run. The kind decides which fields are used."""
 
@@ -160,6 +144,27 @@ class Event(msgspec.Struct, omit_defaults=True):
     body: Any = None
     """A JSON value. Binary data is text if it is UTF-8, otherwise {"hex": "…"}."""
     text: str = ""
+    subkind: Subkind = ""
+    """Tells apart events of one kind that have different meanings."""
+    data: EventData = NO_DATA
+
+    @property
+    def exact_kind(self) -> Kind | Subkind:
+        """The subkind if there is one, and otherwise the kind."""
+        return self.subkind or self.kind
+
+    @property
+    def info(self) -> KindInfo:
+        """The event's row in the table of kinds."""
+        return KINDS[self.subkind or self.kind]
+
+    @property
+    def target(self) -> tuple[str, ...]:
+        """The server that the event is about, or the two ends of the link. Empty for all other events."""
+        about = self.info.about
+        if about == "link":
+            return self.data.link or (self.src, self.dst)
+        return (self.src,) if about == "server" else ()
 
 
 class Header(msgspec.Struct, omit_defaults=True, kw_only=True):
@@ -235,8 +240,23 @@ def _header(path: Path, line: bytes) -> Header:
 def read_lines(path: Path, lines: Iterable[bytes]) -> Iterator[Event]:
     """Decode the lines after the first. Raises `Unreadable`."""
     decoder = msgspec.json.Decoder(Event)
-    for number, line in enumerate(lines, 2):
-        yield _decode(path, number, line, decoder)
+    return upgraded(_decode(path, number, line, decoder) for number, line in enumerate(lines, 2))
+
+
+def upgraded(events: Iterable[Event]) -> Iterator[Event]:
+    """Yield the events. Those of an old trace get the `subkind` and `data` that their texts state."""
+    last_sent: Event | None = None
+    for event in events:
+        if event.kind in ("request", "reply") and event.src != HARNESS:
+            last_sent = event
+        elif not event.subkind and not event.data.reason:
+            event.subkind, facts = facts_in(event.kind, event.text)
+            if event.subkind == "stop message" and last_sent:  # this note follows the message that was stopped
+                link = last_sent.src, last_sent.dst
+                event.data = EventData(link=link, call=last_sent.id, is_reply=last_sent.kind == "reply")
+            elif facts:
+                event.data = EventData(**facts)
+        yield event
 
 
 def _decode(path: Path, number: int, line: bytes, decoder: "msgspec.json.Decoder[T]") -> T:

@@ -15,7 +15,7 @@ from typing import IO, Final, NamedTuple
 
 import msgspec
 
-from labs.traces.events import TIME_DIGITS, Event, Header
+from labs.traces.events import TIME_DIGITS, Event, EventData, Header
 
 
 class Limit(NamedTuple):
@@ -125,7 +125,8 @@ class Recorder:
         if self._left_out:
             text = f"{self._left_out} {LEFT_OUT}: only the beginning and the end of a long run are kept"
             time = msgspec.json.decode(self._end[0], type=Event).t if self._end else self._latest
-            self._out.write(self._encode(Event(time, "note", text=text)) + b"\n")
+            gap = Event(time, "note", text=text, subkind="gap", data=EventData(count=self._left_out))
+            self._out.write(self._encode(gap) + b"\n")
         self._out.writelines(self._end)
         self._out.close()
         self._out = None

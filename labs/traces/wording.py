@@ -74,6 +74,11 @@ def records(value: Any) -> Iterator[NamedMessage]:
 # --- lines -----------------------------------------------------------------------------------------------------------
 
 
+def verb(event: Event) -> str:
+    """Return what happens to the event's server, link or message, such as "is paused"."""
+    return event.info.verb.format(text=event.text)
+
+
 def summary(event: Event) -> str:
     """Describe an event in a few words, without its kind, source and destination."""
     return _shortened(visible(_full_summary(event)))
