@@ -226,7 +226,7 @@ def compare_expected(explanation: str, answer: Ranked, known: Sequence[Operation
     another = Operation("", "cas", "k", "", "no", answer.call, answer.return_, expected.value)
     if expected.is_only:
         assert not is_linearizable([*known, another]), f"{explanation}: another value was possible, too"
-    assert expected.is_only or "for example" in explanation, (
+    assert expected.is_only or "for example" in explanation or "which cannot be" in explanation, (
         f"other values are possible, so the value must be called an example: {explanation}"
     )
 

@@ -158,9 +158,15 @@ def test_explanations(history: list[Operation], explanation: str) -> None:
                 put("1", "q;", 8, 9),
                 get("1", "p;y;", 10, 11),
             ],
-            'lost write: … gave "p;y;", expected "q;", because Get("k") by 1 (6.000 s to 7.000 s) had given "p;x;y;",'
-            ' both since Put("k", "p;") by 1 (0.000 s to 1.000 s)',
-            [5, 3, 0],
+            'lost write: … gave "p;y;", expected "q;", because Put("k", "q;") by 1 (8.000 s to 9.000 s) had been'
+            ' answered since Put("k", "p;") by 1 (0.000 s to 1.000 s)',
+            [5, 4, 0],
+        ),
+        (  # each Put proves that the answer is wrong, but only the last one explains the expected value
+            [put("1", "1", 0, 1), put("1", "2", 2, 3), get("1", "", 4, 5)],
+            'stale read: … gave "", expected "2", because Put("k", "2") by 1 (2.000 s to 3.000 s) had been answered'
+            " before",
+            [2, 1],
         ),
         (  # this looks like an append that was applied twice, but the value was correct before the put
             [

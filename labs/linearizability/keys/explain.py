@@ -67,6 +67,8 @@ class Expected(NamedTuple):
     value: str
     is_only: bool
     """Whether this was the only possible value. False if that is not known."""
+    writes: tuple[Operation, ...] = ()
+    """The writes of which the value consists."""
 
 
 def explain(
@@ -94,7 +96,14 @@ def explain(
     known = until(operations, end(answer))
     flaw = _proof(known) or _smallest(answer, known, judge, prover)
     expected = expected_value(flaw.answer, known, judge)
-    text = f"{flaw.anomaly}: {_describe_answer(flaw.answer, expected)}, {flaw.because}"
+    wrong = _describe_answer(flaw.answer, expected)
+    if expected is not None and not _accounts_for(flaw, expected):
+        if better := _proof_by_writer(flaw, expected, known, judge):
+            flaw = better
+        else:
+            result, _ = contrast(flaw.answer.result or "", expected.value)
+            wrong = f"{describe(flaw.answer)} gave {result}, which cannot be"
+    text = f"{flaw.anomaly}: {wrong}, {flaw.because}"
     named = tuple(original(each) for each in (flaw.answer, *flaw.others))
     return Explanation(flaw.anomaly, text, named)
 
@@ -243,19 +252,53 @@ def expected_value(answer: Operation, known: Sequence[Operation], judge: Judge) 
     if order is None:
         return None
     value = ""
+    writes: list[Operation] = []
     for each in order:
         if each is pending:
             break
         if each.op == "append":
             value += each.value or ""
+            writes.append(each)
         elif each.op == "put" or (each.op == "cas" and each.expected == value):
             value = each.value or ""
+            writes = [each]
     if any(each.op != "get" and end(each) > answer.call for each in others):
-        return Expected(value, is_only=False)  # this write overlaps with the answer, so there may be other values
+        # This write overlaps with the answer, so there may be other values.
+        return Expected(value, is_only=False, writes=tuple(writes))
     # Put a failed cas in the place of the answer. It means "the key did not hold `value`". If no order explains that,
     # then `value` is the only possible one.
     failed_cas = replace(answer, op="cas", expected=value, value="", result="no")
-    return Expected(value, is_only=judge.refutes([*others, failed_cas]))
+    return Expected(value, is_only=judge.refutes([*others, failed_cas]), writes=tuple(writes))
+
+
+def _accounts_for(flaw: Flaw, expected: Expected) -> bool:
+    """Return whether the reason fits the expected value.
+
+    After Put("1") and Put("2"), either of them proves that "" is wrong. But only the second is a reason to expect "2".
+    """
+    if flaw.answer.op != "get" or not flaw.others or flaw.anomaly in ("applied twice", "value from nowhere"):
+        return True  # the reason is only about the result
+    writes = {id(original(each)) for each in expected.writes}
+    reads = [each.result for each in flaw.others if each.op == "get"]
+    was_read = any(result == expected.value or (result and expected.value.startswith(result)) for result in reads)
+    return was_read or any(id(original(each)) in writes for each in flaw.others)
+
+
+def _proof_by_writer(flaw: Flaw, expected: Expected, known: Sequence[Operation], judge: Judge) -> Flaw | None:
+    """Return a proof that names the first write of the expected value, or None if that write proves nothing."""
+    answer = flaw.answer
+    if not expected.writes or end(expected.writes[0]) >= answer.call:
+        return None
+    write = expected.writes[0]
+    others = [each for each in known if each is not answer]
+    candidates: list[tuple[tuple[Operation, ...], str]] = [((write,), "before")]
+    overwritten = [each for each in flaw.others if each.op != "get" and end(each) < write.call]
+    candidates += [((write, each), f"since {describe(each)}") for each in overwritten]
+    for witnesses, when in candidates:
+        kept = [number for number, each in enumerate(others) if any(each is witness for witness in witnesses)]
+        if judge.refutes([answer, *relaxed(others, kept)]):
+            return Flaw(flaw.anomaly, answer, f"because {describe(write)} had been answered {when}", witnesses)
+    return None
 
 
 def _describe_answer(answer: Operation, expected: Expected | None) -> str:
