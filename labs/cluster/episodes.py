@@ -100,7 +100,8 @@ class Episode(NamedTuple):
         meanwhile = re.sub(r"(with the [\w ]+)s vote$", r"\1's vote", meanwhile)  # a function's name has no apostrophe
         # The slow server is the replica whose step is stopped. If that is "a peer", it becomes "that peer".
         slow = callee if self.trap == "callee_stalls" or caller.startswith("ck-") else caller
-        meanwhile = meanwhile.replace("the slow server", re.sub("^an? ", "that ", slow))
+        slow_name = re.sub("^an? ", "that ", slow)
+        meanwhile = meanwhile.replace("the slow server", slow_name)
         ordinal = {1: "the", 2: "the second", 3: "the third"}.get(step.number, f"number {step.number} of the")
         message = f"{ordinal} {step.method} from {caller} to {callee}"
         if step.is_reply:
@@ -109,6 +110,7 @@ class Episode(NamedTuple):
             return f"{message} is lost, and then {caller} cannot reach {callee} for ten seconds"
         sentence = TRAPS[self.trap].format(message=message, caller=caller, callee=callee, meanwhile=meanwhile)
         if self.trap.endswith("stalls"):
+            sentence = sentence.replace(f"{slow} stalls while {slow_name} ", f"{slow} stalls, and then ")
             sentence += STALLED
         return sentence
 

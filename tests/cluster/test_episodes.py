@@ -74,8 +74,8 @@ def test_idle_agreements_do_not_make_the_steps_of_the_action_routine(during_the_
 @pytest.mark.parametrize(
     ("name", "expected"),
     [
-        ("kv-0:a_peer:Accept:reply:1:caller_stalls:the_slow_server_restarts", "kv-0 stalls while kv-0 restarts"),
-        ("kv-0:a_peer:Accept:request:1:callee_stalls:the_slow_server_restarts", "while that peer restarts"),
+        ("kv-0:a_peer:Accept:reply:1:caller_stalls:the_slow_server_restarts", "kv-0 stalls, and then restarts"),
+        ("kv-0:a_peer:Accept:request:1:callee_stalls:the_slow_server_restarts", "a peer stalls, and then restarts"),
         ("ck-1:kv-0:Get:request:1:held:the_slow_server_restarts", "while kv-0 restarts"),
         ("kv-0:a_peer:Accept:reply:1:held:a_rival_answers_with_the_slow_servers_vote", "with kv-0's vote"),
         ("px-0:a_peer:Accept:reply:1:held:a_rival_decides_with_the_proposers_vote", "with the proposer's vote"),
