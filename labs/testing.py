@@ -49,7 +49,7 @@ from labs.cluster.traps import Message, Trap
 from labs.cluster.verdicts import contradiction
 from labs.course.freedoms import Freedom
 from labs.course.mistakes import Edit, Mistake, MistakeKind
-from labs.support.text import shown
+from labs.support.text import contrast, shown
 from labs.traces.history import HarnessCall, History, Operation
 from labs.traces.state_table import Cell, SeenCall, StateTable, records_in
 
@@ -61,6 +61,7 @@ __all__ = [  # noqa: RUF022  # the reference page has this order, and these head
     "expect_equal",
     "about",
     "shown",
+    "contrast",
     # The cluster
     "Cluster",
     "Clerk",

@@ -12,7 +12,8 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
   chooses the episodes to play.
 * `grading`: The `@graded` decorator, with a test's part, points and time limit, and common assertions.
 * `last_look`: Asks the servers for their state after a test, for the lab's table.
-* `subjects`: Lets a test say what a failure is about.
+* `subjects`: Lets a test say what a failure is about. `request_log` finds the answers that a check has compared in
+  the trace, and `wrong_reads` finds the writes that a wrong Get contradicts.
 * `verdicts`: Judges the history after a test, and describes the exception that has ended it.
 * `disks`: The disks of servers, and their faults.
 * `stored_files`: Decides which changes to a disk's files survive when the server dies.

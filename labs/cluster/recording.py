@@ -6,6 +6,7 @@ from collections.abc import (
 from dataclasses import dataclass, field
 from typing import Any
 
+from labs.cluster.request_log import RequestLog
 from labs.cluster.timing import Timing
 from labs.traces.bodies import BODY_CHARACTERS, cut_text
 from labs.traces.events import NO_DATA, Event, EventData, Kind, LastAnswer
@@ -50,6 +51,7 @@ class Recording(Timing):
         self.history = History()
         """The operations of all clerks so far."""
         self.history.on_event = self._record_operation
+        self._request_log = RequestLog()
         self.shapes: list[Shape] = []
         """The shapes of the messages. The first `start` event carries them into the trace."""
         self._has_started = False

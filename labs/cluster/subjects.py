@@ -2,13 +2,24 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from msgspec.structs import asdict, replace
 
 from labs.traces.events import Subject
 
 E = TypeVar("E", bound=BaseException)
+
+
+class Compared(NamedTuple):
+    """What a failed check has compared. `verdicts.describe` looks it up in the history and in the trace."""
+
+    answers: tuple[object, ...] = ()
+    """See `about`."""
+    expected: str | None = None
+    """The whole text that `expect_equal` has expected."""
+    needs_reason: bool = False
+    """Whether the message leaves open where that text comes from: it has no hint, or shows only a part."""
 
 
 @contextmanager
@@ -24,6 +35,8 @@ def about(
     servers: Iterable[str] = (),
     values: Iterable[str] = (),
     rules: str = "",
+    answers: Iterable[object] = (),
+    is_computation: bool = False,
 ) -> Iterator[None]:
     """Say what a failure inside this `with` block is about. The story and the table keep to this subject.
 
@@ -31,6 +44,11 @@ def about(
     such as "Status". For an earlier request, `sent` is the time just before the test sent it. For a clerk's Get, Put
     or Append, `asked` and `key` are enough. `servers` are other servers that the message names, and `values` the texts
     in dispute. If blocks are nested, the inner one wins for each field.
+
+    `answers` are the few replies of `cluster.call` that the check compares, the wrong one first. The story shows these
+    calls. Pass the objects themselves, and no copies. The request of a call will do in place of its reply. For a wrong
+    Get, the harness finds the writes that it contradicts. Set `is_computation` if `answers` are the input and output
+    of a wrong computation, such as a Query, a Join and a Query with uneven shares. The story then shows nothing else.
 
     A check that watches many tests names the `rules` whose breach it shows, as in "A11 A12". The failure then names
     these rules instead of the test's. If the test is about none of them, its "Catches" is left out, too.
@@ -52,9 +70,17 @@ def about(
             values=tuple(map(str, values)),
             sent=sent,
             rules=tuple(rules.split()),
+            is_computation=bool(is_computation),
         )
         attach(error, subject)
+        compared = compared_in(error)
+        if not compared.answers:
+            attach_compared(error, compared._replace(answers=_as_tuple(answers)))
         raise
+
+
+def _as_tuple(value: object) -> tuple[object, ...]:
+    return tuple(value) if isinstance(value, Iterable) else (value,)
 
 
 def _int_or_none(value: object) -> int | None:
@@ -63,7 +89,8 @@ def _int_or_none(value: object) -> int | None:
 
 def attach(error: E, subject: Subject) -> E:
     """Give an error those fields of the subject that it does not have yet, and return it."""
-    known = {name: value for name, value in asdict(subject_of(error)).items() if value not in ("", None, ())}
+    unknown = asdict(Subject())
+    known = {name: value for name, value in asdict(subject_of(error)).items() if value != unknown[name]}
     vars(error)["lab_subject"] = replace(subject, **known)
     return error
 
@@ -72,3 +99,15 @@ def subject_of(error: BaseException) -> Subject:
     """Return what an error is about, as far as the test has said so."""
     subject: Subject = vars(error).get("lab_subject", Subject())
     return subject
+
+
+def attach_compared(error: E, compared: Compared) -> E:
+    """Store in an error what its check has compared, and return it."""
+    vars(error)["lab_compared"] = compared
+    return error
+
+
+def compared_in(error: BaseException) -> Compared:
+    """Return what the check that has raised this error has compared."""
+    compared: Compared = vars(error).get("lab_compared", Compared())
+    return compared

@@ -10,7 +10,8 @@ from common.host import CallFailed, CallRefused
 from labs import linearizability
 from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.grading import Inconclusive, NoStart, no_start
-from labs.cluster.subjects import subject_of
+from labs.cluster.subjects import compared_in, subject_of
+from labs.cluster.wrong_reads import Dispute, dispute_of
 from labs.course.slips import with_task_bug
 from labs.course.tracebacks import is_own_code, own_traceback, place_in_log
 from labs.traces.bodies import BODY_CHARACTERS, cut_text
@@ -74,6 +75,8 @@ def message_of(error: Exception, cluster: Cluster) -> str:
         message = f"{type(error).__name__}: {error}"
     else:
         message = str(error).strip() or "an assertion of the test does not hold"
+    if compared_in(error).needs_reason:
+        message = f"{message}\n{_dispute(error, cluster).sentence}".strip()
     if _symptom(error) in ("hang", "wrong"):
         message = with_task_bug(message, cluster.names, cluster.log)
     return no_start(message) if cause == "no start" else message
@@ -81,14 +84,14 @@ def message_of(error: Exception, cluster: Cluster) -> str:
 
 def describe(error: Exception, cluster: Cluster) -> Finding:
     """Convert the exception that has ended a test to a `Finding`."""
-    subject = subject_of(error)
+    subject = _with_answers(error, cluster)
     origin = _origin(error, cluster)
     frames = tuple(_own_frames(error))
     proof: tuple[int, ...] = ()
     if isinstance(error, NotLinearizable):
-        subject = _disputed(error.verdict)
         origin = error.verdict.anomaly
-        proof = _proof(error.verdict, cluster)
+        proof = _numbers(error.verdict.operations, cluster)
+        subject = replace(_disputed(error.verdict), operations=proof)
     if subject.key and subject.shard is None and cluster.shard_of is not None:
         subject = replace(subject, shard=cluster.shard_of(subject.key))
     # Shorten the key and the values in the same way as the trace does.
@@ -96,6 +99,43 @@ def describe(error: Exception, cluster: Cluster) -> Finding:
     subject = replace(subject, key=cut_text(subject.key, BODY_CHARACTERS), values=values)
     cause, symptom = _cause(error, cluster), _symptom(error)
     return Finding(type(error).__name__, origin, cause, symptom, subject, proof, frames, cluster.episode_hint)
+
+
+def _with_answers(error: Exception, cluster: Cluster) -> Subject:
+    """Return an error's subject, with the ids of the requests or operations that its check has compared."""
+    subject, log = subject_of(error), cluster._request_log
+    if _symptom(error) not in ("wrong", "hang"):
+        return replace(subject, is_computation=False)
+    if not subject.operations and not subject.requests:  # otherwise an answer is missing, and no check was reached
+        subject = replace(subject, requests=log.ids_of(compared_in(error).answers) or log.named_by(subject))
+    checked = _checked_operation(subject, cluster)
+    if checked is None:
+        return subject
+    others = _dispute(error, cluster).operations
+    written = [each.value for each in others if each.value] if subject.values else []
+    values = tuple(dict.fromkeys((*subject.values, *written)))
+    return replace(subject, operations=_numbers((checked, *others), cluster), values=values)
+
+
+def _checked_operation(subject: Subject, cluster: Cluster) -> Operation | None:
+    """Return the clerk's operation whose answer is wrong or missing, or None if the subject is something else."""
+    if subject.operations:
+        return cluster.history.operations[subject.operations[0] - 1]
+    if subject.request and not subject.key:
+        return None
+    for operation in reversed(cluster.history.operations):
+        if operation.client == subject.asked and (not subject.key or subject.key in operation.all_keys):
+            return operation
+    return None
+
+
+def _dispute(error: Exception, cluster: Cluster) -> Dispute:
+    """Return what a wrong Get contradicts. The result is empty for any other failure."""
+    subject = subject_of(error)
+    read = _checked_operation(subject, cluster)
+    if read is None or read.op not in ("get", "txn") or read.return_ is None or _symptom(error) != "wrong":
+        return Dispute()
+    return dispute_of(read, cluster.history, compared_in(error).expected, subject.values)
 
 
 def _cause(error: Exception, cluster: Cluster) -> Cause:
@@ -164,7 +204,7 @@ def _disputed(verdict: linearizability.Verdict) -> Subject:
     return Subject(asked=wrong.client, key=key, values=tuple(values))
 
 
-def _proof(verdict: linearizability.Verdict, cluster: Cluster) -> tuple[int, ...]:
-    """Return the numbers that the verdict's operations have in the history, counted from 1."""
+def _numbers(operations: Iterable[Operation], cluster: Cluster) -> tuple[int, ...]:
+    """Return the numbers that these operations have in the history, counted from 1."""
     numbers = {operation.call: number for number, operation in enumerate(cluster.history, 1)}
-    return tuple(numbers[operation.call] for operation in verdict.operations)
+    return tuple(numbers[operation.call] for operation in operations)

@@ -12,8 +12,11 @@ LONGEST: Final = 10_000
 """Longer texts are shortened to this many characters."""
 MAX_PARAMS: Final = 16_000
 """If the parameters of a request are longer, in bytes, only their length is shown."""
-BEFORE: Final = 40
-"""How many characters are shown before the first difference between two values."""
+WHOLE: Final = 80
+"""Two values that are compared are shown whole, unless one has more characters than this."""
+BEFORE: Final = 16
+AFTER: Final = 24
+"""How many characters of longer values are shown before their first difference, and from there on."""
 
 
 _UNPRINTABLE: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
@@ -100,21 +103,56 @@ def params_text(params: bytes | msgspec.Raw) -> str:
 
 
 def contrast(actual: object, expected: object) -> tuple[str, str]:
-    """Format two different values. If they are long strings, show the part where the difference begins."""
-    start = _start_of_contrast(actual, expected)
-    return shown(actual, start), shown(expected, start)
+    """Format two different values. If they are long, show the part where the difference begins."""
+    if not is_cut(actual, expected):
+        return shown(actual), shown(expected)
+    if isinstance(actual, list) and isinstance(expected, list):
+        return _items_around(actual, expected), _items_around(expected, actual)
+    return _text_around(actual, expected), _text_around(expected, actual)
+
+
+def is_cut(actual: object, expected: object) -> bool:
+    """Return whether these values are so long that `contrast` shows only a part."""
+    longest = WHOLE if isinstance(actual, str | list) else SHOWN  # a part of a record is hard to read
+    return max(len(str(actual)), len(str(expected))) > longest
 
 
 def differing_parts(actual: object, expected: object) -> list[str]:
-    """Return the part of each value that `contrast` shows. A value that is not a string is left out."""
-    start = _start_of_contrast(actual, expected)
-    return [value[start : start + SHOWN] for value in (actual, expected) if isinstance(value, str)]
+    """Return the part of each string that `contrast` shows. Of two lists, take the first items that differ."""
+    if isinstance(actual, list) and isinstance(expected, list):
+        index = _first_different_item(actual, expected)
+        return [item for item in (*actual[index : index + 1], *expected[index : index + 1]) if isinstance(item, str)]
+    part = _window(actual, expected) if is_cut(actual, expected) else slice(None)
+    return [value[part] for value in (actual, expected) if isinstance(value, str)]
 
 
-def _start_of_contrast(actual: object, expected: object) -> int:
-    if isinstance(actual, str) and isinstance(expected, str) and max(len(actual), len(expected)) > SHOWN:
-        return max(0, first_difference(actual, expected) - BEFORE)
-    return 0
+def _window(one: object, other: object) -> slice:
+    place = first_difference(str(one), str(other))
+    return slice(max(0, place - BEFORE), place + AFTER)
+
+
+def _text_around(value: object, other: object) -> str:
+    """Format the characters of a value around its first difference from another."""
+    text, window = str(value), _window(value, other)
+    part = ("…" if window.start else "") + text[window] + ("…" if window.stop < len(text) else "")
+    if not isinstance(value, str):
+        return part
+    return f'"{part}"' if part == text else f'"{part}" ({len(text)} characters)'
+
+
+def _items_around(items: list[object], others: list[object]) -> str:
+    """Format the item at which a list begins to differ from another."""
+    index = _first_different_item(items, others)
+    length = counted(len(items), "item")
+    if index == len(items):
+        return f"only {length}" if items else "[]"
+    item = contrast(items[index], others[index])[0] if index < len(others) else shown(items[index])
+    return f"{length} with {item} at index {index}"
+
+
+def _first_different_item(one: list[object], other: list[object]) -> int:
+    common = min(len(one), len(other))
+    return next((index for index in range(common) if one[index] != other[index]), common)
 
 
 def first_difference(one: str, other: str) -> int:

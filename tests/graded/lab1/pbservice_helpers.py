@@ -384,7 +384,8 @@ def expect_letters(ck: Clerk, key: str, came: str, letters: str, hint: str) -> N
     """Like `expect_value`, for a value that consists of these letters in any order."""
     if sorted(came) != sorted(letters):
         expected = " and ".join(map(shown, letters))
-        with about(asked=ck.name, key=key, values=list(letters)):
+        wrong = [letter for letter in letters if came.count(letter) != 1]
+        with about(asked=ck.name, key=key, values=wrong or [came]):
             raise AssertionError(f'Get("{key}") by {ck.name} gave {shown(came)}, expected {expected} once each: {hint}')
 
 

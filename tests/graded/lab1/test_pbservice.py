@@ -77,7 +77,7 @@ async def add_backup(
     await service.add_server()
     await service.until_view("pb-1", "pb-2")
     await service.put(ck, "3", "33")
-    await service.check(ck, "3", "33", "it was written while pb-2 became backup")
+    await service.check(ck, "3", "33", "it was written right after pb-2 became backup")
     await cluster.sleep(3 * PING_INTERVAL)
     await service.put(ck, "4", "44")
     await service.check(ck, "4", "44")
@@ -135,7 +135,7 @@ async def test_primary_failure(cluster: Cluster) -> None:
     await hundred_puts(service, ck)
     await service.kill_primary("pb-1", after_put=False)
     await service.check(ck, "1", "v1a", "it was written before pb-2 became backup, and pb-1 is now dead")
-    await service.check(ck, "3", "33", "it was written while pb-2 became backup")
+    await service.check(ck, "3", "33", "it was written right after pb-2 became backup")
     await service.check(ck, "4", "44", "it was written while pb-2 was backup, and pb-1 is now dead")
 
 

@@ -339,7 +339,8 @@ async def test_late_transfer(cluster: Cluster) -> None:
         await cluster.sleep(3 * PING_INTERVAL)
         if new == "pb-2":
             await service.kill_primary(old)
-        await service.check(ck, "a", new, f"it was written before old messages from {old} to {new} arrived again")
+        hint = f'Put("a", "{new}") was answered, and then old messages from {old} to {new} arrived again'
+        await service.check(ck, "a", new, hint)
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="B5", symptom="wrong")

@@ -531,7 +531,7 @@ async def expect_to_stay(service: Service, part: str, silent: bool) -> None:
         raise Inconclusive(
             f"{name} seemed dead, but the machine was busy: the test's own waits were {min(lateness):.3f} s too long"
         )
-    with about_view(after), about(servers=[name]):
+    with about_view(after), about(servers=[name], answers=[after, before]):
         expect_equal("GetView()", after, before, f"the Pings of {name} were lost for less than two intervals")
 
 
@@ -589,7 +589,7 @@ async def test_late_replies_to_pings(cluster: Cluster) -> None:
         await service.until_view(primary, backup)
         await delaying
         await service.settle()
-        await service.check(ck, "a", "1", f"that Put was answered, and {primary} had it")
+        await service.check(ck, "a", "1", "that Put was answered, and only one server has failed at a time")
 
     await change_view(cluster.kill, "pb-2", "pb-1", "")
     await change_view(cluster.restart, "pb-2", "pb-1", "pb-2")

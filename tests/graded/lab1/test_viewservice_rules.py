@@ -290,10 +290,10 @@ async def test_dead_lone_primary(cluster: Cluster) -> None:
 def stays_primary(players: Players, name: str) -> None:
     """Raise `AssertionError` unless this server was primary in every view. A course may allow views without one."""
     allowed = (name, "") if players.cluster.parameters.get("restart_may_empty_view", False) else (name,)
-    for view in players.views:
+    for earlier, view in zip([None, *players.views], players.views, strict=False):
         if view.viewnum > 0 and view.primary not in allowed:
             rule = "no other server may be primary" if "" in allowed else "it must stay primary"
-            with about(view=view.viewnum):
+            with about(view=view.viewnum, answers=[view, earlier]):
                 raise AssertionError(f"the view service gave {view}, but only {name} ever had the data, so {rule}")
 
 

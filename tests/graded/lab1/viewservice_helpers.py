@@ -57,11 +57,15 @@ class Players:
         return view
 
     def _seen(self, view: View, request: str) -> View:
-        with about(asked=self.viewserver, request=request):
+        with about(asked=self.viewserver, request=request, answers=[view]):
             check_number("The view service", view)
         if not self.views or self.views[-1] != view:
             self.views.append(view)
         return view
+
+    def last_change(self) -> list[View]:
+        """Return the last reply to GetView, and the replies in which the newest two views were first seen."""
+        return [*self._current[-1:], *reversed(self.views[-2:])]
 
     def check_order(self) -> None:
         """Raise `AssertionError` unless each new view that GetView returned has a higher number than the one before.
@@ -70,7 +74,7 @@ class Players:
         """
         for earlier, later in pairwise(self._current):
             if later != earlier and later.viewnum <= earlier.viewnum:
-                with about(view=later.viewnum, rules="A5"):
+                with about(view=later.viewnum, rules="A5", answers=[later, earlier]):
                     raise AssertionError(
                         f"GetView() gave {earlier} and then {later}, but a new view needs a higher number"
                     )
@@ -156,7 +160,7 @@ def about_newest_view(players: Players) -> Iterator[None]:
         yield
     except (AssertionError, Inconclusive):
         newest = players.views[-1].viewnum if players.views else None
-        with about(asked=players.viewserver, request="GetView", view=newest):
+        with about(asked=players.viewserver, request="GetView", view=newest, answers=players.last_change()):
             raise
 
 
@@ -164,7 +168,7 @@ def check_succession(earlier: View, later: View, acknowledged: set[int], context
     """Raise `AssertionError` unless `later` may directly follow `earlier`. `context` ends the message."""
 
     def fail(rules: str, problem: str) -> NoReturn:
-        with about(rules=rules):
+        with about(rules=rules, answers=[later, earlier]):
             raise AssertionError(f"{earlier} was followed by {later}, {problem}{context}")
 
     if later.viewnum != earlier.viewnum + 1:

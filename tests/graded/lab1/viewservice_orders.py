@@ -162,7 +162,8 @@ class Order:
     def _see(self, view: View) -> None:
         if view == self._view:
             return
-        self._check_change(self._view, view)
+        with about(answers=[view, self._view]):
+            self._check_change(self._view, view)
         self._view = view
         self._backup_has_restarted = False
         self._clear_suspicions()

@@ -12,7 +12,7 @@ from typing import Final
 from majority_scenarios import Scenarios
 
 from common.protocol import Decided, DoneUpTo, Forgotten, Max, Min, Pending, Start, Status
-from labs.testing import Cluster, NotInTime, about, expect_equal, fixture, live_memory, shown
+from labs.testing import Cluster, NotInTime, about, contrast, expect_equal, fixture, live_memory, shown
 
 DECIDE_WITHIN: Final = 30.0
 """Seconds within which peers that reach a majority must agree. The original tests allowed the same time."""
@@ -44,10 +44,18 @@ class Peers:
         """For each peer: the highest instance for which the test called Done() there."""
         self.killed: set[str] = set()
         """Peers that were killed at least once, and so may have forgotten what they knew."""
-        self._knowing: set[tuple[str, int]] = set()
-        """Each pair is a peer and an instance. The peer has reported that this instance is decided."""
+        self._knowing: dict[tuple[str, int], Status] = {}
+        """For a peer and an instance: the first request to which the peer replied that this instance is decided."""
         self._lowest = dict.fromkeys(names, 0)
         self._highest = dict.fromkeys(names, -1)
+        # The requests that a failure can point to:
+        self._starts: dict[int, list[Start]] = {}
+        self._statuses: dict[tuple[str, int], Status] = {}
+        self._dones: dict[str, DoneUpTo] = {}
+        self._mins: dict[str, Min] = {}
+        self._maxes: dict[str, Max] = {}
+        self._before_restart: set[int] = set()
+        """The instances whose first decision was reported by a peer that has restarted since."""
 
     @classmethod
     @fixture
@@ -74,6 +82,7 @@ class Peers:
         """Restart a peer that the test has killed."""
         await self.cluster.restart(self.names[number])
         self.killed.add(self.names[number])
+        self._before_restart.update(seq for seq, (_, who) in self.decided.items() if who == self.names[number])
 
     @property
     def running(self) -> list[str]:
@@ -97,8 +106,10 @@ class Peers:
     async def propose(self, number: int, seq: int, value: str) -> None:
         """Call Start(seq, value) at a peer."""
         self.proposed.setdefault(seq, []).append(value)
-        with self._breach(rules="A10"):
-            await self.cluster.call(self.names[number], Start(seq, value))
+        request = Start(seq, value)
+        self._starts.setdefault(seq, []).append(request)
+        with about(instance=seq), self._breach(rules="A10"):
+            await self.cluster.call(self.names[number], request)
 
     async def propose_everywhere(self, seq: int, value: str = "") -> None:
         """Propose at every running peer. If `value` is not given, propose a different value at each peer."""
@@ -109,8 +120,10 @@ class Peers:
     async def finish(self, number: int, seq: int) -> None:
         """Call Done(seq) at a peer."""
         name = self.names[number]
-        self.done[name] = max(self.done[name], seq)
-        await self.cluster.call(name, DoneUpTo(seq))
+        request = DoneUpTo(seq)
+        if seq > self.done[name]:
+            self.done[name], self._dones[name] = seq, request
+        await self.cluster.call(name, request)
 
     async def finish_everywhere(self, seq: int) -> None:
         """Call Done(seq) at every peer."""
@@ -120,15 +133,21 @@ class Peers:
     async def min(self, number: int) -> int:
         """Return Min() at a peer, after checking that it has not fallen and that no peer needs an instance below it."""
         name = self.names[number]
-        before = self._lowest[name]
-        lowest = (await self.cluster.call(name, Min())).seq
+        before, earlier, request = self._lowest[name], self._mins.get(name), Min()
+        lowest = (await self.cluster.call(name, request)).seq
+        self._mins[name] = request
         if lowest < before and name not in self.killed:
-            with about(asked=name, request="Min", instance=max(lowest, 0)), self._breach(rules="A12"):
-                raise AssertionError(f"Min() at {name} gave {lowest} after it had given {before}: it must never fall")
+            problem = f" after it had given {before}: it must never fall" if earlier else ", but it begins at 0"
+            with (
+                about(asked=name, request="Min", instance=max(lowest, 0), answers=[request, earlier]),
+                self._breach(rules="A12"),
+            ):
+                raise AssertionError(f"Min() at {name} gave {lowest}{problem}")
         if lowest > min(self.done.values()) + 1:
             who = min(self.done, key=self.done.__getitem__)
             with (
                 about(asked=name, request="Min", instance=self.done[who] + 1, servers=[who]),
+                about(answers=[request, self._dones.get(who), self._dones.get(name)]),
                 self._breach(rules="A12"),
             ):
                 raise AssertionError(
@@ -140,49 +159,73 @@ class Peers:
     async def max(self, number: int) -> int:
         """Return Max() at a peer, after checking that it has not fallen."""
         name = self.names[number]
-        before = self._highest[name]
-        highest = (await self.cluster.call(name, Max())).seq
+        before, earlier, request = self._highest[name], self._maxes.get(name), Max()
+        highest = (await self.cluster.call(name, request)).seq
+        self._maxes[name] = request
         if highest < before and name not in self.killed:
-            with about(asked=name, request="Max", instance=before), self._breach(rules="A11"):
-                raise AssertionError(f"Max() at {name} gave {highest} after it had given {before}: it must never fall")
+            problem = f" after it had given {before}: it must never fall" if earlier else ", but it begins at -1"
+            with (
+                about(asked=name, request="Max", instance=before, answers=[request, earlier]),
+                self._breach(rules="A11"),
+            ):
+                raise AssertionError(f"Max() at {name} gave {highest}{problem}")
         self._highest[name] = max(highest, self._highest[name])
         return highest
 
     async def status(self, name: str, seq: int) -> Decided | Pending | Forgotten:
         """Call Status(seq) at a peer, and compare the reply with all earlier replies."""
         knew = (name, seq) in self._knowing
-        status = await self.cluster.call(name, Status(seq))
+        request = Status(seq)
+        with about(instance=seq):
+            status = await self.cluster.call(name, request)
+        self._statuses[name, seq] = request
         if isinstance(status, Decided):
+            self._knowing.setdefault((name, seq), request)
             self._check_decision(name, seq, status.value)
-            self._knowing.add((name, seq))
         elif isinstance(status, Forgotten) and seq > min(self.done.values()):
             # A peer may also say Forgotten for an instance that it has never heard of. That mistake loses no decision,
             # so it fails only `test_not_forgotten_too_early`, and not every test that waits for a decision.
             if knew or seq <= max(self.done.values()):
                 who = min(self.done, key=self.done.__getitem__)
-                with about(asked=name, request="Status", instance=seq, servers=[who]), self._breach(rules="A12"):
+                with (
+                    self._about_status(name, seq, self._dones.get(who)),
+                    about(servers=[who]),
+                    self._breach(rules="A12"),
+                ):
                     raise AssertionError(
                         f"Status({seq}) at {name} gave Forgotten, but {who} may still need that instance: "
                         f"nobody has called Done({seq}) there"
                     )
         elif isinstance(status, Pending) and knew and name not in self.killed:
             before = f"Decided({shown(self.decided[seq][0])})"
-            with about(asked=name, request="Status", instance=seq), self._breach(rules="A12"):
+            with self._about_status(name, seq, self._knowing[name, seq]), self._breach(rules="A12"):
                 raise AssertionError(f"Status({seq}) at {name} gave Pending, but {name} had already given {before}")
         return status
+
+    def _about_status(self, name: str, seq: int, *others: object) -> AbstractContextManager[None]:
+        """Like `about`, for a peer's latest reply to Status(seq). `others` are the requests that it contradicts."""
+        return about(asked=name, request="Status", instance=seq, answers=[self._statuses.get((name, seq)), *others])
+
+    def _evidence(self, names: Sequence[str], seq: int) -> list[object]:
+        """Return the latest Status(seq) at two of these peers, and the first decision or else the latest proposal."""
+        statuses = [self._statuses.get((name, seq)) for name in names[:2]]
+        if seq in self.decided and self.decided[seq][1] not in names:
+            return [*statuses, self._knowing.get((self.decided[seq][1], seq))]
+        return [*statuses, *self._starts.get(seq, [])[-1:]]
 
     def _check_decision(self, name: str, seq: int, value: str) -> None:
         """Check that the value which a peer reports as decided was proposed, and that no peer has reported another."""
         first, who = self.decided.setdefault(seq, (value, name))
         if value != first:
             breach = self._breach(rules=self._rules_of_agreement(seq))
-            with about(asked=name, request="Status", instance=seq, servers=[who], values=[value, first]), breach:
-                raise AssertionError(
-                    f"{name} decided {shown(value)} for instance {seq}, but {who} had decided {shown(first)}"
-                )
+            new, old = contrast(value, first)
+            when = " before its restart" if seq in self._before_restart else ""
+            earlier = self._knowing.get((who, seq))
+            with self._about_status(name, seq, earlier), about(servers=[who], values=[value, first]), breach:
+                raise AssertionError(f"{name} decided {new} for instance {seq}, but {who} had decided {old}{when}")
         if value not in self.proposed.get(seq, []):
             breach = self._breach(rules="A3 A10" if "" in self.proposed.get(seq, []) else "A3")  # A10 allows ""
-            with about(asked=name, request="Status", instance=seq, values=[value]), breach:
+            with self._about_status(name, seq, *self._starts.get(seq, [])[:3]), about(values=[value]), breach:
                 raise AssertionError(
                     f"{name} decided {shown(value)} for instance {seq}, which nobody had proposed there"
                 )
@@ -200,18 +243,26 @@ class Peers:
 
     async def expect_status(self, name: str, seq: int, expected: Pending | Forgotten, hint: str) -> None:
         """Check the reply of a peer to Status(seq)."""
-        with about(asked=name, request="Status", instance=seq):
-            expect_equal(f"Status({seq}) at {name}", await self.status(name, seq), expected, hint)
+        status = await self.status(name, seq)
+        with self._about_status(name, seq, self._lowest_done()):
+            expect_equal(f"Status({seq}) at {name}", status, expected, hint)
 
     async def expect_min(self, number: int, expected: int, hint: str) -> None:
         """Check the reply of a peer to Min()."""
-        with about(asked=self.names[number], request="Min"):
-            expect_equal(f"Min() at {self.names[number]}", await self.min(number), expected, hint)
+        name, lowest = self.names[number], await self.min(number)
+        with about(asked=name, request="Min", answers=[self._mins[name], self._lowest_done()]):
+            expect_equal(f"Min() at {name}", lowest, expected, hint)
+
+    def _lowest_done(self) -> DoneUpTo | None:
+        """Return the call of Done() that limits Min(), or None if some peer has had none."""
+        return self._dones.get(min(self.done, key=self.done.__getitem__))
 
     async def expect_max(self, number: int, expected: int, hint: str) -> None:
         """Check the reply of a peer to Max()."""
-        with about(asked=self.names[number], request="Max", instance=expected if expected >= 0 else None):
-            expect_equal(f"Max() at {self.names[number]}", await self.max(number), expected, hint)
+        name, highest = self.names[number], await self.max(number)
+        answers = [self._maxes[name], *self._starts.get(expected, [])[:1]]
+        with about(asked=name, request="Max", instance=expected if expected >= 0 else None, answers=answers):
+            expect_equal(f"Max() at {name}", highest, expected, hint)
 
     # --- waiting -----------------------------------------------------------------------------------------------------
 
@@ -252,7 +303,8 @@ class Peers:
         try:
             await self.cluster.until(holds, within, what, back_off=not timed)
         except NotInTime:
-            with about_replies([name for name in asked if name not in known], "Status", seq):
+            waiting = [name for name in asked if name not in known]
+            with about_replies(waiting, "Status", seq), about(answers=self._evidence(waiting, seq)):
                 raise
         return self.decided[seq][0]
 
@@ -261,15 +313,21 @@ class Peers:
         value = await self.until_decided(seq, among)
         if value != expected:
             name = self.decided[seq][1]
-            with about(asked=name, request="Status", instance=seq, values=[value, expected]):
-                raise AssertionError(f"{name} decided {shown(value)} for instance {seq}, expected {shown(expected)}")
+            starts = {start.value: start for start in reversed(self._starts.get(seq, []))}
+            wrong, right = contrast(value, expected)
+            with (
+                self._about_status(name, seq, starts.get(expected), starts.get(value)),
+                about(values=[value, expected]),
+            ):
+                raise AssertionError(f"{name} decided {wrong} for instance {seq}, expected {right}")
 
     async def expect_knowing(self, seq: int, names: Sequence[str], hint: str) -> None:
         """Check that exactly these peers know the decision."""
         knowing = await self.knowing(seq)
         if knowing != list(names):
             came, expected = (", ".join(each) or "no peer" for each in (knowing, names))
-            with about_replies(sorted({*knowing} ^ {*names}), "Status", seq):
+            wrong = sorted({*knowing} ^ {*names})
+            with about_replies(wrong, "Status", seq), about(answers=self._evidence(wrong, seq)):
                 raise AssertionError(f"{came} reported instance {seq} as decided, expected {expected}: {hint}")
 
     async def expect_undecided(self, seq: int, hint: str, seconds: float = 2 * A_WHILE) -> None:
@@ -327,7 +385,8 @@ class Peers:
         try:
             await self.cluster.until(holds, within, what, 0.1)
         except NotInTime:
-            with about_replies(list(wrong()), "Min"), self._breach(rules="A6 A12 A14"):
+            answers = [*(self._mins[name] for name in list(wrong())[:2]), self._lowest_done()]
+            with about_replies(list(wrong()), "Min"), about(answers=answers), self._breach(rules="A6 A12 A14"):
                 raise
 
     async def spread_done(self, first: int) -> None:

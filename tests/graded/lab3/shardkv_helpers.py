@@ -90,7 +90,7 @@ def _shows(config: Config, change: Change) -> bool:
 def _check_shows(config: Config, answered: Iterable[Change]) -> None:
     for change in answered:
         if not _shows(config, change):
-            with about(shard=change.shard if isinstance(change, Move) else None):
+            with about(shard=change.shard if isinstance(change, Move) else None, answers=[config, change]):
                 raise AssertionError(f"Query(-1) does not show {change}, which was answered before: {owners(config)}")
 
 
@@ -255,7 +255,7 @@ class Service(Asking):
                 with self._breach(rules="A5 A9"):
                     _check_shows(config, expected)
             if not any(isinstance(change, Move) for change in self._sent):
-                with self._breach(rules="A3"):
+                with self._breach(rules="A3"), about(answers=[config, *self._sent[-1:]], is_computation=True):
                     _check_all_have_shards(config)
         return config
 

@@ -44,7 +44,8 @@ def check_answers(asked: Sequence[Asked]) -> None:
         lines = [f"{_in_words(query, wrong)}, which " + ("contradicts these:" if others else "no change explains")]
         lines += [_in_words(requests[id(each)], each) for each in sorted(others, key=lambda each: each.call)]
         rules = "A4 A5 A9" if wrong.key.startswith("shard") else "A5 A9 A10"
-        with query.about(*(one.by for one in proof)), about(rules=rules):
+        shards = [one.request.shard for one in proof if isinstance(one.request, Move)]
+        with query.about(*proof), about(rules=rules, shard=min(shards, default=None)):
             raise AssertionError("\n".join(lines))
     for earlier, later in combinations(answers, 2):
         _check_numbers(earlier, later)
@@ -97,11 +98,11 @@ def _in_words(one: Asked, operation: Operation) -> str:
 def _check_numbers(earlier: Answer, later: Answer) -> None:
     (first, old), (then, new) = earlier, later
     if old.num == new.num and old.groups != new.groups:
-        with then.about(first.by), about(rules="A2 A5 A10"):
+        with then.about(first), about(rules="A2 A5 A10"):
             raise AssertionError(
                 f"{then} gave configuration {new.num} with groups {sorted(new.groups)}, but {first} gave it with "
                 f"groups {sorted(old.groups)}"
             )
     if first.end < then.start and new.num < old.num:
-        with then.about(first.by), about(rules="A5"):
+        with then.about(first), about(rules="A5"):
             raise AssertionError(f"{then} gave configuration {new.num}, after {first} had given {old.num}")

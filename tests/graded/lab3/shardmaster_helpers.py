@@ -14,8 +14,9 @@ A test asks only what its title needs, so that a small mistake fails few tests:
 
 import asyncio
 import math
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
+from copy import copy
 from itertools import count, pairwise
 from random import Random
 from typing import Final, NamedTuple
@@ -36,6 +37,7 @@ from labs.testing import (
     Trap,
     Waiting,
     about,
+    contrast,
     fixture,
 )
 
@@ -51,6 +53,8 @@ LONGEST_SILENCE: Final = 2.5
 
 One pause may take a second. The rest allows for two loops that each pause, and for a busy machine.
 """
+GROUPS_SHOWN: Final = 6
+"""A message that compares two sets of groups lists at most this many of each."""
 
 Change = Join | Leave | Move
 NEWEST: Final = Query(-1)
@@ -72,6 +76,17 @@ def shown(config: Config) -> str:
     return f"configuration {config.num} (groups {sorted(config.groups)}, shards {config.shards})"
 
 
+def contrast_groups(came: Collection[int], expected: Collection[int]) -> str:
+    """Format two different sets of groups. Of large sets, name only one group in which they differ."""
+    different = set(came) ^ set(expected)
+    if max(len(came), len(expected)) <= GROUPS_SHOWN or not different:
+        return f"groups {sorted(came)}, expected {sorted(expected)}"
+    gid = min(different)
+    if gid in came:
+        return f"{len(came)} groups including group {gid}, expected {len(expected)} without it"
+    return f"{len(came)} groups but not group {gid}, expected {len(expected)} including it"
+
+
 def expect_config(what: str, came: Config, expected: Config, hint: str = "") -> None:
     """Like `expect_equal` for two configurations, but the message has only their first difference."""
     if came == expected:
@@ -80,7 +95,7 @@ def expect_config(what: str, came: Config, expected: Config, hint: str = "") -> 
     if came.num != expected.num:
         difference = f", expected {expected.num}"
     elif came.groups.keys() != expected.groups.keys():
-        difference = f" with groups {sorted(came.groups)}, expected {sorted(expected.groups)}"
+        difference = f" with {contrast_groups(came.groups, expected.groups)}"
     elif came.groups != expected.groups:
         gid = next(gid for gid in came.groups if came.groups[gid] != expected.groups[gid])
         difference = f" with servers {came.groups[gid]} in group {gid}, expected {expected.groups[gid]}"
@@ -96,13 +111,18 @@ def expect_config(what: str, came: Config, expected: Config, hint: str = "") -> 
 def expect_groups(config: Config, gids: Collection[int]) -> None:
     """Raise `AssertionError` unless the configuration has exactly these groups."""
     if sorted(config.groups) != sorted(gids):
-        raise AssertionError(f"configuration {config.num} has groups {sorted(config.groups)}, expected {sorted(gids)}")
+        raise AssertionError(f"configuration {config.num} has {contrast_groups(config.groups, gids)}")
 
 
 def expect_servers(config: Config, groups: dict[int, list[str]]) -> None:
     """Raise `AssertionError` unless the configuration has exactly these groups, with these servers."""
-    if config.groups != groups:
-        raise AssertionError(f"configuration {config.num} has groups {config.groups}, expected {groups}")
+    expect_groups(config, groups)
+    for gid, servers in groups.items():
+        if config.groups[gid] != servers:
+            came, expected = contrast(config.groups[gid], servers)
+            raise AssertionError(
+                f"in configuration {config.num}, the servers of group {gid} are {came}, expected {expected}"
+            )
 
 
 def expect_shards(config: Config, shards: list[int], hint: str) -> None:
@@ -170,9 +190,20 @@ def check_fewest_moves(before: Config, after: Config) -> None:
     if len(moved) != fewest:
         with about(rules="A3"):
             raise AssertionError(
-                f"configuration {after.num} moves {len(moved)} of the shards, expected {fewest} (rule A3): their "
-                f"groups were {before.shards}, and are {after.shards}"
+                f"configuration {after.num} moves {len(moved)} of the shards, expected {fewest} (rule A3): "
+                f"{_needless_move(before, after, moved)}"
             )
+
+
+def _needless_move(before: Config, after: Config, moved: Sequence[int]) -> str:
+    """Describe a group that both loses and gets a shard. If there is none, describe how the shares have changed."""
+    gained = {after.shards[shard]: shard for shard in moved}
+    for shard in moved:
+        gid = before.shards[shard]
+        if gid in gained:
+            return f"group {gid} loses shard {shard}, but gets shard {gained[gid]}"
+    gids = sorted({before.shards[shard] for shard in moved} | gained.keys())
+    return ", ".join(f"group {gid} had {before.shards.count(gid)} and has {after.shards.count(gid)}" for gid in gids)
 
 
 def explain(before: Config, after: Config) -> Change | None:
@@ -222,26 +253,28 @@ def _check_step(before: Config, change: Change, after: Config) -> None:
             raise AssertionError(f"{what} gave configuration {after.num}, which differs from {before.num} {difference}")
 
 
-def _about_division(came: Config, configs: Sequence[Config], num: int) -> AbstractContextManager[None]:
+def _about_division(
+    came: Config, configs: Sequence[Config], num: int, is_same_input: bool = False
+) -> AbstractContextManager[None]:
     """Point to rule A6 if `came` has the same Join or Leave as `configs[num]`, so that only its shards can differ.
 
     Masters that disagree about the change itself may have any mistake in their log. Then no rule is named.
+    `is_same_input` says that they are known to agree about the configuration before.
     """
     expected = configs[num]
     is_join_or_leave = expected.num > 0 and len(configs) > 1 and expected.groups != configs[num - 1].groups
     is_same_change = (came.num, came.groups) == (expected.num, expected.groups)
-    return about(rules="A6" if is_join_or_leave and is_same_change else "")
+    if is_join_or_leave and is_same_change:
+        before = configs[num - 1] if num else None
+        return about(rules="A6", answers=[came, expected, before], is_computation=is_same_input)
+    return about(answers=[came, expected])
 
 
-def _clerks_of_step(before: Config, after: Config, asked: Sequence["Asked"]) -> list[str]:
-    """Return the clerks that have asked for a change which shows in `after`, but not in `before`."""
-    clerks = set()
-    for one in asked:
-        if isinstance(one.request, Query):
-            continue
-        if changes_nothing(after, one.request) and not changes_nothing(before, one.request):
-            clerks.add(one.by)
-    return sorted(clerks)
+def _about_step(before: Config, after: Config, asked: Sequence["Asked"]) -> AbstractContextManager[None]:
+    """Like `about`, for two configurations and the changes which show in `after`, but not in `before`."""
+    changes = [one for one in asked if _shows(after, one) and not _shows(before, one)]
+    clerks = sorted({one.by for one in changes})
+    return about(servers=clerks, answers=[after, before, *(one.request for one in changes[:2])])
 
 
 def check_history(configs: Sequence[Config], asked: Sequence["Asked"] = ()) -> None:
@@ -252,13 +285,13 @@ def check_history(configs: Sequence[Config], asked: Sequence["Asked"] = ()) -> N
     assert configs, "there is no configuration 0"
     first = configs[0]
     if (first.num, first.groups, set(first.shards)) != (0, {}, {NOBODY}):
-        with about(rules="A2"):
+        with about(rules="A2", answers=[first]):
             raise AssertionError(f"Query(0) gave {shown(first)}, expected configuration 0 without groups")
     for before, after in pairwise(configs):
         try:
             explain(before, after)
         except AssertionError:
-            with about(servers=_clerks_of_step(before, after, asked)):
+            with _about_step(before, after, asked):
                 raise
 
 
@@ -279,11 +312,67 @@ class Asked:
     def __str__(self) -> str:
         return f"{said(self.request)} by {self.by}"
 
-    def about(self, *others: str) -> AbstractContextManager[None]:
-        """Say that a failure in this `with` block is about this request. `others` are further clerks that it names."""
+    def about(self, *others: "Asked | str") -> AbstractContextManager[None]:
+        """Say that a failure in this `with` block is about this request.
+
+        `others` are the requests that it contradicts, or only the names of their clerks.
+        """
+        clerks = [each if isinstance(each, str) else each.by for each in others]
+        answers = [each.request for each in (self, *others) if isinstance(each, Asked)]
         shard = self.request.shard if isinstance(self.request, Move) else None
         sent = self.start - 1e-9  # a stamp may be slightly later than the request in the trace
-        return about(asked=self.by, request=type(self.request).__name__, sent=sent, shard=shard, servers=others)
+        return about(
+            asked=self.by, request=type(self.request).__name__, sent=sent, shard=shard, servers=clerks, answers=answers
+        )
+
+
+def _evidence(clerk: str, asked: Sequence[Asked]) -> Iterator[object]:
+    """Yield a clerk's latest configuration. If it should be the newest, also yield the requests that determine it.
+
+    That is an answered change which it lacks, or else the latest change and the configuration before. This is a
+    generator, so that it costs nothing unless a check fails.
+    """
+    query = next((one for one in reversed(asked) if one.by == clerk and isinstance(one.request, Query)), None)
+    if query is None or query.config is None:
+        return
+    yield query.config
+    changes = [one for one in asked if not isinstance(one.request, Query) and one.start < query.end]
+    if query.request == Query(query.config.num) or not changes:
+        return
+    if query.request == NEWEST and (lacking := _lacking_change(query.config, query.start, changes)):
+        yield lacking.request
+        yield from [
+            one.request for one in changes if _undoes(one.request, lacking.request) and _shows(query.config, one)
+        ][-1:]
+    elif all(one.end < changes[-1].start for one in changes[:-1]):
+        yield changes[-1].request
+        since = changes[-2].end if len(changes) > 1 else 0.0
+        yield from [
+            one.config for one in asked if one.request == NEWEST and since < one.start < one.end < changes[-1].start
+        ][-1:]
+
+
+def _lacking_change(config: Config, time: float, changes: Sequence[Asked]) -> Asked | None:
+    """Return a change that was answered before `time` and that no other may have undone, if `config` lacks it."""
+    for one in changes:
+        if one.end < time and not _shows(config, one):
+            later = [other for other in changes if other.end > one.start]
+            if not any(_undoes(other.request, one.request) for other in later):
+                return one
+    return None
+
+
+def _shows(config: Config, one: Asked) -> bool:
+    return not isinstance(one.request, Query) and changes_nothing(config, one.request)
+
+
+def _undoes(later: Change | Query, earlier: Change | Query) -> bool:
+    """Return whether one request can undo the effect of another."""
+    if isinstance(later, Query) or isinstance(earlier, Query) or later == earlier:
+        return False
+    if isinstance(later, Move):
+        return isinstance(earlier, Move) and later.shard == earlier.shard
+    return isinstance(earlier, Move) or later.gid == earlier.gid
 
 
 class Clerk:
@@ -296,7 +385,7 @@ class Clerk:
 
     def about_config(self, shard: int | None = None) -> AbstractContextManager[None]:
         """Say that a failure in this `with` block is about the configuration that this clerk has just returned."""
-        return about(asked=self.name, request="Query", shard=shard)
+        return about(asked=self.name, request="Query", shard=shard, answers=_evidence(self.name, self.masters.asked))
 
     async def ask(self, request: Change | Query, within: float | None = None) -> Config | None:
         """Send a request. Return the configuration if it is a Query.
@@ -304,6 +393,7 @@ class Clerk:
         Raises `NotInTime` if the answer takes longer than `within` seconds. If `within` is None, there is no time
         limit.
         """
+        request = copy(request)  # a test may send one object twice, but `about` must know which call is meant
         asked = Asked(request, self.name, self.masters.stamp())
         self.masters.asked.append(asked)
         try:
@@ -361,6 +451,10 @@ class Clerk:
         """Return the newest configuration, after checking that it has these groups and evenly divided shards."""
         config = await self.query()
         with self.about_config():
+            expect_groups(config, gids)
+        # A Move that is executed late makes the shares uneven, too.
+        has_moved = any(isinstance(one.request, Move) for one in self.masters.asked)
+        with self.about_config(), about(is_computation=not has_moved):
             check_shared_out(config, gids)
         return config
 
@@ -380,14 +474,14 @@ class Clerk:
     async def expect(self, num: int, expected: Config, hint: str) -> None:
         """Check that Query(num) returns this configuration."""
         config = await self.query(num)
-        with self.about_config():
+        with self.about_config(), about(answers=[config, expected]):
             expect_config(f"Query({num}) by {self.name}", config, expected, hint)
 
     async def expect_history(self, configs: Sequence[Config], hint: str) -> None:
         """Check that this clerk gets these configurations, whose numbers follow each other."""
         for index, expected in enumerate(configs):
             config = await self.query(expected.num)
-            with self.about_config(), _about_division(config, configs, index):
+            with self.about_config(), _about_division(config, configs, index, is_same_input=index > 0):
                 expect_config(f"Query({expected.num}) by {self.name}", config, expected, hint)
 
     def expect_number(self, config: Config, expected: int, hint: str = "", num: int = -1) -> None:
@@ -402,7 +496,7 @@ class Clerk:
         """
         before, after = await self.step(change)
         if before.groups != after.groups:
-            with self.about_config():
+            with self.about_config(), about(is_computation=True):
                 check_fewest_moves(before, after)
         return after
 
@@ -411,7 +505,11 @@ class Clerk:
         before = await self.query()
         await self.do(change)
         after = await self.query()
-        with self.about_config(change.shard if isinstance(change, Move) else None):
+        sent = next(one.request for one in reversed(self.masters.asked) if one.request == change)
+        with (
+            self.about_config(change.shard if isinstance(change, Move) else None),
+            about(answers=[after, sent, before]),
+        ):
             _check_step(before, change, after)
         await self.masters.keep_up()
         return before, after
@@ -634,7 +732,7 @@ class Masters(Waiting):
             # This Query is not recorded, because `check_order` expects only the newest configurations.
             what = f"Query({newest.num}) by {ck.name}"
             again = await self.answer(self.cluster.call(ck.name, Query(newest.num), timeout=None), what)
-            with ck.about_config(), about(rules="A2 A6"):
+            with ck.about_config(), about(rules="A2 A6", answers=[again, newest]):
                 expect_config(what, again, newest, "a configuration never changes")
 
     async def scenarios(self) -> Scenarios:
@@ -681,7 +779,7 @@ class Masters(Waiting):
         configs = await at[0].query_each(range(newest.num + 1))
         with about(servers=[at[0].name]):  # its last Query need not be the one with the wrong answer
             check_history(configs, self.asked)
-        with at[0].about_config(), about(rules="A1 A2"):
+        with at[0].about_config(), about(rules="A1 A2", answers=[configs[-1], newest]):
             expect_config(f"Query({newest.num}) by {at[0].name}", configs[-1], newest, "its Query(-1) gave that")
         unordered = "a dict or set" if self.cluster.language == "python" else "a map"
         hint = f"{at[0].name} got that"
@@ -767,12 +865,13 @@ def check_order(configs: Sequence[Config], asked: Sequence[Asked]) -> None:
         what = said(change)
         shard = change.shard if isinstance(change, Move) else None
         if what not in by_change:
-            with about(shard=shard, servers=_clerks_of_step(before, after, asked)):
+            with about(shard=shard), _about_step(before, after, asked):
                 raise AssertionError(
                     f"configuration {after.num} differs from {before.num} by {what}, which no clerk asked for"
                 )
         if what in made:
-            with about(shard=shard, servers=[by_change[what].by], rules="A9"):
+            answers = [after, by_change[what].request, *(each for each in configs if each.num == made[what])]
+            with about(shard=shard, servers=[by_change[what].by], rules="A9", answers=answers):
                 raise AssertionError(
                     f"configurations {made[what]} and {after.num} both show {by_change[what]}, which the test asked "
                     f"for once. Was a retry or a copy executed again?"
@@ -787,7 +886,7 @@ def check_order(configs: Sequence[Config], asked: Sequence[Asked]) -> None:
     for first in placed:
         for then in placed:
             if first.asked.end < then.asked.start and first.after > then.before:
-                with then.asked.about(first.asked.by):
+                with then.asked.about(first.asked):
                     raise AssertionError(
                         f"{then.asked} {then.outcome}, but it started after the answer to {first.asked}, which "
                         f"{first.outcome}"

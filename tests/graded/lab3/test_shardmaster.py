@@ -17,7 +17,7 @@ from shardmaster_helpers import (
 )
 
 from common.protocol import Join, Leave, Move
-from labs.testing import Cluster, graded
+from labs.testing import Cluster, about, graded
 
 SUITE = "shardmaster"
 
@@ -177,7 +177,7 @@ async def test_minimal_after_joins(cluster: Cluster) -> None:
     after = await ck.query()
     for shard, gid in enumerate(after.shards):
         if gid in old and gid != before.shards[shard]:
-            with ck.about_config(shard):
+            with ck.about_config(shard), about(answers=[after, before], is_computation=True):
                 raise AssertionError(
                     f"shard {shard} moved from group {before.shards[shard]} to group {gid}, although only groups 11 to "
                     f"15 joined"
@@ -205,7 +205,7 @@ async def test_minimal_after_leaves(cluster: Cluster) -> None:
     after = await ck.query()
     for shard, gid in enumerate(before.shards):
         if gid in old and gid != after.shards[shard]:
-            with ck.about_config(shard):
+            with ck.about_config(shard), about(answers=[after, before], is_computation=True):
                 raise AssertionError(
                     f"shard {shard} moved from group {gid} to group {after.shards[shard]}, although only groups 11 to "
                     f"15 left"

@@ -1,0 +1,120 @@
+"""Find the few operations in the history that a wrong Get contradicts.
+
+A value consists of one Put and the Appends after it. Only the writes at the first difference between the result and
+the expected value matter, however long the two are.
+"""
+
+import math
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from labs import linearizability
+from labs.linearizability.keys.epochs import end
+from labs.linearizability.phrases import describe
+from labs.traces.history import History, Operation
+
+STEP_LIMIT: Final = 10_000
+"""The search for a contradiction may take this many steps. The test has failed already, so giving up does no harm."""
+
+
+class Dispute(NamedTuple):
+    """The operations that a Get contradicts, and a sentence about them. Either may be empty."""
+
+    operations: tuple[Operation, ...] = ()
+    sentence: str = ""
+
+
+def dispute_of(read: Operation, history: History, expected: str | None, values: Sequence[str]) -> Dispute:
+    """Return what an answered read contradicts. The check has stated the `expected` value, or only some `values`."""
+    earlier = [each for each in history if read.key in each.all_keys and each.call < end(read) and each is not read]
+    if linearizability.has_transactions([read, *earlier]):
+        return Dispute(_proof(read, [each for each in history if each is not read]))
+    writes = [each for each in earlier if each.op in ("put", "append")]
+    if expected is not None and expected != read.result:
+        dispute = _at_first_difference(read, expected, writes)
+        return dispute._replace(operations=(*dispute.operations, *_earlier_read(read, expected, earlier, dispute)))
+    by_value = {each.value: each for each in writes}
+    named = tuple(by_value[value] for value in values if value in by_value)
+    if named and all(each.op == "append" for each in named):
+        return Dispute(named)
+    return Dispute(_proof(read, earlier) or named)
+
+
+def _proof(read: Operation, earlier: Sequence[Operation]) -> tuple[Operation, ...]:
+    """Return the operations with which this read is not linearizable, if it is the first wrong one."""
+    _, explained = linearizability.check_lazily([*earlier, read], STEP_LIMIT, is_thorough=False)
+    operations = explained().operations
+    return operations[1:] if operations and operations[0] is read else ()
+
+
+def _earlier_read(read: Operation, expected: str, earlier: Sequence[Operation], dispute: Dispute) -> list[Operation]:
+    """Return the latest Get that gave the expected value after the disputed writes had begun, if there is one."""
+    since = max((each.call for each in dispute.operations), default=-math.inf)
+    return [each for each in earlier if each.result == expected and since < end(each) < read.call][-1:]
+
+
+def _at_first_difference(read: Operation, expected: str, writes: Sequence[Operation]) -> Dispute:
+    rest = read.result or ""
+    parts = _parts(expected, writes)
+    if parts is None:
+        return Dispute()
+    put = _put_of(rest, writes)
+    if put is not None and put.value and put is not _put_of(expected, writes):
+        return _instead(put, parts[0] if parts else None)
+    common: list[Operation] = []
+    while parts and rest.startswith(parts[0].value or ""):
+        rest = rest.removeprefix(parts[0].value or "")
+        common.append(parts.pop(0))
+    missing = parts[0] if parts else None
+    if missing is not None and (missing.value or "") not in rest:
+        return _instead(None, missing)
+    repeated = _append_of(rest, common[::-1])
+    if repeated is not None and _times_written(repeated, writes) == 1:
+        return Dispute((repeated,), f"The result repeats the value of {describe(repeated)}.")
+    found = _append_of(rest, [*parts, *reversed(writes)])
+    if found is None and missing is None:  # nobody has appended the rest
+        return Dispute(tuple(common[-1:]))
+    return _instead(found, missing)
+
+
+def _instead(found: Operation | None, missing: Operation | None) -> Dispute:
+    """Describe a result that has the value of one write in the place of another."""
+    if found and missing:
+        return Dispute(
+            (missing, found), f"The result has the value of {describe(found)} in place of {describe(missing)}."
+        )
+    if missing:
+        return Dispute((missing,), f"The first difference is at the value of {describe(missing)}.")
+    assert found
+    return Dispute((found,), f"The first difference is at the value of {describe(found)}.")
+
+
+def _parts(value: str, writes: Sequence[Operation]) -> list[Operation] | None:
+    """Split a value into a Put, if it has one, and Appends. Return None if that fails."""
+    put = _put_of(value, writes)
+    parts = [put] if put else []
+    rest = value.removeprefix(put.value or "") if put else value
+    unused = [each for each in writes if put is None or end(each) > put.call]
+    while rest:
+        append = _append_of(rest, unused)
+        if append is None:
+            return None
+        unused.remove(append)
+        parts.append(append)
+        rest = rest.removeprefix(append.value or "")
+    return parts
+
+
+def _put_of(value: str, writes: Sequence[Operation]) -> Operation | None:
+    """Return the Put with which a value begins: the longest that fits, and of those the latest."""
+    puts = [each for each in writes if each.op == "put" and value.startswith(each.value or "")]
+    return max(puts, key=lambda put: (len(put.value or ""), put.call), default=None)
+
+
+def _append_of(text: str, writes: Sequence[Operation]) -> Operation | None:
+    """Return the first Append with whose value a text begins."""
+    return next((each for each in writes if each.op == "append" and each.value and text.startswith(each.value)), None)
+
+
+def _times_written(write: Operation, writes: Sequence[Operation]) -> int:
+    return sum(each.value == write.value for each in writes)
