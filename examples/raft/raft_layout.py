@@ -1,11 +1,10 @@
 """The cluster of `lab up raft`."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Mapping
+from typing import Final
 
 from raft_messages import Campaign, GetState, SetTimer, State, Submit
 
-from common.wire import Request
 from labs.layout import (
     BadCommand,
     ClusterPicture,
@@ -26,10 +25,6 @@ TRIES: Final = 5
 
 class RaftObserver(Observer):
     """Shows each peer's role, term, commit index, and the terms in its log."""
-
-    def questions(self, role: str) -> Sequence[Request[Any]]:
-        """Ask each peer for its state."""
-        return [GetState()]
 
     def describe(self, picture: ClusterPicture, observed: Mapping[str, Observed]) -> None:
         """Name the leader of the highest term in the headline."""

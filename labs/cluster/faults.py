@@ -75,7 +75,7 @@ class Faults:
         return (self.delay, self.delay + self.copy_delay) if is_duplicated else (self.delay,)
 
     @property
-    def is_harmless(self) -> bool:
+    def _is_harmless(self) -> bool:
         """Whether every message passes as on a link without a tap."""
         return not (self.request_lost or self.reply_lost or self.duplicate or self.reorder or self.delay)
 

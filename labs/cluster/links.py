@@ -474,7 +474,7 @@ class Links(Recording):
             self.record("join" if new.up else "cut", src, dst)
         if new.tap != old.tap:
             text = "" if new.tap is None else new.tap.in_words()
-            is_reliable = new.tap is None or new.tap.is_harmless
+            is_reliable = new.tap is None or new.tap._is_harmless
             self.record("tap", src, dst, text=text, subkind="untap" if is_reliable else "")
         if new.held != old.held:
             self.record("hold" if new.held else "release", src, dst)

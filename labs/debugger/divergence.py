@@ -17,9 +17,10 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from labs.debugger.messages import RecordedRun
-from labs.debugger.timeline import FAULTS, OPERATIONS, Timeline
+from labs.debugger.timeline import FAULTS, Timeline
 from labs.simulation.choices import Choice
 from labs.traces.events import HARNESS, Event
+from labs.traces.kinds import OPERATIONS
 
 Play = Callable[[Sequence[Choice], bool], RecordedRun]
 """Plays a run with these choices.

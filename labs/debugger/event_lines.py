@@ -4,17 +4,10 @@ from typing import Final
 
 from labs.support.text import visible
 from labs.traces.events import Event
-from labs.traces.wording import content, format_value
+from labs.traces.wording import content, format_value, verb
 
 LONG: Final = 100
 """Longer messages are cut after this many characters."""
-
-_VERBS: Final = {
-    "serve": "serves",
-    "kill": "is killed",
-    "pause": "is paused",
-    "resume": "resumes",
-}
 
 
 def in_words(event: Event, asked: Event | None = None, answered: Event | None = None) -> str:
@@ -22,60 +15,43 @@ def in_words(event: Event, asked: Event | None = None, answered: Event | None = 
     return visible(_in_words(event, asked, answered))
 
 
+def message_in_words(event: Event) -> str:
+    """Return the content of a request or a reply."""
+    return visible(_request(event) if event.kind == "request" else _answer(event))
+
+
 def _in_words(event: Event, asked: Event | None, answered: Event | None) -> str:
+    match event.info.about:
+        case "server":
+            return f"{event.src} {verb(event)}"
+        case "link":
+            return f"{' > '.join(event.target)}: {verb(event)}"
+        case "message":
+            number = f"  #{event.id}" if event.id else ""
+            return _message_line(event, _request(asked or event), answered) + number
+        case "operation":
+            has_result = event.kind == "answer" and event.body is not None
+            result = f": {_short(format_value(event.body))}" if has_result else ""
+            return f"{event.src}: {_operation(asked or event)} {verb(event)}{result}"
+    if event.kind == "verdict":
+        status = event.body["status"] if isinstance(event.body, dict) else "is over"
+        return f"the test {status}"
+    return verb(event)
+
+
+def _message_line(event: Event, request: str, answered: Event | None) -> str:
     src, dst = event.src, event.dst
-    request = _request(event if asked is None else asked)
-    number = f"  #{event.id}" if event.id and event.kind not in ("call", "answer") else ""
     match event.kind:
-        case "start":
-            return f"{src} starts ({event.text})"
-        case "crash":
-            return f"{src} crashes: {event.text}"
-        case "serve" | "kill" | "pause" | "resume":
-            return f"{src} {_VERBS[event.kind]}"
-        case "disk":
-            return f"{src} uses its disk: {event.text}"
-        case "disk fault":
-            return f"the disk of {src}: {event.text}"
-        case "cut":
-            return f"{src} > {dst}: the link is cut"
-        case "join":
-            return f"{src} > {dst}: the link is restored"
-        case "tap":
-            change = f"from now on, {event.text}" if event.text else "the link is reliable again"
-            return f"{src} > {dst}: {change}"
-        case "hold":
-            return f"{src} > {dst}: requests are held back"
-        case "release":
-            return f"{src} > {dst}: requests are no longer held back"
-        case "request":
-            return f"{src} > {dst}: {request} is sent{number}"
-        case "arrive":
-            return f"{src} > {dst}: {request} arrives{number}"
         case "reply":
-            return f"{dst} > {src}: {_answer(event)} is sent, the reply to {request}{number}"
+            return f"{dst} > {src}: {_answer(event)} {verb(event)}, the reply to {request}"
         case "return":
             reply = "the reply" if answered is None else _answer(answered)
-            return f"{dst} > {src}: {reply} arrives, the reply to {request}{number}"
-        case "lose request":
-            return f"{src} > {dst}: {request} is lost{number}"
+            return f"{dst} > {src}: {reply} {verb(event)}, the reply to {request}"
         case "lose reply":
-            return f"{dst} > {src}: the reply to {request} is lost{number}"
+            return f"{dst} > {src}: the reply to {request} {verb(event)}"
         case "fail":
-            return f"{src} learns that {dst} will not answer {request}: {event.text}{number}"
-        case "call":
-            return f"{src}: {_operation(event)} is called"
-        case "answer":
-            result = "" if event.body is None else f": {_short(format_value(event.body))}"
-            operation = _operation(event if asked is None else asked)
-            return f"{src}: {operation} is answered{result}"
-        case "log":
-            return f"{src} writes: {event.text}"
-        case "verdict":
-            status = event.body["status"] if isinstance(event.body, dict) else "is over"
-            return f"the test {status}"
-        case "note":
-            return event.text
+            return f"{src} learns that {dst} will not answer {request}: {event.text}"
+    return f"{src} > {dst}: {request} {verb(event)}"
 
 
 def _request(event: Event) -> str:

@@ -9,6 +9,7 @@ from rich.table import Table
 from rich.text import Text
 
 from labs.debugger.divergence import COARSE, Divergence, partings, simple
+from labs.debugger.event_lines import message_in_words
 from labs.debugger.messages import MessageInFlight, ServerLook, TaskLook
 from labs.debugger.schedules import describe
 from labs.debugger.session import CommandRefused, DebugSession, Difference, differences, labelled, server_in
@@ -33,15 +34,6 @@ INDENT: Final = " " * 23
 NO_VARIABLES: Final = (
     "The debugger cannot show the variables of a server in Go. Print them with log.Printf, and read them with `log`."
 )
-
-STYLES: Final = {
-    **dict.fromkeys(("lose request", "lose reply", "fail", "kill", "cut", "hold", "pause"), "red"),
-    **dict.fromkeys(("join", "release", "resume"), "green"),
-    **dict.fromkeys(("call", "answer"), "bold cyan"),
-    "crash": "bold red",
-    "log": "yellow",
-    "note": "dim",
-}
 
 
 class Shell:
@@ -193,9 +185,7 @@ class Shell:
         for number, event in enumerate(_without_tracebacks(moment.events)):
             head = f"{at:>6} {moment.time:10.4f} s  " if number == 0 else f"{'':>6} {'':>10}    "
             words = (timeline or self.session.timeline).words(event)
-            self.console.print(
-                Text.assemble((head, "bold" if is_current else "dim"), (words, STYLES.get(event.kind, "")))
-            )
+            self.console.print(Text.assemble((head, "bold" if is_current else "dim"), (words, event.info.colour)))
 
     def events(self, given: Arguments) -> None:
         """Show the N moments before and after this one."""
@@ -307,10 +297,7 @@ class Shell:
             return f"no reply to {flight.method} will come"
         kind = "request" if flight.what == "request" else "reply"
         event = self._past_event(kind, flight.id)
-        line = flight.method if event is None else self.session.timeline.words(event)
-        # The line has the form "SENDER > RECEIVER: MESSAGE is sent …".
-        _, _, after_names = line.partition(": ")
-        message, _, _ = after_names.partition(" is sent")
+        message = flight.method if event is None else message_in_words(event)
         return f"{message} (reply to {flight.method})" if kind == "reply" else message
 
     def _past_event(self, kind: str, call_id: int) -> Event | None:

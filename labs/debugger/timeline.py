@@ -8,15 +8,13 @@ from typing import Final
 from labs.debugger.event_lines import in_words
 from labs.debugger.messages import RecordedRun
 from labs.simulation.one_run import Outcome
+from labs.traces import kinds
 from labs.traces.events import HARNESS, Event
+from labs.traces.kinds import OPERATIONS
 from labs.traces.naming import named
 from labs.traces.wording import content, format_value
 
-FAULTS: Final = frozenset(
-    {"kill", "crash", "pause", "resume", "disk fault"}
-    | {"cut", "join", "tap", "hold", "release", "lose request", "lose reply"}
-)
-OPERATIONS: Final = frozenset(("call", "answer"))
+FAULTS: Final = kinds.FAULTS | {"lose request", "lose reply"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,7 +126,7 @@ def message_to(server: str) -> Wanted:
 
 def is_fault(event: Event) -> bool:
     """Whether the event is a fault, the end of a fault, or a lost message."""
-    return event.kind in FAULTS
+    return event.exact_kind in FAULTS
 
 
 def is_operation(event: Event) -> bool:

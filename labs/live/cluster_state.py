@@ -6,18 +6,18 @@ the leader. `leaders.py` finds it from the requests between the servers.
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, Literal
+from typing import Any, Final
 
 import msgspec
 
 from common.wire import Request
 from labs.cluster import Held, Link
-from labs.cluster.disks import SOUND
 from labs.cluster.faults import NONE, Faults
 from labs.traces.history import Operation
 from labs.traces.tables import Grid
 
-State = Literal["running", "paused", "dead"]
+State = str
+"""A key of `labs.traces.kinds.STATE_SIGNS`, such as "running" or "dead"."""
 
 RECENT: Final = 200
 """A picture contains this many of the newest operations."""
@@ -41,6 +41,8 @@ class SeenServer(msgspec.Struct):
     """Whether the panel draws it above the other servers, because it manages them."""
     disk: str = ""
     """The faults of its disk, or "no faults". Empty if it has no disk."""
+    has_disk_faults: bool = False
+    """Whether it has a disk with faults."""
 
 
 class SeenLink(msgspec.Struct):
@@ -88,13 +90,18 @@ class Observed:
     """Whether the server is running but did not answer the last requests."""
     disk: str = ""
     """The faults of its disk, or "no faults". Empty if it has no disk."""
+    has_disk_faults: bool = False
+    """Whether it has a disk with faults."""
 
 
 class Observer:
     """Shows the state of a lab's servers in `status` and in the panel. A lab overrides the methods that it needs."""
 
     def questions(self, role: str) -> Sequence[Request[Any]]:
-        """Return the requests to send regularly to a server. They must change no data. Servers may refuse them."""
+        """Return the requests to send regularly to a server. They must change no data. Servers may refuse them.
+
+        Without this method, an observer gets the answers to the questions of the lab's `StateTable`.
+        """
         return ()
 
     def update(self, now: float, observed: Mapping[str, Observed]) -> None:
@@ -162,14 +169,22 @@ def _server(view: ServerView, name: str, role: str) -> SeenServer:
     seen = view.observed[name]
     link_to_itself = view.links.get((name, name))  # this link is the server's own socket file
     deaf = link_to_itself is not None and not link_to_itself.up
-    return SeenServer(name, role, seen.state, deaf=deaf, is_clerk=role.endswith("clerk"), disk=seen.disk)
+    return SeenServer(
+        name,
+        role,
+        seen.state,
+        deaf=deaf,
+        is_clerk=role.endswith("clerk"),
+        disk=seen.disk,
+        has_disk_faults=seen.has_disk_faults,
+    )
 
 
 def _troubles(seen: Observed) -> list[str]:
     troubles = []
     if seen.silent and seen.state == "running":
         troubles.append("does not answer")
-    if seen.disk not in ("", SOUND.in_words()):
+    if seen.has_disk_faults:
         troubles.append(f"disk: {seen.disk}")
     return troubles
 

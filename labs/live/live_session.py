@@ -11,8 +11,9 @@ from common.host import CallFailed, CallRefused
 from common.wire import Request
 from labs.cluster import Clerk, NotInTime, ServerStopped
 from labs.cluster.actors import Stream
+from labs.cluster.disks import SOUND
 from labs.linearizability.phrases import describe
-from labs.live.cluster_state import ClusterPicture, Observed, ServerView, picture
+from labs.live.cluster_state import ClusterPicture, Observed, Observer, ServerView, picture
 from labs.live.layouts import FIRST_CLERKS, Launch, Layout
 from labs.live.leaders import Leadership
 from labs.processes.process_cluster import ProcessCluster
@@ -177,12 +178,13 @@ class LiveSession:
     async def _look_at(self, name: str, role: str) -> None:
         """Update the known state of one server or clerk."""
         disk = self.cluster.disks[name].faults.in_words() if name in self.cluster.disks else ""
+        has_disk_faults = name in self.cluster.disks and self.cluster.disks[name].faults != SOUND
         if not self.cluster.running(name):
-            self._observed[name] = Observed("dead", disk=disk)
+            self._observed[name] = Observed("dead", disk=disk, has_disk_faults=has_disk_faults)
             self._refused = {(server, method) for server, method in self._refused if server != name}
             return
         seen = self._observed[name]
-        seen.disk = disk
+        seen.disk, seen.has_disk_faults = disk, has_disk_faults
         seen.state = "paused" if name in self.paused else "running"
         if seen.state == "running":
             await self._ask_all(name, role, seen)
@@ -190,13 +192,14 @@ class LiveSession:
     async def _ask_all(self, name: str, role: str, seen: Observed) -> None:
         """Ask a server for its state: first with the requests of the lab's `Observer`, then for the state table."""
         observer_questions = self.shape.observer.questions(role)
+        uses_table = type(self.shape.observer).questions is Observer.questions
         for question in observer_questions:
             await self._ask(name, seen, question, seen.answers)
         for question in self.table.questions(name):
             if observer_questions and seen.silent:
                 break  # The server has just failed to answer.
             if question not in observer_questions:
-                await self._ask(name, seen, question, answers={})
+                await self._ask(name, seen, question, seen.answers if uses_table else {})
             if seen.silent:
                 break
 

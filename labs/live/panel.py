@@ -21,6 +21,7 @@ from labs.live.command_table import SESSION, CommandSession, LiveCommand, choice
 from labs.live.live_session import GivenCommand, Trouble
 from labs.live.network_commands import NETWORK
 from labs.live.server_commands import SERVERS
+from labs.report.columns import kinds_module
 from labs.support.files import is_system_file
 from labs.support.paths import LABS
 from labs.traces.events import Event
@@ -305,7 +306,7 @@ async def _add_headers(request: web.Request, response: web.StreamResponse) -> No
 
 def _files() -> dict[str, str]:
     """Return the files that the page consists of, by path."""
-    files = {"static/page.css": (LABS / "support" / "page.css").read_text()}
+    files = {"static/page.css": (LABS / "support" / "page.css").read_text(), "diagram/kinds.js": kinds_module()}
     for folder, package in (("static", "labs.live"), ("diagram", "labs.report")):
         for file in resources.files(package).joinpath("static").iterdir():
             if _extension(file.name) in TYPES and not is_system_file(file.name):

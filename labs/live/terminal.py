@@ -13,11 +13,11 @@ from labs.live.live_session import Trouble
 from labs.prompt.loop import at_terminal, converse, show
 from labs.support.text import counted
 from labs.support.usage import FAILED
+from labs.traces.kinds import STATE_SIGNS
 
 HISTORY: Final = ".up-history"
 """The file with the lines that the user has typed earlier, for the arrow keys."""
-COLOURS: Final = {"running": "ansigreen", "paused": "ansiyellow", "dead": "ansired"}
-SIGNS: Final = {"running": "●", "paused": "‖", "dead": "✕"}
+COLOURS: Final = {"running": "ansigreen", "dead": "ansired"}
 """The sign for each state of a server, for users who cannot tell the colours apart."""
 
 
@@ -58,7 +58,7 @@ def toolbar(picture: ClusterPicture) -> FormattedText:
     parts: list[tuple[str, str]] = [("", f"{picture.headline}   ")]  # pairs of a style and a text
     for server in picture.servers:
         if not server.is_clerk:
-            parts.append((f"fg:{COLOURS[server.state]}", f"{SIGNS[server.state]} "))
+            parts.append((f"fg:{COLOURS.get(server.state, 'ansiyellow')}", f"{STATE_SIGNS[server.state]} "))
             parts.append(("", f"{server.name}  "))
     cut = sum(not link.up for link in picture.links)
     held = sum(len(link.held) for link in picture.links)

@@ -1,16 +1,17 @@
 """Pack a trace as columns: one list for each field of the events, with each repeated value stored once."""
 
+import json
 from collections.abc import Hashable, Iterable, Sequence
-from typing import Any, Final, get_args
+from typing import Any, Final
 
 import msgspec
 
-from labs.traces.events import Event, Kind
+from labs.traces.events import Event
+from labs.traces.kinds import KINDS, STATE_SIGNS
 from labs.traces.wording import NamedEvent, content, format_value, is_below
 
 SCALE: Final = 1_000_000
 """Time units per second. Each time is stored as the difference from the previous one, in whole microseconds."""
-KINDS: Final[tuple[str, ...]] = get_args(Kind)
 
 
 class _DistinctValues:
@@ -26,6 +27,12 @@ class _DistinctValues:
         if index == len(self.values):
             self.values.append(value)
         return index
+
+
+def kinds_module() -> str:
+    """Return the table of the kinds of event as JavaScript. The pages' scripts import it as `kinds.js`."""
+    table = {kind: info._asdict() for kind, info in KINDS.items()}
+    return f"export const INFO = {json.dumps(table)};\nexport const STATE_SIGNS = {json.dumps(STATE_SIGNS)};\n"
 
 
 def meanings(events: Sequence[Event]) -> dict[str, Any]:
@@ -62,11 +69,12 @@ def columns(events: Iterable[Event]) -> dict[str, Any]:
         now = round(event.t * SCALE)
         time_steps.append(now - previous_time)
         previous_time = now
+        src, dst = event.data.link or (event.src, event.dst)
         rows.append(
             (
-                kinds[event.kind],
-                names.add(event.src, event.src),
-                names.add(event.dst, event.dst),
+                kinds[event.exact_kind],
+                names.add(src, src),
+                names.add(dst, dst),
                 event.id,
                 methods.add(event.method, event.method),
                 bodies.add(event.body, encode(event.body)),
@@ -77,7 +85,7 @@ def columns(events: Iterable[Event]) -> dict[str, Any]:
     transposed = zip(*rows, strict=True) if rows else [() for _ in fields]
     return {
         "scale": SCALE,
-        "kinds": KINDS,
+        "kinds": list(KINDS),
         "names": names.values,
         "methods": methods.values,
         "bodies": bodies.values,

@@ -16,7 +16,7 @@ from typing import Final
 import msgspec
 
 from labs.course import Course
-from labs.report.columns import columns, meanings
+from labs.report.columns import columns, kinds_module, meanings
 from labs.report.gathering import FailedTest, ReportedRun
 from labs.report.sequence import Diagram, diagram_of
 from labs.scoring.headlines import headline, unwritten
@@ -28,6 +28,7 @@ from labs.traces.events import Event, Header
 from labs.traces.naming import named_run
 
 MODULES: Final = (
+    "kinds",
     "dom",
     "model",
     "labels",
@@ -157,11 +158,16 @@ def _script() -> str:
     """Join the modules into one script. Each module becomes a function that returns its exports."""
     parts = []
     for name in MODULES:
-        source = (LABS / "report" / "static" / f"{name}.js").read_text()
+        source = kinds_module() if name == "kinds" else (LABS / "report" / "static" / f"{name}.js").read_text()
         exported = ", ".join(_EXPORT.findall(source))
         body = _EXPORT.sub("", _IMPORT.sub(r"const \1 = \2_js;", source))
         parts.append(f"const {name}_js = (() => {{\n{body}\nreturn {{{exported}}};\n}})();\n")
     return '"use strict";\n{\n' + "".join(parts) + "}\n"
+
+
+def _final_crash(recorded: list[Event], story: Story) -> int | None:
+    """If the failure is the crash of a server, return the index of this event."""
+    return next((index for index, event in enumerate(recorded) if event.kind == "crash" and event.t == story.end), None)
 
 
 def pack(header: Header, recorded: list[Event], story: Story, course: Course | None) -> str:
@@ -171,7 +177,7 @@ def pack(header: Header, recorded: list[Event], story: Story, course: Course | N
     data = {
         "header": header,
         "columns": columns(recorded) | meanings(recorded),
-        "story": {"end": story.end, "lines": lines},
+        "story": {"end": story.end, "lines": lines, "crash": _final_crash(recorded, story)},
         "table": history.for_page(story.servers) if history else None,
     }
     compressed = gzip.compress(msgspec.json.encode(data), COMPRESSION, mtime=0)

@@ -6,13 +6,14 @@ from typing import Any, Final
 
 from common import protocol
 from labs.traces.events import HARNESS, Event, Kind
-from labs.traces.wording import LINKS, MESSAGES, content, records, scalars
+from labs.traces.kinds import FAULTS, MESSAGES, OPERATIONS, PROCESS_CHANGES
+from labs.traces.wording import content, records, scalars
 
-KINDS: Final[dict[str, tuple[Kind, ...]]] = {
+GROUPS: Final = {
     "message": MESSAGES,
-    "operation": ("call", "answer"),
-    "process": ("start", "serve", "kill", "crash", "pause", "resume"),
-    "fault": (*LINKS, "kill", "pause", "resume", "disk fault"),
+    "operation": OPERATIONS,
+    "process": PROCESS_CHANGES,
+    "fault": FAULTS - {"crash"},  # only what the test does
 }
 """Names that each stand for several kinds of events."""
 PASSED_ON: Final[tuple[Kind, ...]] = ("arrive", "return")
@@ -77,7 +78,7 @@ class EventSelector:
             return False
         if conditions.before is not None and event.t > conditions.before:
             return False
-        if conditions.kinds and not any(event.kind in KINDS.get(each, (each,)) for each in conditions.kinds):
+        if conditions.kinds and not any(_is_of_kind(event, each) for each in conditions.kinds):
             return False
         if conditions.brief and (event.kind in PASSED_ON or (event.src == HARNESS and event.method)):
             return False
@@ -100,6 +101,11 @@ class EventSelector:
         words += [record.name for record in records(content(event))]
         words.append(event.text)
         return all(any(_contains(word, value) for word in words) for value in self.conditions.values)
+
+
+def _is_of_kind(event: Event, name: str) -> bool:
+    """Whether `name` is the event's kind, or a group that contains the event."""
+    return name == event.kind or event.exact_kind in GROUPS.get(name, ())
 
 
 def _identity(event: Event) -> tuple[bool, int]:

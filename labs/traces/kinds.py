@@ -71,7 +71,7 @@ class KindInfo(NamedTuple):
     colour: str = ""
     """A style of the package `rich`."""
     sign: str = ""
-    """The symbol on a server's line in a diagram."""
+    """The symbol on a server's line in a diagram. Only the events that change the process itself have one."""
     state: str = ""
     """The state of the server or link that this event begins."""
     ended_by: tuple[Kind | Subkind, ...] = ()
@@ -85,7 +85,7 @@ KINDS: Final[dict[Kind | Subkind, KindInfo]] = {
     "crash": KindInfo("fault", "server", "crashes: {text}", "red", "✹", state="dead", ended_by=("start",)),
     "pause": KindInfo("fault", "server", "is paused", "red", "‖", state="paused", ended_by=("resume", "kill", "crash")),
     "resume": KindInfo("fault", "server", "resumes", "green", "▸"),
-    "disk": KindInfo("process", "server", "uses its disk: {text}"),
+    "disk": KindInfo("log", "server", "uses its disk: {text}"),
     "disk fault": KindInfo("fault", "server", "has a disk fault: {text}", "red"),
     "faulty disk": KindInfo(
         "fault",
@@ -126,3 +126,12 @@ KINDS: Final[dict[Kind | Subkind, KindInfo]] = {
     "attack": KindInfo("note", "run", colour="yellow"),
     "verdict": KindInfo("note", "run", colour="bold"),
 }
+
+MESSAGES: Final = frozenset(kind for kind, info in KINDS.items() if info.category == "message")
+OPERATIONS: Final = frozenset(kind for kind, info in KINDS.items() if info.category == "operation")
+FAULTS: Final = frozenset(kind for kind, info in KINDS.items() if info.category == "fault")
+PROCESS_CHANGES: Final = frozenset(kind for kind, info in KINDS.items() if info.sign)
+STATE_SIGNS: Final = {"running": "●"} | {
+    info.state: info.sign for info in reversed(KINDS.values()) if info.state and info.sign
+}
+"""The symbol for each state of a process. It is that of the first kind that begins the state."""

@@ -22,7 +22,9 @@ from typing import Any, Final
 import msgspec
 
 from labs.traces.events import HARNESS, Event, Header
-from labs.traces.wording import LINKS, MESSAGES, format_value, summary
+from labs.traces.kinds import MESSAGES, PROCESS_CHANGES
+from labs.traces.states import spans
+from labs.traces.wording import format_value, summary
 
 LIFE: Final = 1
 """The number of the thread that shows when a process starts and ends, its log and its operations."""
@@ -91,11 +93,11 @@ class _Picture:
         self._slots: dict[tuple[int, int], _Slots] = {}
         self._flows = count(1)
         self._lives: dict[str, Item] = {}
-        self._pauses: dict[str, Item] = {}
         self._calls(events)
         for event in events:
             if event.kind not in MESSAGES:
                 self._draw(event)
+        self._states([event for event in events if event.kind in PROCESS_CHANGES])
         self.items += self._names()
 
     def _pid(self, name: str) -> int:
@@ -180,27 +182,31 @@ class _Picture:
     # --- everything else ---------------------------------------------------------------------------------------------
 
     def _draw(self, event: Event) -> None:
-        match event.kind:
-            case "start":
-                self._lives[event.src] = self._span(event, event.text or "lives")
-            case "kill" | "crash":
-                for spans in (self._pauses, self._lives):
-                    self._close(spans, event)
-                self._instant(f"{event.kind} {event.text}".strip(), event.t, self._pid(event.src), LIFE, event.text)
-            case "pause":
-                self._pauses[event.src] = self._span(event, "paused")
-            case "resume":
-                self._close(self._pauses, event)
-            case "call" | "answer":
-                self._operation(event)
-            case "log" | "serve" | "disk" | "disk fault":
-                self._instant(event.text or event.kind, event.t, self._pid(event.src), LIFE, "")
-            case _ if event.kind in LINKS:
-                name = f"{event.kind} {event.src} > {event.dst}"
-                self._instant(name, event.t, self._pid(NETWORK), LIFE, event.text)
-            case _:
-                name = f"{event.kind} {summary(event)}"
-                self._instant(name, event.t, self._pid(HARNESS), LIFE, event.text, scope="g")
+        info = event.info
+        if event.kind == "start":
+            self._lives[event.src] = self._span(event, event.text or "lives")
+        elif info.state == "dead":
+            if life := self._lives.pop(event.src, None):
+                self._close(life, event)
+            self._instant(f"{event.kind} {event.text}".strip(), event.t, self._pid(event.src), LIFE, event.text)
+        elif info.about == "operation":
+            self._operation(event)
+        elif info.about == "server":
+            self._instant(event.text or event.kind, event.t, self._pid(event.src), LIFE, "")
+        elif info.about == "link":
+            name = f"{event.exact_kind} {' > '.join(event.target)}"
+            self._instant(name, event.t, self._pid(NETWORK), LIFE, event.text)
+        else:
+            name = f"{event.kind} {summary(event)}"
+            self._instant(name, event.t, self._pid(HARNESS), LIFE, event.text, scope="g")
+
+    def _states(self, events: Sequence[Event]) -> None:
+        """Add a slice for each state of a living process, such as a pause."""
+        for span in spans(events):
+            if span.state != "dead":
+                item = self._span(events[span.begin], span.state)
+                if span.end is not None:
+                    self._close(item, events[span.end])
 
     def _span(self, event: Event, name: str) -> Item:
         """Add a slice that lasts until `_close` ends it."""
@@ -209,10 +215,8 @@ class _Picture:
         self.items.append(item | {"pid": self._pid(event.src), "args": {}})
         return self.items[-1]
 
-    def _close(self, spans: dict[str, Item], event: Event) -> None:
-        span = spans.pop(event.src, None)
-        if span is not None:
-            span["dur"] = max(1, _microseconds(event.t) - span["ts"])
+    def _close(self, span: Item, event: Event) -> None:
+        span["dur"] = max(1, _microseconds(event.t) - span["ts"])
 
     def _operation(self, event: Event) -> None:
         if event.kind == "call":

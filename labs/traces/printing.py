@@ -20,20 +20,12 @@ from labs.support.usage import PASSED, BadUsage, discard
 from labs.traces import perfetto, shiviz
 from labs.traces.causality import future, past
 from labs.traces.events import FILE, HARNESS, Event, Header, Kind, Unreadable, read, read_lines
-from labs.traces.filters import KINDS, EventSelector, TraceFilter
+from labs.traces.filters import GROUPS, EventSelector, TraceFilter
 from labs.traces.naming import named
 from labs.traces.wording import BACK, summary
 
 LOOK_EVERY: Final = 0.2
 """Seconds between two checks for new events, when following a trace."""
-STYLES: Final = {
-    **dict.fromkeys(("lose request", "lose reply", "fail", "kill", "crash", "cut", "pause", "hold"), "red"),
-    **dict.fromkeys(("join", "release", "resume", "start", "serve"), "green"),
-    **dict.fromkeys(("call", "answer"), "cyan"),
-    **dict.fromkeys(("arrive", "return"), "dim"),
-    **dict.fromkeys(("tap", "note"), "yellow"),
-    "verdict": "bold",
-}
 LONGEST_NAME: Final = 24
 """The column of names is as wide as the longest name, but at most this wide."""
 NUMBER_WIDTH: Final = 5
@@ -69,7 +61,7 @@ def _run(options: TraceOptions) -> int:
     need_whole_trace = (options.causes, options.effects, options.shiviz, options.perfetto)
     if options.follow and any(option is not None for option in need_whole_trace):
         raise BadUsage("--follow cannot be used with --causes, --effects, --shiviz or --perfetto")
-    known = {*KINDS, *get_args(Kind)}
+    known = {*GROUPS, *get_args(Kind)}
     for kind in options.conditions.kinds:
         if kind not in known:
             raise BadUsage(f"there is no kind of event {kind!r}. Choose one of {', '.join(sorted(known))}.")
@@ -179,7 +171,7 @@ def _print(console: Console, events: Iterable[Event], known: list[Event]) -> Non
     for event in events:
         text = line(event, width, number_width)
         if console.is_terminal:
-            console.print(Text(text, STYLES.get(event.kind, "")))
+            console.print(Text(text, event.info.colour))
         else:  # without colours, a plain write is enough, and it is 15 times faster
             console.file.write(f"{text}\n")
         if not known:  # the trace is being followed, so show each event at once

@@ -16,8 +16,8 @@ from labs.course import Course, read_course
 from labs.support.usage import BadUsage
 from labs.traces.bodies import plain
 from labs.traces.events import HARNESS, Event, Header, LastAnswer, RunVerdict, Subject
+from labs.traces.kinds import PROCESS_CHANGES
 from labs.traces.naming import named
-from labs.traces.recorder import LEFT_OUT
 from labs.traces.state_table import (
     LONGEST_DETAIL,
     NO_SUBJECT,
@@ -30,12 +30,11 @@ from labs.traces.state_table import (
     cut,
     printable,
 )
+from labs.traces.states import States
 from labs.traces.wording import NamedEvent, NamedMessage, content
 
 REMEMBERED: Final = 10_000
 """Limits memory: `TableFeed` keeps at most this many open calls, and empties its cache after this many events."""
-_STATES: Final = {"kill": "dead", "crash": "dead", "pause": "paused", "resume": None, "start": None}
-"""For each kind of event about a process, the new text in the column `PROCESS`."""
 
 
 class CellChange(NamedTuple):
@@ -108,6 +107,7 @@ class TableFeed:
         self._course = course
         self._calls: OrderedDict[int, _OpenCall] = OrderedDict()
         self._deaths: Counter[str] = Counter()
+        self._states = States()
         self._labels: dict[str, tuple[RoleKind, str]] = {}
         self._shapes: list[Event] = []
         self._unnamed: list[Event] = []
@@ -153,11 +153,12 @@ class TableFeed:
         with self._guard():
             if event.kind in ("request", "reply", "return", "fail"):
                 self._see_message(event)
-            elif event.kind in _STATES:
+            elif event.kind in PROCESS_CHANGES:
                 self._see_process(event)
             elif event.kind == "log":
                 self.table.logged(event.src, event.text)
-            elif event.kind == "note" and LEFT_OUT in event.text:
+            elif event.subkind == "gap":
+                self._states = States()
                 for server in list(self.table._rows):
                     self.table.forget(server)
                     self.table.put(server, PROCESS, None)
@@ -169,7 +170,8 @@ class TableFeed:
                         self.see_answer(answer)
 
     def _see_process(self, event: Event) -> None:
-        if _STATES[event.kind] == "dead":
+        self._states.add(0, event)
+        if event.info.state == "dead":
             self._deaths[event.src] += 1
         if event.kind == "start":
             if event.body:
@@ -177,7 +179,7 @@ class TableFeed:
             self.table.roles[event.src] = event.text
             self.table.forget(event.src)
         if not self._is_clerk(event.src) or self.table.row(event.src):
-            self.table.put(event.src, PROCESS, _STATES[event.kind])
+            self.table.put(event.src, PROCESS, ", ".join(self._states.of(event.target)) or None)
 
     def _is_clerk(self, name: str) -> bool:
         return self.table.roles.get(name, "").endswith("clerk")

@@ -7,14 +7,13 @@ import msgspec
 
 from labs.support.text import visible
 from labs.traces.events import Event, Kind
+from labs.traces.kinds import KINDS
 
 LONGEST: Final = 300
 """The `summary` of an event is cut after this many characters."""
 
-TO_CALLEE: Final[tuple[Kind, ...]] = ("request", "arrive", "lose request")
 BACK: Final[tuple[Kind, ...]] = ("reply", "lose reply", "return", "fail")
-MESSAGES: Final[tuple[Kind, ...]] = (*TO_CALLEE, *BACK)
-LINKS: Final[tuple[Kind, ...]] = ("cut", "join", "tap", "hold", "release")
+LINKS: Final = tuple(kind for kind, info in KINDS.items() if info.about == "link")
 
 
 class NamedMessage(NamedTuple):
@@ -97,7 +96,7 @@ def _full_summary(event: Event) -> str:
         case "answer":
             return event.method if event.body is None else f"{event.method}: {format_value(event.body)}"
         case "tap":
-            return event.text or "the link is reliable again"
+            return event.text or KINDS["untap"].verb
         case "verdict":
             body = event.body if isinstance(event.body, dict) else {}
             parts = [str(body.get("status", "")), event.text, body.get("where", "")]

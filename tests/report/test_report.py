@@ -16,6 +16,7 @@ from labs.scoring.results import Failure
 from labs.story.telling import Story
 from labs.traces import events, tables
 from labs.traces.events import Event, Header
+from labs.traces.kinds import KINDS, KindInfo
 from labs.traces.naming import named_run
 from tests.traces.made_up import made_up
 
@@ -227,6 +228,7 @@ def test_bands_show_faults_and_their_duration(opened: Open) -> None:
         Event(6.0, "pause", "b"),
         Event(7.0, "resume", "b"),
         Event(8.0, "hold", "a", "b"),
+        Event(8.5, "note", subkind="hold replies", data=events.EventData(link=("b", "a"))),
         Event(9.0, "note", text="the end"),
     ]
     page = opened(Header(world="sim", package="lab1_pbservice"), found)
@@ -240,25 +242,30 @@ def test_bands_show_faults_and_their_duration(opened: Open) -> None:
         ["a", "cut", 2, 3, "is cut off from b, cannot call c"],
         ["c", "cut", 2, 3, "cannot be called by a"],
         ["c", "deaf", 4.001, None, "is deaf: its socket file is gone"],
-        ["c", "dead", 5, 6, "was killed"],
+        ["c", "dead", 5, 6, "is dead"],
         ["b", "paused", 6, 7, "is paused"],
-        ["a", "held", 8, None, "has its calls to b held back"],
+        ["a", "held", 8, None, "has requests held in its calls to b"],
+        ["b", "held", 8.5, None, "has replies held in its calls to a"],
     ]
 
 
-def test_without_a_story_the_event_that_the_verdict_mentions_is_marked(
-    opened: Open, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(("end", "marked"), [(0.906, 19), (0.91, None)])
+def test_without_a_story_a_crash_is_marked_if_it_is_the_failure(
+    opened: Open, monkeypatch: pytest.MonkeyPatch, end: float, marked: int | None
 ) -> None:
-    monkeypatch.setattr("labs.report.page.story_of", lambda *_: Story(0.91))
+    monkeypatch.setattr("labs.report.page.story_of", lambda *_: Story(end))
     header, found = old_primary()
-    crash, verdict = Event(0.906, "crash", "pb-2", text="exit status 1"), found[-1]
-    for text, events_, marked in (
-        ("pb-2 ended by itself", [*found[:-1], crash], 19),
-        ("too many calls", [*found[:-1], crash], None),
-        ("ck-1 should have had another answer", found[:-1], 16),
-    ):
-        page = opened(header, [*events_, Event(0.91, "verdict", text=text, body=verdict.body)])
-        assert page.evaluate("report.diagram.state.culprit?.event ?? null") == marked, text
+    page = opened(header, [*found[:-1], Event(0.906, "crash", "pb-2", text="exit status 1"), found[-1]])
+    assert page.evaluate("report.diagram.state.culprit?.event ?? null") == marked
+
+
+def test_a_new_fault_needs_only_its_rows_in_the_table(opened: Open, monkeypatch: pytest.MonkeyPatch) -> None:
+    frozen = KindInfo("fault", "server", "freezes", "red", "*", state="frozen", ended_by=("serve",))
+    monkeypatch.setitem(KINDS, "disk", frozen)
+    found = [Event(0.0, "start", "a"), Event(1.0, "disk", "a"), Event(2.0, "serve", "a")]
+    page = opened(Header(world="sim", package="store"), found)
+    assert page.evaluate("report.diagram.trace.bands.map((b) => [b.text, b.from, b.until])") == [["is frozen", 1, 2]]
+    assert page.evaluate("report.diagram.trace.describe(1)") == "freezes"
 
 
 def test_events_can_be_added_in_small_groups(opened: Open) -> None:

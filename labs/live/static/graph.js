@@ -1,9 +1,9 @@
 /** The picture of a live cluster: its servers, and the links that are used, cut or faulty. All can be selected. */
 
+import {STATE_SIGNS} from "../diagram/kinds.js";
 import {layout, NODE, route} from "./layout.js";
 
 const SVG = "http://www.w3.org/2000/svg";
-export const SIGNS = {running: "●", paused: "‖", dead: "✕"};
 /** With few servers, all links that were ever used are drawn. With more, only those used in the last seconds. */
 const FEW = 8, LATELY = 6;
 /** If more links than this are cut, they are drawn pale. */
@@ -18,8 +18,8 @@ function svg(name, given = {}, ...children) {
 }
 
 /** Describes a link in a few words. */
-export function linkWords(link) {
-  return [link.up ? "up" : "cut", link.holds ? `holds ${link.held.length}` : "", link.odds, `${link.requests} requests`]
+export function linkWords(link, withCount = true) {
+  return [link.up ? "up" : "cut", link.holds ? `holds ${link.held.length}` : "", link.odds, withCount ? `${link.requests} requests` : ""]
     .filter(Boolean).join(", ");
 }
 
@@ -120,7 +120,7 @@ export class Graph {
     node.setAttribute("class", ["node", server.state, server.is_clerk ? "clerk" : "server", `is-${first || "nothing"}`].join(" "));
     node.setAttribute("aria-label", `${server.name}: ${serverWords(server)}${server.detail ? `, ${server.detail}` : ""}`);
     const [, sign, name, duty, more, title] = node.children;
-    sign.textContent = SIGNS[server.state];
+    sign.textContent = STATE_SIGNS[server.state];
     name.textContent = server.name;
     const words = server.is_clerk ? server.detail || "clerk" : [server.deaf ? "deaf" : "", dutyWords(server)].filter(Boolean).join(", ");
     [duty.textContent, more.textContent] = server.is_clerk ? [cut(words), ""] : twoLines(words);

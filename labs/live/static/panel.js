@@ -1,5 +1,6 @@
 /** The page of a live cluster: connects to the session, and shows its state. */
 
+import {STATE_SIGNS} from "../diagram/kinds.js";
 import {Diagram} from "/diagram/diagram.js";
 import {el} from "/diagram/dom.js";
 import {StateTable} from "/diagram/table.js";
@@ -247,7 +248,8 @@ class Page {
   _legend() {
     const all = el("input", {type: "checkbox", onchange: () => this.graph.all(all.checked)});
     $("legend").append(
-      ...[["●", "runs"], ["‖", "paused"], ["✕", "dead"], ["┄✕┄", "cut"], ["‖3", "holds three requests"], ["≈", "faults"]]
+      ...[...Object.entries(STATE_SIGNS).map(([state, sign]) => [sign, state]),
+        ["┄✕┄", "cut"], ["‖3", "holds three requests"], ["≈", "faults"]]
         .map(([sign, means]) => el("span", {}, el("b", {}, sign), ` ${means}`)),
       el("label", {}, all, " all links"));
   }

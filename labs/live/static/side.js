@@ -1,7 +1,8 @@
 /** The side of the page: the selected server or link, and buttons. Each button carries out a command. */
 
+import {STATE_SIGNS} from "../diagram/kinds.js";
 import {el} from "/diagram/dom.js";
-import {keyOf, linkWords, serverWords, SIGNS} from "./graph.js";
+import {keyOf, linkWords, serverWords} from "./graph.js";
 import {line, partsOf, quote} from "./words.js";
 
 const LINKS_SHOWN = 8;
@@ -84,13 +85,13 @@ export class About {
     const dead = server.state === "dead";
     const others = picture.servers.filter((each) => each.name !== name && !(server.is_clerk && each.is_clerk));
     return [
-      this._head(`${SIGNS[server.state]} ${name}`, [server.state, serverWords(server), server.detail].filter(Boolean).join("; ")),
+      this._head(`${STATE_SIGNS[server.state]} ${name}`, [server.state, serverWords(server), server.detail].filter(Boolean).join("; ")),
       el("div", {class: "buttons"},
         dead ? act(this.does, "Restart", "restart", name) : act(this.does, "Kill", "kill", name),
         dead ? null : server.state === "paused" ? act(this.does, "Resume", "resume", name) : act(this.does, "Pause", "pause", name),
         server.deaf ? act(this.does, "Undeafen", "undeafen", name) : act(this.does, "Deafen", "deafen", name),
         act(this.does, "Isolate", "isolate", name),
-        ...(server.disk ? dead ? ["lost", "damaged"] : server.disk === "no faults" ? ["slow", "full", "failing"] : ["sound"] : []).map(
+        ...(server.disk ? dead ? ["lost", "damaged"] : !server.has_disk_faults ? ["slow", "full", "failing"] : ["sound"] : []).map(
           (state) => act(this.does, `Disk: ${state}`, "disk", name, state)),
         el("button", {type: "button", onclick: () => this.does(null, {log: name})}, "Log")),
       el("table", {class: "links"},
@@ -117,7 +118,7 @@ export class About {
     const {src, dst} = link;
     this.tap ??= this._tapForm(src, dst);
     return [
-      this._head(`${src} → ${dst}`, linkWords({...link, requests: 0}).replace(/, 0 requests$/, "")),
+      this._head(`${src} → ${dst}`, linkWords(link, false)),
       el("p", {class: "requests"}),
       el("div", {class: "buttons"},
         link.up ? act(this.does, "Cut", "cut", src, dst) : act(this.does, "Join", "join", src, dst),

@@ -9,6 +9,7 @@
  * It needs diagram.css and the colours of labs/support/html.py, but no network and no library.
  */
 
+import {INFO} from "./kinds.js";
 import {GROUPS, HARNESS, KINDS, Trace, groupOf, lastEvent} from "./model.js";
 import {AXIS, Painter, Plan, culpritText, paintOverview} from "./painter.js";
 import {EventList} from "./list.js";
@@ -700,9 +701,10 @@ const LEGEND = [
   [(c, p) => letter(c, p), "a message of the story, with the letter of its row, on its sender's lane; other messages are pale"],
   [(c, p, patterns) => strip(c, p.cut, patterns.cut), "✂ cut links: the text names the other end"],
   [(c, p, patterns) => strip(c, p.cut, patterns.deaf), "∅ deaf: the server's socket file is deleted, so nobody can call it"],
-  [(c, p, patterns) => strip(c, p.cut, patterns.held), "⋯ requests are held back"],
+  [(c, p, patterns) => strip(c, p.cut, patterns.held), "⋯ requests or replies are held back"],
   [(c, p, patterns) => strip(c, p.dead, patterns.dead), "✕ killed (✹ ended by itself); ▶ started"],
-  [(c, p, patterns) => strip(c, p.dead, patterns.paused), "‖ paused; ▸ resumed"],
+  ...Object.values(INFO).filter(({sign, state}) => sign && state && state !== "dead").map(({sign, state, ended_by: [end]}) =>
+    [(c, p, patterns) => strip(c, p.dead, patterns.impaired), `${sign} ${state}; ${INFO[end].sign} ${INFO[end].verb}`]),
   [(c, p) => bar(c, p.read, p["read-edge"], 5), "a client's get; dashed if no answer came"],
   [(c, p) => bar(c, p.write, p["write-edge"], 0), "a client's put, append or cas"],
   [(c, p) => bar(c, p.read, p.mark, 5, true), "an operation that shows the failure; numbers give the order in the explanation"],

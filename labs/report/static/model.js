@@ -6,23 +6,15 @@
  * that it depends on). Nothing here draws or touches the page.
  */
 
-export const KINDS = [
-  "start", "serve", "kill", "crash", "pause", "resume", "disk", "disk fault", "cut", "join", "tap", "hold", "release",
-  "request", "arrive", "reply", "return", "lose request", "lose reply", "fail", "call", "answer", "log", "note", "verdict",
-];
+import {INFO} from "./kinds.js";  // made from the table in labs/traces/kinds.py
+
+/** The kinds and subkinds of events. Here, an event's subkind takes the place of its kind. */
+export const KINDS = Object.keys(INFO);
 const CODE = Object.fromEntries(KINDS.map((kind, code) => [kind, code]));
 
-/** The kinds of events, grouped for the filters and the list. */
-export const GROUPS = {
-  message: ["request", "arrive", "reply", "return", "lose request", "lose reply", "fail"],
-  operation: ["call", "answer"],
-  fault: ["kill", "crash", "pause", "resume", "disk fault", "cut", "join", "tap", "hold", "release"],
-  process: ["start", "serve"],
-  log: ["log", "disk"],
-  note: ["note", "verdict"],
-};
-const GROUP_OF = Object.fromEntries(Object.entries(GROUPS).flatMap(([group, kinds]) => kinds.map((k) => [k, group])));
-export const groupOf = (kind) => GROUP_OF[kind] ?? "note";
+/** The filters and the list group the kinds by their category. */
+export const groupOf = (kind) => INFO[kind].category;
+export const GROUPS = Object.groupBy(KINDS, groupOf);
 
 /** How a message ended. */
 export const OK = 0;
@@ -31,11 +23,11 @@ export const FAILED = 2;
 export const PENDING = 3;
 
 const AT_DESTINATION = new Set([CODE.arrive, CODE.reply]);
-const NOWHERE = new Set([CODE.cut, CODE.join, CODE.tap, CODE.hold, CODE.release, CODE["lose request"],
-  CODE["lose reply"], CODE.note, CODE.verdict]);
+const NOWHERE = new Set([...KINDS.filter((kind) => ["link", "run"].includes(INFO[kind].about)), "lose request", "lose reply"]
+  .map((kind) => CODE[kind]));
+/** The faults of links that get a band. Taps often last a whole run, so they get only a mark. */
+const LINK_FAULTS = KINDS.filter((kind) => INFO[kind].about === "link" && INFO[kind].state && kind !== "tap");
 
-/** An answer at most this many seconds before the verdict may be the one on which the test failed. */
-const JUST_BEFORE = 1;
 /** A verdict within this many seconds of the failure counts as the same moment. */
 const AT_ONCE = 0.05;
 /** The caller's name in calls that the test itself makes to a server (labs/traces/events.py). */
@@ -129,9 +121,9 @@ export class Trace {
    * Sets the story. Each line with messages gets a letter. Of repeated calls, the first and the last stand for all.
    * A line's `moment` is the event at which the state table shows it.
    */
-  setStory({lines, end}) {
+  setStory({lines, end, crash}) {
     let lettered = 0;
-    this.story = {end, lines: lines.map((line) => {
+    this.story = {end, crash, lines: lines.map((line) => {
       const all = line.calls.map((id) => this.callOf.get(id)).filter(Boolean).sort((one, other) => one.number - other.number);
       const links = [...Map.groupBy(all, (call) => `${call.from} ${call.to}`).values()];
       const calls = links.flatMap((same) => [same[0], same.at(-1)]), event = line.event >= 0 ? line.event : this.upTo(line.t);
@@ -176,8 +168,9 @@ export class Trace {
 
   // --- building -----------------------------------------------------------------------------------------------------
 
-  _add({t, kind, src = "", dst = "", id = 0, method = "", body = null, text = "", said = "", below = false}) {
-    const number = this.t.length, code = CODE[kind] ?? CODE.note;
+  _add({t, kind, subkind, data, src = "", dst = "", id = 0, method = "", body = null, text = "", said = "", below = false}) {
+    const number = this.t.length, code = CODE[subkind ?? kind] ?? CODE.note;
+    if (data?.link) [src, dst] = data.link;
     const from = src ? this._lane(src) : -1, to = dst ? this._lane(dst) : -1;
     const lane = NOWHERE.has(code) ? -1 : AT_DESTINATION.has(code) ? to : from;
     this.t.push(t);
@@ -215,7 +208,7 @@ export class Trace {
     const number = this.lanes.length;
     this.lanes.push({
       name, number, isClient: false, isHarness: name === HARNESS, role: "", clock: 0, events: 0, rows: 1, starts: false,
-      alive: null, paused: null, links: null, roleBand: null, shown: null, logged: null, busy: [],
+      states: new Map(), links: null, roleBand: null, shown: null, logged: null, busy: [],
     });
     this.laneOf.set(name, number);
     return number;
@@ -224,7 +217,7 @@ export class Trace {
   /** Adds the event to its call or operation. Returns the number of the event that caused it, or -1. */
   _cause(number, kind, id) {
     if (kind === "call" || kind === "answer") return this._operation(number, kind, id);
-    if (GROUP_OF[kind] !== "message") return -1;
+    if (groupOf(kind) !== "message") return -1;
     if (kind === "request") return this._request(number, id);
     const call = this.callOf.get(id);
     if (call === undefined) return -1;
@@ -311,27 +304,17 @@ export class Trace {
   _tell(number, kind, from, to) {
     if (this.lane[number] >= 0) this.lanes[this.lane[number]].events += 1;
     const lane = this.lanes[from];
+    if (INFO[kind].sign) this._process(lane, number, kind);
+    for (const fault of LINK_FAULTS) {
+      const {state, ended_by: endedBy} = INFO[fault];
+      if (kind === fault || endedBy.includes(kind)) this._link(number, from, to, state, kind === fault);
+    }
     switch (kind) {
       case "start":
         lane.starts = true;
         lane.role = this.text[number] || lane.role;
         lane.isClient ||= lane.role.endsWith("clerk");
-        this._alive(lane, number, "");
         break;
-      case "kill":
-      case "crash":
-        this._paused(lane, number, false);
-        this._role(lane, number, {shown: null, logged: null});
-        this._alive(lane, number, kind === "kill" ? "was killed" : "ended by itself");
-        break;
-      case "pause":
-      case "resume":
-        this._paused(lane, number, kind === "pause");
-        break;
-      case "cut": this._link(number, from, to, "cut", true); break;
-      case "join": this._link(number, from, to, "cut", false); break;
-      case "hold": this._link(number, from, to, "held", true); break;
-      case "release": this._link(number, from, to, "held", false); break;
       case "log": this._part(lane, number, this.text[number]); break;
       case "verdict":
         this.verdict = {event: number, text: this.text[number], ...(this.body[number] ?? {})};
@@ -339,14 +322,16 @@ export class Trace {
     }
   }
 
-  _alive(lane, event, how) {
-    this._close(lane.alive, lane, event);
-    lane.alive = how ? this._band(lane, event, "dead", how) : null;
-  }
-
-  _paused(lane, event, is) {
-    this._close(lane.paused, lane, event);
-    lane.paused = is ? this._band(lane, event, "paused", "is paused") : null;
+  /** Ends and begins the bands for the states of a process, such as "dead". */
+  _process(lane, event, kind) {
+    for (const [state, band] of lane.states) {
+      if (!INFO[KINDS[this.kind[band.first]]].ended_by.includes(kind)) continue;
+      this._close(band, lane, event);
+      lane.states.delete(state);
+    }
+    const {state} = INFO[kind];
+    if (state === "dead") this._role(lane, event, {shown: null, logged: null});
+    if (state && !lane.states.has(state)) lane.states.set(state, this._band(lane, event, state, `is ${state}`, {ofProcess: true}));
   }
 
   _band(lane, event, kind, text, more = {}) {
@@ -365,7 +350,7 @@ export class Trace {
     band.logicalUntil = Math.max(band.logicalFrom, lane.clock + (band.kind === "role" ? 0 : 0.5));
   }
 
-  /** Records that a link was cut, joined, held or released, and updates the lanes at both ends. */
+  /** Records that a state of a link begins or ends, and updates the lanes at both ends. */
   _link(event, from, to, what, is) {
     if (from < 0 || to < 0) return;
     const name = `${what} ${from} ${to}`;
@@ -379,8 +364,8 @@ export class Trace {
   _relink(lane, event) {
     const links = {out: [], in: [], held: [], self: false};
     for (const [what, from, to] of this._links.values()) {
-      if (what === "held") {
-        if (from === lane.number) links.held.push(this.lanes[to].name);
+      if (what !== "cut") {
+        if (from === lane.number) links.held.push({state: what, name: this.lanes[to].name});
       } else if (from === to) links.self ||= from === lane.number;
       else if (this._links.has(`cut ${to} ${to}`) && to !== lane.number) continue;  // shown only on the lane of the deaf server
       else if (from === lane.number) links.out.push(this.lanes[to]);
@@ -409,7 +394,9 @@ export class Trace {
     }
     const onlyOut = out.filter((other) => self || !both.includes(other));
     if (onlyOut.length) parts.push(`cannot call ${this._listed(lane, onlyOut)}`);
-    if (held.length) parts.push(`has its calls to ${held.join(", ")} held back`);
+    for (const [state, links] of Map.groupBy(held, (link) => link.state)) {
+      parts.push(`has ${state} in its calls to ${links.map((link) => link.name).join(", ")}`);
+    }
     return parts.join(", ");
   }
 
@@ -442,7 +429,7 @@ export class Trace {
   _open() {
     const last = this.story.lines.at(-1);
     if (last) this.culprit = culpritOf(this, last);
-    else this.culprit = this.verdict ? findCulprit(this) : null;
+    else this.culprit = this.hasFailed && Number.isInteger(this.story.crash) ? culpritOf(this, {event: this.story.crash}) : null;
   }
 
   // --- asking -------------------------------------------------------------------------------------------------------
@@ -518,19 +505,10 @@ export class Trace {
     const kind = KINDS[this.kind[event]], src = this.lanes[this.src[event]]?.name ?? "";
     const dst = this.lanes[this.dst[event]]?.name ?? "", method = this.method[event], text = this.text[event];
     const body = this.body[event] === null ? "" : ` ${this.said[event] ? cut(this.said[event]) : brief(this.body[event])}`;
+    const verb = INFO[kind].verb.replace("{text}", () => text);
+    if (INFO[kind].about === "link") return `${src === dst ? `socket file of ${src}` : `${src || "all"} → ${dst}`}: ${verb}`;
     switch (kind) {
-      case "start": return `starts${text ? ` as ${text}` : ""}`;
-      case "serve": return "listens";
-      case "kill": return "is killed";
-      case "crash": return `ended by itself${text ? `: ${text}` : ""}`;
-      case "pause": return "is paused";
-      case "resume": return "resumes";
-      case "disk": case "disk fault": return `disk: ${text}`;
-      case "cut": return src === dst ? `socket file of ${src} deleted` : `link ${src} → ${dst} cut`;
-      case "join": return src === dst ? `socket file of ${src} restored` : `link ${src} → ${dst} restored`;
-      case "tap": return `link ${src || "all"} → ${dst}: ${text || "reliable again"}`;
-      case "hold": return `requests ${src} → ${dst} held`;
-      case "release": return `requests ${src} → ${dst} released`;
+      case "log": return text;
       case "request": return `asks ${dst}:${this.said[event] ? "" : ` ${method}`}${body}`;
       case "arrive": return `gets ${method} from ${src}`;
       case "reply": return `answers ${src}: ${method}${body || ` ${text}`}`;
@@ -541,7 +519,7 @@ export class Trace {
       case "call": return operationText(this._operationAt(event), false) || `${method}${body}`;
       case "answer": return operationText(this._operationAt(event), true) || `answer${body}`;
       case "verdict": return `${this.body[event]?.status ?? "verdict"}: ${text}`;
-      default: return text;
+      default: return verb;
     }
   }
 
@@ -592,34 +570,6 @@ function culpritOf(trace, {event, src, dst = [], calls}) {
   }
   return operation && {event: -1, lane: -1, operation, call: null, states: []};
 }
-
-/** For a run without a story, guesses the event on which the test failed: a server that ended by itself, or an answer that the verdict mentions. */
-function findCulprit(trace) {
-  const {verdict} = trace;
-  if (!verdict || verdict.status === "passed") return null;
-  const named = (lane) => mentions(verdict.text, trace.lanes[lane].name);
-  for (let event = verdict.event - 1; event >= 0; event--) {
-    if (trace.kind[event] === CODE.crash && named(trace.lane[event])) return {event, lane: trace.lane[event], operation: null, call: null, states: []};
-  }
-  const recent = ({answer}) => answer >= 0 && answer <= verdict.event && trace.t[answer] >= trace.t[verdict.event] - JUST_BEFORE;
-  const proven = trace.operations.find((each) => each.id === (verdict.proof ?? [])[0]);
-  const operation = proven ?? trace.operations.filter((each) => recent(each) && named(each.lane))
-    .reduce((one, other) => (one && one.answer > other.answer ? one : other), undefined);
-  if (!operation) {
-    const unanswered = trace.operations.find((each) => each.answer < 0 && named(each.lane));
-    return unanswered ? {event: -1, lane: -1, operation: unanswered, call: null, states: []} : null;
-  }
-  let call = null;
-  for (const each of trace.calls) {
-    if (each.from === operation.lane && each.request >= operation.call && each.returned >= 0
-      && each.returned <= (operation.answer < 0 ? trace.length : operation.answer)) call = each;
-  }
-  if (!call) return {event: -1, lane: -1, operation, call, states: []};
-  const event = call.replied < 0 ? call.arrived : call.replied, states = trace.stateAt(call.to, event);
-  return {event, lane: call.to, operation, call, states};
-}
-
-const mentions = (text, name) => text.split(/[^\w-]+/).includes(name);
 
 /** Returns the result of an operation, which may be the whole body or one of its fields. */
 function resultOf(body) {

@@ -1,5 +1,6 @@
 /** Draws the visible part of a trace on a canvas, and finds what is under the pointer. */
 
+import {INFO, STATE_SIGNS} from "./kinds.js";
 import {FAILED, KINDS, LOST, OK, PENDING, operationText} from "./model.js";
 import {LABEL_HEIGHT, Labels} from "./labels.js";
 
@@ -87,8 +88,7 @@ export class Plan {
 
 const COLOURS = ["ink", "paper", "faint", "stripe", "soft", "request", "reply", "bad", "mark", "read", "read-edge", "write",
   "write-edge", "past", "future", "cut", "dead", "primary", "backup"];
-const POINTS = new Set(["log", "start", "serve", "kill", "crash", "pause", "resume", "fail", "note", "tap"]);
-const SIGNS = {kill: "✕", crash: "✹", pause: "‖", resume: "▸", start: "▶", serve: "○"};
+const POINTS = new Set([...KINDS.filter((kind) => INFO[kind].sign), "log", "fail", "tap", "untap", "stop message"]);
 
 export class Painter {
   constructor(canvas) {
@@ -254,13 +254,13 @@ export class Painter {
       if (!row || this._isHidden(row)) return;
       const left = Math.max(this.labels, this.x(plan.from(band))), right = Math.min(this.width, this.x(plan.until(band)));
       if (right - left < 0.5) return;
-      const y = row.top - view.top, strong = (band.kind === "dead" || band.kind === "paused") && !row.lane.isClient;
+      const y = row.top - view.top, strong = band.ofProcess && !row.lane.isClient;
       const height = strong ? row.height - 4 : STRIP;
-      c.fillStyle = this.patterns[band.kind];
+      c.fillStyle = this.patterns[band.kind] ?? this.patterns.impaired;
       c.globalAlpha = strong ? 0.5 : 0.75;
       c.fillRect(left, y + 2, right - left, height);
       c.globalAlpha = 1;
-      c.strokeStyle = band.kind === "dead" || band.kind === "paused" ? colours.dead : colours.cut;
+      c.strokeStyle = band.ofProcess ? colours.dead : colours.cut;
       c.lineWidth = 1;
       c.strokeRect(left + 0.5, y + 2.5, right - left - 1, height - 1);
       this.strips.push({left, right, top: y + 2, bottom: y + 2 + height, band});
@@ -569,18 +569,19 @@ export class Painter {
       const kind = KINDS[trace.kind[event]], lane = trace.lane[event] >= 0 ? trace.lane[event] : trace.dst[event];
       const row = this.rows[lane], x = this.x(plan.at[event]);
       if (!row || this._isHidden(row)) return;
-      if (!(kind in SIGNS)) {
+      const {sign} = INFO[kind], isDeath = INFO[kind].state === "dead";
+      if (!sign) {
         if (x - (last.get(lane) ?? -9) < 5) return;
         last.set(lane, x);
       }
       const y = row.line - view.top;
       const dim = (state.cone && !state.cone[event]) || (state.matches && !state.matches[event]);
       c.globalAlpha = dim ? 0.2 : 1;
-      c.fillStyle = c.strokeStyle = kind === "fail" || kind === "crash" || kind === "kill" ? colours.bad : colours.ink;
-      if (kind in SIGNS) {
-        c.font = kind === "kill" || kind === "crash" ? "bold 17px system-ui, sans-serif" : SANS;
+      c.fillStyle = c.strokeStyle = kind === "fail" || isDeath ? colours.bad : colours.ink;
+      if (sign) {
+        c.font = isDeath ? "bold 17px system-ui, sans-serif" : SANS;
         c.textAlign = "center";
-        c.fillText(SIGNS[kind], x, y + (kind === "kill" || kind === "crash" ? 6 : 4));
+        c.fillText(sign, x, y + (isDeath ? 6 : 4));
         c.textAlign = "start";
       } else if (kind === "fail") {
         c.lineWidth = 1.6;
@@ -756,7 +757,7 @@ export class Painter {
     const {colours} = this;
     this.patterns = {
       dead: this._pattern(colours.dead, 7, (c) => strokes(c, [[0, 7, 7, 0], [-1, 1, 1, -1], [6, 8, 8, 6]]), 0.55, 1.4),
-      paused: this._pattern(colours.dead, 8, (c) => strokes(c, [[2, 0, 2, 8]]), 0.6, 2),
+      impaired: this._pattern(colours.dead, 8, (c) => strokes(c, [[2, 0, 2, 8]]), 0.6, 2),
       cut: this._pattern(colours.cut, 9, (c) => strokes(c, [[0, 0, 9, 9], [-1, 8, 1, 10], [8, -1, 10, 1]]), 0.5, 1.3),
       deaf: this._pattern(colours.cut, 9, (c) => strokes(c, [[0, 0, 9, 9], [9, 0, 0, 9]]), 0.45, 1.1),
       held: this._pattern(colours.cut, 6, (c) => c.fillRect(2, 2, 2, 2), 0.8, 1),
@@ -780,7 +781,7 @@ export class Painter {
   }
 }
 
-const BAND_SIGNS = {dead: "✕", paused: "‖", cut: "✂", deaf: "∅", held: "⋯"};
+const BAND_SIGNS = {...STATE_SIGNS, cut: "✂", deaf: "∅", held: "⋯"};
 
 /** Draws the overview of the run: the number of events over time, the faults, and the visible part. */
 export function paintOverview(canvas, painter, plan, view) {
@@ -832,7 +833,7 @@ export function culpritText(trace, {event, call, lane, states}) {
   const when = `at ${trace.t[event].toFixed(3)} s (in the ring)`;
   if (!call) return `${trace.lanes[lane].name} ended by itself ${when}.`;
   const name = trace.lanes[call.to].name, verb = call.replied >= 0 ? "gave the answer" : "got the request";
-  const broken = states.filter((band) => band.kind === "cut" || band.kind === "deaf" || band.kind === "paused");
+  const broken = states.filter((band) => band.kind === "cut" || band.kind === "deaf" || (band.ofProcess && band.kind !== "dead"));
   const believes = states.find((band) => band.role);
   const state = [...broken.map((band) => band.text), ...(believes ? [`believes that it is the ${believes.text}`] : [])];
   return `${name} ${verb} ${when}.${state.length ? ` It ${state.join(", and ")}.` : ""}`;

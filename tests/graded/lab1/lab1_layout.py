@@ -36,6 +36,7 @@ class ViewObserver(Observer):
         self.players: dict[str, PlayedServer] = {}
 
     def questions(self, role: str) -> Sequence[Request[Any]]:
+        # The table asks the same, but the manifests of earlier releases use this layout without a table.
         return [GetView()] if role == "viewserver" else []
 
     def update(self, now: float, observed: Mapping[str, Observed]) -> None:
