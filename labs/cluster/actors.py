@@ -8,6 +8,7 @@ from typing import Any, ClassVar, Final
 from weakref import WeakKeyDictionary
 
 from labs.cluster import Clerk, Cluster, NotInTime
+from labs.cluster.subjects import about
 
 STREAM_EVERY: Final = 0.05
 """Seconds between the answer to an append and the next append."""
@@ -69,7 +70,8 @@ class Stream(Actor):
         within = LAST_ANSWER_WITHIN * self.cluster.patience
         if not await self.cluster.finishes(self._task, within):
             self._task.cancel()
-            raise NotInTime(f"the last Append to {self.key!r} by {self.ck.name} was not answered in {within:g} s")
+            with about(asked=self.ck.name, key=self.key):
+                raise NotInTime(f"the last Append to {self.key!r} by {self.ck.name} was not answered in {within:g} s")
         return self.answered
 
 

@@ -110,7 +110,8 @@ def _with_answers(error: Exception, cluster: Cluster) -> Subject:
         subject = replace(subject, requests=log.ids_of(compared_in(error).answers) or log.named_by(subject))
     checked = _checked_operation(subject, cluster)
     if checked is None:
-        return subject
+        waiting = [each for each in cluster.history.in_flight() if each.client in subject.servers]
+        return replace(subject, operations=_numbers(waiting[:1], cluster)) if _symptom(error) == "hang" else subject
     others = _dispute(error, cluster).operations
     written = [each.value for each in others if each.value] if subject.values else []
     values = tuple(dict.fromkeys((*subject.values, *written)))

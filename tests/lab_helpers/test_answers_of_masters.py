@@ -49,7 +49,7 @@ def test_possible_answers_pass(requests):
         ([query(0, 1, 7)], "with group 7 .* no change explains"),
         ([join(1, 0, 5), query(1, 1, 1), asked(Leave(1), 2), query(6, 3, 1)], "configuration 3 with group 1"),
         ([*TWO_GROUPS, asked(Move(0, 1), 2), asked(Move(0, 2), 3), query(4, 4, 1, 2)], "shard 0 at group 1"),
-        ([join(1, 0), query(1, 1, 1), join(2, 2), query(3, 1, 1, 2)], r"gave it with groups \[1\]"),
+        ([join(1, 0), query(1, 1, 1), join(2, 2), query(3, 1, 1, 2)], r"groups \[1, 2\], expected \[1\]"),
         ([join(1, 0), query(1, 2, 1), query(2, 1, 1)], "had given 2"),
     ],
     ids=["stale", "invented", "executed twice", "a lost Move", "one number twice", "the number falls"],

@@ -471,7 +471,8 @@ def _because(answer: Operation, witnesses: Sequence[Operation]) -> str:
     written: list[str] = []
     for each in witnesses:
         if each.op == "get":
-            facts.append(f"{describe(each)} had given {shown(each.result or '')}")
+            result, _ = contrast(each.result or "", answer.result or "")
+            facts.append(f"{describe(each)} had given {result}")
         elif each.op == "cas" and each.return_ is not None:
             facts.append(f"{describe(each)} had given {answer_of(each)}")
         elif each.return_ is not None:

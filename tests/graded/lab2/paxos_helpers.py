@@ -198,7 +198,11 @@ class Peers:
                     )
         elif isinstance(status, Pending) and knew and name not in self.killed:
             before = f"Decided({shown(self.decided[seq][0])})"
-            with self._about_status(name, seq, self._knowing[name, seq]), self._breach(rules="A12"):
+            with (
+                self._about_status(name, seq, self._knowing[name, seq]),
+                about(values=[self.decided[seq][0]]),
+                self._breach(rules="A12"),
+            ):
                 raise AssertionError(f"Status({seq}) at {name} gave Pending, but {name} had already given {before}")
         return status
 

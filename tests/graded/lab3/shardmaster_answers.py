@@ -9,7 +9,7 @@ import math
 from collections.abc import Collection, Iterator, Sequence
 from itertools import combinations
 
-from shardmaster_helpers import Asked, Masters
+from shardmaster_helpers import Asked, Masters, expect_config
 
 from common.protocol import Config, Join, Leave, Move, Query
 from labs.testing import Operation, about, contradiction
@@ -99,10 +99,7 @@ def _check_numbers(earlier: Answer, later: Answer) -> None:
     (first, old), (then, new) = earlier, later
     if old.num == new.num and old.groups != new.groups:
         with then.about(first), about(rules="A2 A5 A10"):
-            raise AssertionError(
-                f"{then} gave configuration {new.num} with groups {sorted(new.groups)}, but {first} gave it with "
-                f"groups {sorted(old.groups)}"
-            )
+            expect_config(str(then), new, old, f"{first} gave that")
     if first.end < then.start and new.num < old.num:
         with then.about(first), about(rules="A5"):
             raise AssertionError(f"{then} gave configuration {new.num}, after {first} had given {old.num}")

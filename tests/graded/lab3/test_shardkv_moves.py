@@ -143,7 +143,7 @@ async def test_any_key(cluster: Cluster) -> None:
     for key, value in values.items():
         shard = shard_of(key, service.shards)
         ck = clerks[config.shards[shard]]
-        what = f"Get({key!r}) by {ck.name}, which reaches no group but {config.shards[shard]},"
+        what = f"Get({shown(key)}) by {ck.name}, which reaches no group but {config.shards[shard]},"
         with about(asked=ck.name, key=key):
             expect_equal(what, await service.answer(ck.get(key), what), value)
 

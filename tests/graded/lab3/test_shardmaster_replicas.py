@@ -3,7 +3,7 @@
 from shardmaster_answers import check_answers, check_masters
 from shardmaster_helpers import Masters, expect_groups
 
-from common.protocol import Leave
+from common.protocol import Leave, Min
 from labs.testing import A_WHILE, Cluster, Faults, about, graded
 
 SUITE = "shardmaster"
@@ -79,18 +79,19 @@ async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
     ck = await masters.clerk("mck", 0, 1)
     await ck.join(1)
     await cluster.kill("sm-2")
-    found = []
+    mins = []
     for gids in (range(2, 7), range(7, 12)):
         for gid in gids:
             await ck.join(gid)
             await ck.leave(gid - 1)
         await cluster.sleep(A_WHILE)
-        found.append(await masters.lowest("sm-0"))
+        mins.append(await cluster.call("sm-0", Min()))
+    found = [reply.seq for reply in mins]
     config = await ck.query()
     with ck.about_config():
         expect_groups(config, [11])
     if found[1] - found[0] >= 5:  # it may still pass the few instances that sm-2 had applied, because it may rise late
-        with about(asked="sm-0", request="Min", servers=["sm-2"]):
+        with about(asked="sm-0", request="Min", servers=["sm-2"], answers=reversed(mins)):
             raise AssertionError(
                 f"Min() at sm-0 rose from {found[0]} to {found[1]} during ten more changes, although sm-2 is dead"
             )

@@ -8,7 +8,7 @@ from shardkv_helpers import KEYS, Service, about_config, expect_value, state_of
 from shardmaster_helpers import expect_config
 
 from common.protocol import DEFAULT_SHARDS, Config, Move, Query
-from labs.testing import A_WHILE, Clerk, Cluster, token
+from labs.testing import A_WHILE, Clerk, Cluster, about, token
 
 MOST_STEPS: Final = 20
 """A test that waits for a stage of a move delivers at most this many rounds of messages."""
@@ -81,7 +81,7 @@ class DurableShards(Service):
         """Check that Query(num) returns this configuration."""
         what = f"Query({num}) by {self.mck}"
         config = await self.answer(self.cluster.call(self.mck, Query(num), timeout=None), what)
-        with about_config(self.mck):
+        with about_config(self.mck), about(answers=[config, expected]):
             expect_config(what, config, expected, hint)
 
     async def append_all(self, ck: Clerk) -> None:
