@@ -28,6 +28,11 @@ MACHINE_ERRORS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO, err
 class SubmissionRefused(ValueError):
     """The submission cannot be graded. The message says why. Students see it too."""
 
+    def __init__(self, reason: str, advice: str = "") -> None:
+        super().__init__(f"{reason}: {advice}" if advice else reason)
+        self.reason = reason
+        """The message without the advice on what to hand in."""
+
 
 class MachineFailed(BadUsage):
     """This machine cannot read submissions. Grading stops, so that nobody loses points for it."""
@@ -53,7 +58,7 @@ def apart(work: Callable[..., T], *arguments: object) -> T:
         result, error = receiver.recv()
     except EOFError:
         result = None
-        error = SubmissionRefused("reading it takes too much memory or time: hand in only the lab's folder")
+        error = SubmissionRefused("reading it takes too much memory or time", "hand in only the lab's folder")
     finally:
         process.kill()
         process.join()
@@ -79,7 +84,7 @@ def _run(sender: Connection, work: Callable[..., object], arguments: tuple[Any, 
     except SubmissionRefused as error:
         sender.send((None, error))
     except Exception as error:  # damaged archives can cause many kinds of errors
-        refused = SubmissionRefused(f"it cannot be read ({_why(error)}): hand in a new .zip of the lab's folder")
+        refused = SubmissionRefused(f"it cannot be read ({_why(error)})", "hand in a new .zip of the lab's folder")
         sender.send((None, _machine_failed(error) if is_fault_of_machine(error) else refused))
 
 

@@ -184,7 +184,7 @@ def opened(source: Path, trusted: Path) -> Iterator[Path]:
             descriptor = os.open(part, flags, dir_fd=descriptor)
             stack.callback(os.close, descriptor)
             if stat.S_ISLNK(os.fstat(descriptor).st_mode):
-                raise SubmissionRefused("the submission is a symbolic link: hand in the folder or the archive itself")
+                raise SubmissionRefused("the submission is a symbolic link", "hand in the folder or the archive itself")
         yield Path(f"/proc/self/fd/{descriptor}") if platforms.LINUX else source
 
 
@@ -205,10 +205,10 @@ def entries(source: Path, only: tuple[str, ...] = (), skipped: re.Pattern[str] =
     if source.is_dir():
         return _in_folder(str(source), only, skipped)
     if not source.is_file():  # opening a pipe, for example, would block forever
-        raise SubmissionRefused("there is no folder and no file: hand in a .zip of the lab's folder")
+        raise SubmissionRefused("there is no folder and no file", "hand in a .zip of the lab's folder")
     is_tar = not _begins_like_zip(source) and tarfile.is_tarfile(source)
     if not is_tar and not zipfile.is_zipfile(source):
-        raise SubmissionRefused("the archive is damaged, or of a kind that cannot be unpacked: hand in a new .zip")
+        raise SubmissionRefused("the archive is damaged, or of a kind that cannot be unpacked", "hand in a new .zip")
     separator = "/" if only else "\\"
     members = _in_tar(source, separator) if is_tar else _in_zip(source, separator, only)
     return (item for item in members if _is_wanted(item.name, only, skipped))
@@ -358,7 +358,7 @@ def _in_zip(file: Path, separator: str, only: tuple[str, ...]) -> Iterator[Item]
         members = index.below(only) if index else archive.infolist()
         for info in members:
             if info.flag_bits & _ZIP_ENCRYPTED:
-                raise SubmissionRefused("the archive needs a password: hand in one without")
+                raise SubmissionRefused("the archive needs a password", "hand in one without")
             name = _name_of(info).replace(separator, "/")
             mode = (info.external_attr >> ZIP_MODE_SHIFT) or 0o755  # archives made on Windows have no mode
             if name.endswith("/"):
@@ -455,7 +455,7 @@ class _Tree:
         self._bytes += len(data)
         if self._file_count > MOST_FILES or self._bytes > MOST_BYTES:
             most = f"{MOST_FILES:,} files and folders or {MOST_BYTES // 2**20} MiB"
-            raise SubmissionRefused(f"it has more than {most}: hand in only the lab's folder")
+            raise SubmissionRefused(f"it has more than {most}", "hand in only the lab's folder")
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(data)
         path.chmod(0o755 if item.mode & stat.S_IXUSR else 0o644)
@@ -503,7 +503,7 @@ def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
     if not needs_renaming and (tops := _with_given_labs(course, tree)):
         return [(Path(os.path.commonpath([*tops, *folders])), "")]
     if len(new_names) < len(nearest):  # two folders would get the same name
-        raise SubmissionRefused(f"it has labs in several folders ({_listed(folders, tree)}): hand in one of them")
+        raise SubmissionRefused(f"it has labs in several folders ({_listed(folders, tree)})", "hand in one of them")
     return nearest
 
 
@@ -590,7 +590,7 @@ def _check_unused(course: Course, tree: _Tree, parts: Iterable[str], used: list[
         name = str(part.relative_to(tree.folder))
         if part.is_dir() and _labs_in(course, part):
             names = _listed([part, used[0]], tree.folder)
-            raise SubmissionRefused(f"it has labs in several files ({names}): hand in one of them")
+            raise SubmissionRefused(f"it has labs in several files ({names})", "hand in one of them")
         if any(is_archive(path) for path in (part, *part.rglob("*"))):
             tree.leave_out(name, "another file of this student has a lab", first=True)
 

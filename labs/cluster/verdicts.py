@@ -79,7 +79,7 @@ def message_of(error: Exception, cluster: Cluster) -> str:
         message = f"{message}\n{_dispute(error, cluster).sentence}".strip()
     if _symptom(error) in ("hang", "wrong"):
         message = with_task_bug(message, cluster.names, cluster.log)
-    return no_start(message) if cause == "no start" else message
+    return no_start(message) if cause == "no start" and not isinstance(error, NoStart) else message
 
 
 def describe(error: Exception, cluster: Cluster) -> Finding:

@@ -8,7 +8,6 @@ from typing import Final
 import msgspec
 
 from labs.cluster import stuck
-from labs.cluster.grading import NO_START
 from labs.scoring.results import (
     ATTEMPTS,
     RESULT,
@@ -24,6 +23,7 @@ from labs.scoring.results import (
 from labs.support.usage import BadUsage
 from labs.traces import events
 from labs.traces.events import Unreadable
+from labs.traces.legacy import failed_in_fixture
 
 DEEPEST: Final = 5
 """If a run's folder was moved, the files of a failure are searched for at most this many levels below it."""
@@ -165,7 +165,7 @@ def _of_trace(file: Path, folder: Path) -> FailedTest:
             where = str(body.get("where", ""))
             scene.failure = Failure(last.text, header.seed, header.replay, str(file.parent), where=where)
             # `catches` is the hint for the failure. Traces of earlier releases have it only in their header.
-            from_header = "" if NO_START in last.text else header.catches
+            from_header = "" if failed_in_fixture(last.text) else header.catches
             scene.failure.catches = str(body.get("catches", from_header))
             scene.stuck = _read_text(file.parent / stuck.FILE)
     return scene

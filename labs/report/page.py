@@ -20,6 +20,7 @@ from labs.report.columns import columns, kinds_module, meanings
 from labs.report.gathering import FailedTest, ReportedRun
 from labs.report.sequence import Diagram, diagram_of
 from labs.scoring.headlines import headline, unwritten
+from labs.scoring.server_errors import classified
 from labs.story.telling import Story, story_of
 from labs.support.html import render
 from labs.support.paths import LABS, command, short
@@ -109,7 +110,8 @@ def _cards(run: ReportedRun, sections: list[Section]) -> list[tuple[Section, str
     cards: list[tuple[Section, str]] = []
     for section in sections:
         if failure := section.scene.failure:
-            stub = unwritten(failure.message, run.result.submission if run.result else None)
+            finding = classified(failure.finding, failure.message)  # a trace or an old run has only the message
+            stub = unwritten(finding.unwritten, run.result.submission if run.result else None)
             if not stub or all(line != stub for _, line in cards):
                 cards.append((section, stub or headline(failure.message)))
     return cards

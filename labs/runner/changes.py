@@ -13,7 +13,7 @@ from typing import Final, Literal, NamedTuple, get_args
 import msgspec
 
 from labs.runner.options import TestOptions
-from labs.scoring.headlines import headline, unwritten
+from labs.scoring.headlines import headline
 from labs.scoring.results import Attempt, by_test
 from labs.support.paths import runs_folder
 from labs.support.text import shown_part
@@ -114,7 +114,7 @@ def _verdict(attempt: Attempt, first_seed: int) -> LastVerdict:
     failure = attempt.failure
     if failure is None:
         return LastVerdict("", first_seed, first_seed + attempt.runs - 1) if attempt.world == "sim" else LastVerdict("")
-    if unwritten(failure.message):
+    if failure.finding.unwritten:
         way = _UNWRITTEN
     elif failure.finding.symptom in ("wrong", "hang"):
         way = " ".join([*failure.signature, failure.where])

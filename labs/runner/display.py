@@ -234,7 +234,7 @@ class Reporter:
             self._announced = first
 
     def _unwritten(self, attempt: Attempt) -> str:
-        return unwritten(attempt.failure.message, self._options.submission) if attempt.failure else ""
+        return unwritten(attempt.failure.finding.unwritten, self._options.submission) if attempt.failure else ""
 
     def _print_line(self, attempt: Attempt) -> None:
         if line := self._unwritten(attempt):

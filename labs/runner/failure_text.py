@@ -8,7 +8,7 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
-from labs.scoring.headlines import headline, unwritten
+from labs.scoring.headlines import headline, without_traceback
 from labs.scoring.results import CATCHES, Attempt, Failure
 from labs.support.paths import root, short
 
@@ -45,7 +45,7 @@ def whole(console: Console, failure: Failure, is_simplified: bool) -> list[Text]
 def shortened_to(console: Console, failure: Failure, room: int) -> list[Text]:
     """Return the message, with the details that fit into `room` rows. The last row points to the rest."""
     room = max(room - 1, MIN_MESSAGE_ROWS)
-    summary, _, _ = failure.message.partition("\n\nTraceback")  # see `labs.course.slips.error_first`
+    summary = without_traceback(failure.message)
     rows = _rows(console, summary)
     rows += _rows(console, failure.stuck)[: max(0, room - len(rows))]  # it has the lines at which the servers wait
     hint, story = _hint(console, failure), _section(console, failure.story)
@@ -64,7 +64,7 @@ def others(console: Console, failed: Sequence[Attempt]) -> list[Text]:
     messages: dict[str, str] = {}
     for attempt in rest:
         assert attempt.failure
-        if (attempt.lab, attempt.stage) == (first.lab, first.stage) and not unwritten(attempt.failure.message):
+        if (attempt.lab, attempt.stage) == (first.lab, first.stage) and not attempt.failure.finding.unwritten:
             messages.setdefault(_name(attempt), headline(attempt.failure.message))
     messages.pop(_name(first), None)  # a repeat, or the other world
     if not messages:

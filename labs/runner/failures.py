@@ -14,6 +14,7 @@ from labs.course.go.words import in_words_of
 from labs.course.tracebacks import place_in_log
 from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Failure, Status
+from labs.scoring.server_errors import classified
 from labs.simulation.one_run import Outcome
 from labs.traces import events, saved_calls
 from labs.traces.events import Event, Header, LastAnswer, RandomFault, RunVerdict
@@ -44,7 +45,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
         stuck="" if outcome.runaway else stuck.summary(outcome.stuck),
         cause=finding.cause,
         episode=item.episode,
-        finding=finding,
+        finding=classified(finding, given.original_paths(outcome.message)),
     )
 
 

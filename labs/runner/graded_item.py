@@ -53,6 +53,11 @@ class GradedItem:
         """The text that says which mistakes the test catches. It cites only rules that this course has."""
         return self._in_this_course(Hint(self.grade.catches, self.grade.rules))
 
+    @property
+    def combines_faults(self) -> bool:
+        """Whether the test is a storm or an attack. Authors declare that in its name, which `-k` selects by, too."""
+        return "storm" in self.name or "attack" in self.name
+
     def hint_for(self, finding: Finding) -> str:
         """Return the rules of the check that has failed, after the test's "Catches" if that fits. It may be empty."""
         # If a server has stopped, blocks or refuses a call, no check has failed, and a rule would mislead.

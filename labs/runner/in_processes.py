@@ -26,8 +26,8 @@ from labs.runner.process_run import ProcessRun
 from labs.runner.programs import Programs
 from labs.runner.progress import noting
 from labs.scoring.confidence import MOST_RUNS, RunCounts, decide
-from labs.scoring.headlines import unwritten
 from labs.scoring.results import REMARK, Failure, Status
+from labs.scoring.server_errors import classified
 from labs.support.paths import short
 from labs.support.runfolders import RunLock
 from labs.traces import events
@@ -183,8 +183,8 @@ class ProcessRunner:
     def search(self, item: GradedItem, failure: Failure) -> str:
         """Return the command that looks for a seed with which the test fails, or "" if that would be of no use."""
         can_be_simulated = bool(self._programs.get(item.suite.package, "process").language)
-        is_certain = failure.cause == "not loaded" or unwritten(failure.message)
-        needs_threads = "WARNING: DATA RACE" in failure.message
+        is_certain = failure.cause == "not loaded" or failure.finding.unwritten
+        needs_threads = failure.finding.server_error == "data race"
         return item.search(self.options) if can_be_simulated and not is_certain and not needs_threads else ""
 
     def _records_all(self, item: GradedItem) -> bool:
@@ -248,6 +248,7 @@ class ProcessRunner:
                 failure.catches = in_words_of(program.language, item.hint_for(failure.finding))
             original_paths = self._launcher.original_paths
             failure.message = original_paths(failure.message)
+            failure.finding = classified(failure.finding, failure.message)
             failure.stuck = original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}
             recorder.add(verdict_of(status, cluster.recorded_until, failure, cluster.last_answers))

@@ -107,7 +107,7 @@ class LastScreen:
         title = Text.assemble(("Next: ", "bold red"), (attempt.title, "bold"))
         head = [Text(), self._counts(), *self._progress(), Text(), *title.wrap(console, console.width)]
         page = self._unfinished_before(attempt) or self._page(attempt.lab, attempt.stage)
-        if line := unwritten(failure.message, self._options.submission):
+        if line := unwritten(failure.finding.unwritten, self._options.submission):
             self._print([*head, Text(failure_text.INDENT + line), *page, Text(f"replay  {failure.replay}", "bold")])
             return
         self._print(failure_text.others(console, self._failed))

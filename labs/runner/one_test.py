@@ -5,7 +5,6 @@ from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
-from common.mistakes import NO_PROMPT
 from labs.course.submission import check_offered
 from labs.processes.launcher import Launcher
 from labs.runner.course_tests import course_tests
@@ -68,7 +67,7 @@ class Runner:
             self._repeat(item, world, report, folder)
         failure = report.failure
         # If a server has reached `breakpoint()` but could not show a prompt, tell the user how to get one.
-        if failure and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
+        if failure and failure.finding.server_error == "breakpoint":
             without_sandbox = replace(self.options, sandbox=False, limits=None, reference=None)
             failure.replay = item.replay(without_sandbox, "sim", failure.seed)
             failure.message += f"\nFor a pdb prompt, simulate one test with one seed, in a terminal:\n{failure.replay}"

@@ -3,7 +3,6 @@
 After a failure, the same test runs with the same seed once more, as an ordinary `lab test`, which explains the failure.
 """
 
-import re
 import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -71,7 +70,9 @@ def _check(options: TestOptions) -> None:
         raise BadUsage("--coverage does not work with --for: use --seeds N")
 
 
-def turns(tests: Sequence[str], first: int, sweeps: Collection[str] = ()) -> Iterator[tuple[str, int]]:
+def turns(
+    tests: Sequence[str], first: int, sweeps: Collection[str] = (), storms: Collection[str] = ()
+) -> Iterator[tuple[str, int]]:
     """Yield the test and the seed of each run, forever. The seeds of each test begin at `first`.
 
     In each round, all tests run once. The sweeps come last, because one seed of a sweep is many runs. Then the storms,
@@ -79,7 +80,7 @@ def turns(tests: Sequence[str], first: int, sweeps: Collection[str] = ()) -> Ite
     mistakes. Each test gets consecutive seeds, because the seed chooses a sweep's episodes, and none may be skipped.
     """
     tests = sorted(tests, key=lambda test: test in sweeps)
-    repeated = [test for test in tests if re.search(r"::.*(storm|attack)", test) or test in sweeps]
+    repeated = [test for test in tests if test in storms or test in sweeps]
     one_round = tests + repeated * EXTRA
     seeds = {test: count(first) for test in tests}
     return ((test, next(seeds[test])) for test in cycle(one_round))
@@ -131,7 +132,8 @@ class _SeedSearch:
 
     def _jobs(self) -> Iterator[SimJob]:
         sweeps = [test for test, item in self._items.items() if item.grade.episodes]
-        for test, seed in turns(quick_first(self._options.course, self._items), self._first, sweeps):
+        storms = [test for test, item in self._items.items() if item.combines_faults]
+        for test, seed in turns(quick_first(self._options.course, self._items), self._first, sweeps, storms):
             self._newest = max(self._newest, seed)
             item = self._items[test]
             yield item.job(self._options, [seed], go=self._go[item.suite.package])

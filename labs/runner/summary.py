@@ -8,7 +8,6 @@ from rich.table import Table
 from rich.text import Text
 
 from labs.course.manifest import Lab
-from labs.scoring.headlines import unwritten
 from labs.scoring.points import ESSENTIAL_RULE, by_suite, limits, max_points, percent, total
 from labs.scoring.results import (
     Attempt,
@@ -17,6 +16,7 @@ from labs.scoring.results import (
     remarks,
     summarise,
 )
+from labs.scoring.server_errors import unwritten_in
 from labs.support.text import counted
 
 COLOURS: Final[dict[Status, str]] = {
@@ -121,7 +121,7 @@ def table_of_tests(lab: str, tests: list[list[Attempt]], label: str) -> Table:
 
 def tally(results: Iterable[TestResult]) -> Text:
     """Say how many tests have each status. Those that reach unwritten code are counted apart."""
-    counts = Counter("unwritten" if unwritten(test.message) else test.status for test in results)
+    counts = Counter("unwritten" if unwritten_in(test.message) else test.status for test in results)
     words = {
         "skipped": "not finished",
         "unwritten": "lacking code",

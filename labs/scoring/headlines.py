@@ -5,17 +5,13 @@ from pathlib import Path
 from typing import Final
 
 from labs.support.paths import short
+from labs.traces.findings import UnwrittenCode
 
 _TRACEBACK: Final = "Traceback (most recent call last):"
 _PANIC: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
 _QUOTED: Final = re.compile(r'"([^"]*)"')
 _VALUE_ENDS: Final = 20
 """A long value keeps this many characters at each end."""
-_STUB: Final = re.compile(r": (?P<what>[\w. ]{1,80}) is still to be written: (?P<file>[\w/]+\.\w+)")
-"""The error with which an unwritten part of our skeletons fails, in Python and in Go."""
-_OTHER_STUB: Final = re.compile(
-    r'File "(?P<file>[^"\n]+)", line \d+, in (?P<what>\w+)\n +raise NotImplementedError.*\nNotImplementedError'
-)
 
 
 def headline(message: str) -> str:
@@ -34,9 +30,11 @@ def _short_value(quoted: re.Match[str]) -> str:
     return f'"{value[:_VALUE_ENDS]}…{value[-_VALUE_ENDS:]}"' if len(value) > 3 * _VALUE_ENDS else quoted[0]
 
 
-def unwritten(message: str, submission: str | Path | None = None) -> str:
+def without_traceback(message: str) -> str:
+    """Leave out a Python traceback that follows in a paragraph of its own."""
+    return message.partition(f"\n\n{_TRACEBACK}")[0]
+
+
+def unwritten(code: UnwrittenCode | None, submission: str | Path | None = None) -> str:
     """If a test has reached code that is not written yet, return a line with the file to open. Otherwise return ""."""
-    stub = _STUB.search(message) or _OTHER_STUB.search(message)
-    if stub is None:
-        return ""
-    return f"Write {stub['what']} in {short(Path(submission or '', stub['file']))}"
+    return f"Write {code.name} in {short(Path(submission or '', code.file))}" if code else ""

@@ -16,6 +16,17 @@ Cause = Literal["", "not loaded", "not built", "no start", "crash"]
 """
 
 
+ServerError = Literal["", "unwritten", "breakpoint", "data race"]
+"""The errors of a server that get special treatment. Empty for all other failures."""
+
+
+class UnwrittenCode(NamedTuple):
+    """A part of a skeleton that is still to be written."""
+
+    name: str
+    file: str
+
+
 class Frame(NamedTuple):
     """A line of a traceback."""
 
@@ -53,6 +64,9 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     """The lines of tests and their helpers in the traceback."""
     episode: Hint | None = None
     """In a sweep, the hint of the episode. None if the run failed before the episode's situation had arisen."""
+    server_error: ServerError | None = None
+    """None until `labs.scoring.server_errors.classified` has set it, and in the runs of earlier releases."""
+    unwritten: UnwrittenCode | None = None
 
     @property
     def signature(self) -> tuple[str, str]:

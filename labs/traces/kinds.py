@@ -83,7 +83,9 @@ KINDS: Final[dict[Kind | Subkind, KindInfo]] = {
     "serve": KindInfo("process", "server", "serves", "green", "○"),
     "kill": KindInfo("fault", "server", "is killed", "red", "✕", state="dead", ended_by=("start",)),
     "crash": KindInfo("fault", "server", "crashes: {text}", "red", "✹", state="dead", ended_by=("start",)),
-    "pause": KindInfo("fault", "server", "is paused", "red", "‖", state="paused", ended_by=("resume", "kill", "crash")),
+    "pause": KindInfo(
+        "fault", "server", "is paused", "red", "‖", state="paused", ended_by=("resume", "kill", "crash", "start")
+    ),
     "resume": KindInfo("fault", "server", "resumes", "green", "▸"),
     "disk": KindInfo("log", "server", "uses its disk: {text}"),
     "disk fault": KindInfo("fault", "server", "has a disk fault: {text}", "red"),

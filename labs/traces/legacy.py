@@ -57,3 +57,8 @@ def _facts_in_note(text: str) -> tuple[Subkind, dict[str, Any]]:
     if found := re.match(r"(storm|attack): (\w+)", text):
         return "storm" if found[1] == "storm" else "attack", {"fault": found[2]}
     return "", {}
+
+
+def failed_in_fixture(message: str) -> bool:
+    """Whether the message of an old verdict says that the test's own scenario had not begun."""
+    return "could not reach the starting state" in message

@@ -46,7 +46,7 @@ def rare(tmp_path: Path) -> Path:
 
 def test_storms_and_attacks_run_more_often_and_no_seed_is_repeated() -> None:
     tests = ["a.py::test_storm", "a.py::test_basic", "a.py::test_attack"]
-    rounds = [*islice(turns(tests, 7), 2 * (3 + 2 * EXTRA))]
+    rounds = [*islice(turns(tests, 7, storms=[tests[0], tests[2]]), 2 * (3 + 2 * EXTRA))]
     assert Counter(test for test, _ in rounds) == {tests[0]: 2 + 2 * EXTRA, tests[1]: 2, tests[2]: 2 + 2 * EXTRA}
     assert [test for test, _ in rounds[:3]] == tests
     assert len(set(rounds)) == len(rounds)

@@ -5,9 +5,12 @@ import re
 import pytest
 from rich.console import Console
 
+from common.mistakes import NO_PROMPT
 from labs.runner import failure_text, summary
 from labs.scoring.headlines import headline, unwritten
 from labs.scoring.results import Attempt, Failure, failures_in_order, summarise
+from labs.scoring.server_errors import classified, unwritten_in
+from labs.traces.findings import Finding
 from tests import commands
 
 
@@ -55,6 +58,15 @@ def test_a_hang_keeps_its_first_waiting_lines_on_a_small_screen():
     assert [row.plain.strip() for row in rows[:-1]] == ["no answer", "a waits at a.py:3", "more"]
 
 
+@pytest.mark.parametrize(
+    ("printed", "error"),
+    [("WARNING: DATA RACE", "data race"), ("bdb.BdbQuit", "breakpoint"), (NO_PROMPT, "breakpoint"), ("KeyError", "")],
+)
+def test_the_error_of_a_server_is_classified_only_once(printed, error):
+    finding = classified(Finding(), f"a has ended.\n{printed}")
+    assert classified(finding, "panic: Get is still to be written: p/client.go").server_error == error
+
+
 def test_a_headline_keeps_a_line_of_code_that_ends_with_a_colon():
     assert headline("at a.py:3 in f: while True:\nthis blocks") == "at a.py:3 in f: while True: this blocks"
 
@@ -72,7 +84,7 @@ def test_a_headline_keeps_a_line_of_code_that_ends_with_a_colon():
     ],
 )
 def test_unwritten_code_gets_one_line(message, line):
-    assert unwritten(message, "mine") == line
+    assert unwritten(unwritten_in(message), "mine") == line
 
 
 TEST = """

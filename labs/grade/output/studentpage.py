@@ -13,6 +13,7 @@ from labs.report import saved_diagrams
 from labs.scoring.headlines import headline, unwritten
 from labs.scoring.points import by_suite, percent
 from labs.scoring.results import failures_in_order
+from labs.scoring.server_errors import unwritten_in
 from labs.support.html import render
 from labs.support.paths import LABS
 
@@ -36,7 +37,7 @@ def page(grade: Grade, class_page: str, lab: str = "") -> str:
         provenance=provenance,
         diagrams={test.id: saved_diagrams.unpacked(test.diagram) for test in grade.tests if test.diagram},
         first=first,
-        first_line=(unwritten(first.message) or headline(first.message)) if first else "",
+        first_line=(unwritten(unwritten_in(first.message)) or headline(first.message)) if first else "",
         scores=by_suite(grade.tests),
         has_few_failures=len(grade.tests) - grade.count("passed", "skipped") <= FEW,
         marks=MARKS,

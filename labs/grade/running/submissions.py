@@ -122,7 +122,7 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
         try:
             submission.commit = apart(commits.last_commit, entry.source, entry.only, entry.trusted)
         except SubmissionRefused as error:
-            submission.commit_error = str(error).partition(": hand in")[0]
+            submission.commit_error = error.reason
     return submission
 
 
