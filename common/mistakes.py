@@ -13,6 +13,7 @@ import signal
 import sys
 import threading
 import time
+import traceback
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -35,6 +36,8 @@ LOOKS: Final = 4
 MOST_COMPUTING: Final = 1.0
 """A server may use at most this many seconds of processor time while its event loop makes no progress.
 """
+WATCH_LOOP: Final = 0.1
+"""After that, it is watched for this many seconds of processor time, to find the loop that does not end."""
 MOST_IN_ONE_CALL: Final = 2.0
 """Seconds of processor time that a single call such as `sum(range(10**12))` may take. Python cannot interrupt it."""
 NOTE_ORIGINS: Final = 2.0
@@ -45,8 +48,8 @@ where the coroutine is thrown away. This is nearly always the line where it was 
 """
 
 BLOCKED: Final = (
-    "this blocks the whole server, which answers nobody meanwhile: wait with `await` (host.sleep, asyncio.Lock,"
-    " asyncio.Queue), and do long computations in small steps"
+    "this blocks the whole server. If it is a loop that should end by itself, check why its condition stays true."
+    " Otherwise wait with `await` (host.sleep, asyncio.Lock, asyncio.Queue), and do long computations in small steps"
 )
 USE_SLEEP: Final = "time.sleep blocks the whole server: use await host.sleep(seconds)"
 USE_SPAWN: Final = "a server has no threads: use host.spawn(coroutine)"
@@ -115,28 +118,80 @@ def stop_timers() -> None:
     signal.setitimer(signal.ITIMER_VIRTUAL, 0)
 
 
+class _LoopFinder:
+    """Finds the first line of an endless loop, wherever a timer has interrupted it.
+
+    The loop is in the outermost frame that still executes lines, and begins at the first of these lines. When the code
+    comes to that line again after `WATCH_LOOP`, `found` is called with the frame.
+    """
+
+    def __init__(self, frame: FrameType, found: Callable[[FrameType], None]) -> None:
+        self._found = found
+        self._began = process_time()
+        self._first = (0, sys.maxsize)
+        """The level and the line of the best candidate. The interrupted frame has level 0, and its caller -1."""
+        self._levels: dict[FrameType, int] = {}
+        if sys.gettrace() is None:  # do not disturb a debugger, or the measuring of coverage
+            for depth, (each, _) in enumerate(traceback.walk_stack(frame)):
+                self._levels[each] = -depth
+                each.f_trace = self._trace
+            sys.settrace(lambda *_: None)  # new frames are not traced
+
+    def _trace(self, frame: FrameType, event: str, _argument: object) -> None:
+        if event != "line" or frame not in self._levels:
+            return
+        place = self._levels[frame], frame.f_lineno
+        if place == self._first and process_time() - self._began > WATCH_LOOP:
+            self.stop()
+            self._found(frame)
+        self._first = min(self._first, place)
+
+    def is_searching(self) -> bool:
+        """Whether the loop may still be found."""
+        return bool(self._levels) and process_time() - self._began < 4 * WATCH_LOOP
+
+    def stop(self) -> None:
+        if self._levels:
+            sys.settrace(None)
+        for frame in self._levels:
+            frame.f_trace = None
+        self._levels = {}
+
+
 @contextmanager
 def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -> Iterator[None]:
-    """Call `blocked` with the current frame if the event loop makes no progress.
+    """Call `blocked` if the event loop makes no progress. Its frame is at the blocking line, or at the start of a loop.
 
     `progress` returns a new number whenever the event loop has made progress. If a single call takes so long that this
     function cannot run, the signal SIGVTALRM makes the process write a traceback and end.
     """
     step, looks, since, sleeps = -1, 0, process_time(), 0
     place: tuple[CodeType, int] | None = None
+    finder: _LoopFinder | None = None
+
+    def found(frame: FrameType) -> None:
+        if progress() == step:  # otherwise the computation has ended after all
+            blocked(frame)
 
     def look(_signal: int, frame: FrameType | None) -> None:
-        nonlocal step, looks, since, sleeps, place
+        nonlocal step, looks, since, sleeps, place, finder
         signal.setitimer(signal.ITIMER_VIRTUAL, MOST_IN_ONE_CALL)
         if progress() != step or frame is None:
-            step, looks, since, place = progress(), 0, process_time(), None
+            if finder:
+                finder.stop()
+            step, looks, since, place, finder = progress(), 0, process_time(), None, None
             return
         # A process that is only waiting for the processor does not sleep. It is not blocked.
         before, sleeps = sleeps, resource.getrusage(THIS_THREAD).ru_nvcsw
         looks = looks + 1 if place == (frame.f_code, frame.f_lasti) and sleeps > before else 0
         place = frame.f_code, frame.f_lasti
-        if looks >= LOOKS or process_time() - since > MOST_COMPUTING:
+        if looks >= LOOKS:
             blocked(frame)
+        elif process_time() - since > MOST_COMPUTING:
+            finder = finder or _LoopFinder(frame, found)
+            if not finder.is_searching():
+                finder.stop()
+                blocked(frame)
 
     faulthandler.register(signal.SIGVTALRM, STDERR, chain=True)  # writes a traceback, then the process ends
     old = signal.signal(signal.SIGALRM, look)
@@ -145,6 +200,8 @@ def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -
         yield
     finally:
         stop_timers()
+        if finder:
+            finder.stop()
         signal.signal(signal.SIGALRM, old)
 
 

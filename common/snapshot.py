@@ -14,7 +14,7 @@ import re
 import signal
 import sys
 import traceback
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from types import FrameType
 from typing import Any, Final, NamedTuple
@@ -25,6 +25,12 @@ from common import platforms
 
 FILE: Final = ".snapshot"
 """The snapshot's file name, beside the server's socket file. No server can have a name that begins with a dot."""
+MOST_PLACES: Final = 6
+"""A message shows at most this many lines of a stack."""
+AWAITS_HANDLER: Final = "_wait"
+"""The name of the harness's function that awaits a handler, in both worlds."""
+MAIN_TASK: Final = "main"
+"""The name of the task that runs a server's role."""
 
 
 class CodeLine(NamedTuple):
@@ -39,6 +45,12 @@ class CodeLine(NamedTuple):
     def __str__(self) -> str:
         return f"{self.file}:{self.line} in {self.function}" + (f": {self.text}" if self.text else "")
 
+    @classmethod
+    def of(cls, frame: FrameType) -> "CodeLine":
+        """Return the current line of a frame, with its text."""
+        code = frame.f_code
+        return cls(code.co_filename, frame.f_lineno or code.co_firstlineno, code.co_name).read()
+
     def short(self) -> str:
         """Like `str`, but with only the last folder of the path."""
         return str(self._replace(file="/".join(self.file.split("/")[-2:])))
@@ -46,6 +58,15 @@ class CodeLine(NamedTuple):
     def read(self) -> "CodeLine":
         """Return the same place with the text of the line. Do this only in a process that may read the file."""
         return self._replace(text=linecache.getline(self.file, self.line).strip())
+
+
+def stack_text(places: Sequence[CodeLine]) -> str:
+    """Describe the last of these places and its callers, each on a new line. A recursion repeats no line."""
+    text = ""
+    for place in list(dict.fromkeys(reversed(places)))[:MOST_PLACES]:
+        line = place.short() if place.file.startswith("/") else str(place)  # Go's paths are short already
+        text += f"\n  called from {line}" if text else f"\n  at {line}"
+    return text
 
 
 class UnansweredCall(msgspec.Struct):
@@ -67,6 +88,12 @@ class Task(msgspec.Struct):
     """Whether it answers a request. Only servers in other languages set this and `activity`."""
     activity: str = ""
     """For example, "waits for a mutex"."""
+    is_main: bool = False
+    """Whether it runs the function that starts the server."""
+    is_from_start: bool = False
+    """Whether it is known to have begun with the server, as a ticker does."""
+    locked_at: CodeLine | None = None
+    """If it waits for a lock: the line at which the holder has taken the lock, if that is known."""
 
 
 class Snapshot(msgspec.Struct):
@@ -79,6 +106,8 @@ class Snapshot(msgspec.Struct):
     """Requests that the server has sent since it started. None if they were not counted."""
     errors: list[str] = []
     """The tracebacks of some `failed_tasks`."""
+    is_starting: bool = False
+    """Whether the server has not begun to serve. The harness fills this in."""
 
 
 def failed_tasks(objects: Iterable[Any]) -> "list[tuple[Any, str]]":
@@ -96,23 +125,26 @@ def failed_tasks(objects: Iterable[Any]) -> "list[tuple[Any, str]]":
 
 def await_chain(coroutine: Any) -> list[CodeLine]:
     """Return where a coroutine waits. Each coroutine that it awaits has its own line. The innermost is last."""
-    places = []
+    return [CodeLine.of(frame) for frame in awaiting_frames(coroutine)]
+
+
+def awaiting_frames(coroutine: Any) -> Iterator[FrameType]:
+    """Yield the frame of a coroutine, then that of the coroutine that it awaits, and so on."""
     while coroutine is not None:
         for kind in ("cr", "gi", "ag"):  # coroutine, generator, asynchronous generator
             frame: FrameType | None = getattr(coroutine, f"{kind}_frame", None)
             if frame is not None:
-                places.append(CodeLine(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name).read())
+                yield frame
         coroutine = (
             getattr(coroutine, "cr_await", None)
             or getattr(coroutine, "gi_yieldfrom", None)
             or getattr(coroutine, "ag_await", None)
         )
-    return places
 
 
 def places_of(tasks: Iterable["asyncio.Task[Any]"]) -> list[Task]:
     """Describe these tasks, and where each of them waits."""
-    return [Task(task.get_name(), await_chain(task.get_coro())) for task in tasks]
+    return [Task(task.get_name(), await_chain(task.get_coro()), is_main=task.get_name() == MAIN_TASK) for task in tasks]
 
 
 _FRAME: Final = re.compile(r'^  File "(.+)", line (\d{1,9}) in (.+)$', re.MULTILINE)
@@ -133,6 +165,8 @@ def is_whole(text: str) -> bool:
 def answer_signals(folder: Path, look: Callable[[], Snapshot]) -> None:
     """Make this process answer SIGUSR1 and SIGUSR2 as described above. `folder` contains its socket file."""
     loop = asyncio.get_running_loop()
+    if main := asyncio.current_task():
+        main.set_name(MAIN_TASK)
 
     def write() -> None:
         snapshot = look()

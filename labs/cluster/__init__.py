@@ -22,6 +22,7 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
 * `attack`: Random faults at any moment, even several at once. A test can then only check that no answer is wrong.
 * `storm`: Random faults, one after the other, while a majority of the servers stays alive.
 * `stuck`: Reports what every server was waiting for when a test ran out of time.
+* `waiting_tasks`: Chooses the tasks and lines of code for that report.
 * `log_warnings`: Finds warnings in the servers' logs, to show them with a failure.
 
 How it works, and why:

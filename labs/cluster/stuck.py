@@ -1,7 +1,7 @@
 """Report what every server was doing when a test ran out of time: who waits for whom, and which links were cut.
 
 Each server provides a snapshot of its unanswered calls and its tasks (`common/snapshot.py`). The report begins with
-the lines of code at which clerks wait. If servers wait for each other in a cycle, that cycle comes next.
+the solution's lines at which clerks and servers wait (`waiting_tasks`), and with a cycle of waiting servers, if any.
 
 The harness also asks every running server for its state. For this, a lab lists some requests as `QUESTIONS` among its
 messages. Each server gets all of them, and refuses those that it does not know.
@@ -11,20 +11,18 @@ logs of the run.
 """
 
 import asyncio
-import os
+import math
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from itertools import islice
+from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from common.host import CallFailed, CallRefused
-from common.snapshot import CodeLine, Snapshot, Task
+from common.snapshot import CodeLine, Snapshot
 from common.wire import Request
-from labs.cluster import Cluster, log_warnings
-from labs.course.tracebacks import is_own_code
+from labs.cluster import Cluster, log_warnings, waiting_tasks
+from labs.cluster.waiting_tasks import MOST_READ, is_handler, own
 from labs.support.text import shortened, shown, shown_part
-from labs.traces.shapes import is_of_layer_below
 
 FILE: Final = "stuck.txt"
 LONG: Final = 0.1
@@ -33,23 +31,10 @@ LASTING: Final = 1.0
 """A call that has waited for this many seconds is not just slow."""
 ASK_WITHIN: Final = 0.5
 """Seconds to wait for a server's answer to a question of this module."""
-MOST_READ: Final = 1000
-"""At most this many calls and tasks of each server are read."""
 LONGEST_REPORT: Final = 50_000
 """The maximum length of the report. Most of its text comes from the servers."""
 MOST_WAITS: Final = 2
-MOST_UNANSWERED: Final = 3
-MOST_SERVERS: Final = 6
-MOST_SUSPECTS: Final = 2
-MOST_CLERKS: Final = 2
-MOST_CLERK_PLACES: Final = 3
-"""Limits for the lists in the first paragraph of the report, which has to be short."""
-AWAITS_HANDLER: Final = "_wait"
-"""The name of the harness's function that awaits a handler, in both worlds."""
-LOCKS: Final = os.path.join("asyncio", "locks.py")
-MUTEX: Final = "waits for a mutex"
-IDLE: Final = ("sleeps", "listens")
-"""`MUTEX` and `IDLE` are activities of goroutines, in the words of `labs.course.go.stacks`."""
+"""The first paragraph of the report shows at most this many calls besides a cycle."""
 MOST_TASKS: Final = 8
 """For each server, at most this many different tasks are shown."""
 MOST_PLACES: Final = 4
@@ -63,6 +48,11 @@ class Wait(NamedTuple):
     dst: str
     request: str
     seconds: float
+
+    @property
+    def handler(self) -> str:
+        """The name of the task that handles the request. In Go, "PBServer.Get" is handled by "Get"."""
+        return self.request.rpartition(".")[2]
 
     def __str__(self) -> str:
         return f"{self.src} waits for {self.dst} ({self.request}, {self.seconds:.1f} s)"
@@ -129,13 +119,15 @@ def report(
     """
     waits = _longest_waits_first(snapshots)
     handlers = {name: _waiting_handlers(snapshot) for name, snapshot in snapshots.items()}
-    lasting = {wait for wait in waits if _lasts(wait, handlers[wait.dst][wait.request], is_for_ever)}
+    lasting = {wait for wait in waits if _lasts(wait, handlers[wait.dst][wait.handler], is_for_ever)}
     # A paused server cannot read its replies, and a held request has not arrived. Neither is a deadlock.
     awake = [wait for wait in waits if snapshots[wait.src].state != "paused"]
     blocked = [wait for wait in awake if wait in lasting and not cluster.link(wait.src, wait.dst).held]
     cycle = find_cycle(blocked)
     others = [wait for wait in awake if wait not in cycle and (wait.seconds >= LONG or is_for_ever)]
-    paragraphs = ["\n".join(_summary(cluster, snapshots, cycle, others, now))]
+    paragraphs = ["\n".join(_summary(cluster, snapshots, cycle, others, now, is_for_ever))]
+    if cluster.world == "sim" and (faults := _faults(cluster, snapshots)):
+        paragraphs.append("\n".join(faults))
     open_operations = [operation for operation in cluster.history if operation.return_ is None]
     if open_operations:
         lines = ["operations without an answer:"]
@@ -172,7 +164,7 @@ def _longest_waits_first(snapshots: Mapping[str, Snapshot]) -> list[Wait]:
 
 def _waiting_handlers(snapshot: Snapshot) -> Counter[str]:
     """Count the waiting handlers of a server, by the name of their request."""
-    return Counter(task.name for task in snapshot.tasks[:MOST_READ] if _is_handler(task))
+    return Counter(task.name for task in snapshot.tasks[:MOST_READ] if is_handler(task))
 
 
 def _lasts(wait: Wait, handlers: int, is_for_ever: bool) -> bool:
@@ -186,159 +178,62 @@ def _lasts(wait: Wait, handlers: int, is_for_ever: bool) -> bool:
 
 
 def _summary(
-    cluster: Cluster, snapshots: Mapping[str, Snapshot], cycle: list[Wait], others: list[Wait], now: float
+    cluster: Cluster,
+    snapshots: Mapping[str, Snapshot],
+    cycle: list[Wait],
+    others: list[Wait],
+    now: float,
+    is_for_ever: bool,
 ) -> Iterator[str]:
     """Yield the lines of the report's first paragraph. `others` are the long waits that are not in the cycle."""
     yield from log_warnings.describe(map(cluster.log, snapshots)).splitlines()
-    yield f"At {now:.1f} s:"
-    yield from _clerks(cluster, snapshots)
+    running = {name: each for name, each in snapshots.items() if each.state == "running" and not each.is_starting}
+    clerks = {name: each for name, each in running.items() if name in cluster._clerks}
+    servers = {name: each for name, each in running.items() if name not in clerks}
+    lines = [
+        *_unresponsive(cluster, snapshots, math.inf if is_for_ever else now),
+        *waiting_tasks.of_clerks(clerks, servers),
+    ]
     if cycle:
-        yield f"  {', '.join(map(str, cycle))}: a cycle"
-    for wait in others[:MOST_WAITS]:
-        state = snapshots[wait.dst].state
-        yield f"  {wait}" if state == "running" else f"  {wait}, which is {state}"
-    if len(others) > MOST_WAITS:
-        yield f"  … and {len(others) - MOST_WAITS} more waits"
+        lines.append(f"  {', '.join(map(str, cycle))}: a cycle")
+    involved = {name for wait in (*cycle, *others) for name in (wait.src, wait.dst)}
+    lines += waiting_tasks.of_servers(servers, involved, _noun(cluster))
+    if cluster.world != "sim":  # in the simulation, the story has all calls and faults
+        lines += _long_waits(others, snapshots)
+        lines += [f"  {fault}" for fault in _faults(cluster, snapshots)]
+    yield f"At {now:.1f} s:"
+    yield from lines or ["  no line of the solution was found at which work is waiting"]
+
+
+def _unresponsive(cluster: Cluster, snapshots: Mapping[str, Snapshot], until: float) -> Iterator[str]:
+    """Describe the servers that take no requests, because they are blocked, or their start lasts up to `until`."""
+    has_shown_start = False
     for name, snapshot in snapshots.items():
         if snapshot.state == "busy":
-            own = _own(snapshot.tasks[0].places) if snapshot.tasks else []
-            where = f", at {own[-1]}" if own else ""
+            places = own(snapshot.tasks[0].places) if snapshot.tasks else []
+            where = f", at {places[-1].short()}" if places else ""
             yield f"  {name} is busy and does not react{where}"
+        elif snapshot.is_starting and until - cluster.starting.get(name, 0.0) >= LASTING and not has_shown_start:
+            has_shown_start = True
+            yield from waiting_tasks.of_start(name, snapshot, cluster.language)
+
+
+def _long_waits(waits: list[Wait], snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
+    for wait in waits[:MOST_WAITS]:
+        state = snapshots[wait.dst].state
+        yield f"  {wait}" if state == "running" else f"  {wait}, which is {state}"
+    if len(waits) > MOST_WAITS:
+        yield f"  … {FILE} has the other calls"
+
+
+def _faults(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> list[str]:
+    """Describe the servers that are paused or killed, and the links that do not work."""
+    lines = []
     for state in ("paused", "killed"):
         names = [name for name, snapshot in snapshots.items() if snapshot.state == state]
         if names:
-            yield f"  {state}: {', '.join(names)}"
-    yield from (f"  {cut}" for cut in cuts(cluster))
-    unanswered = list(_unanswered(_without_clerks(cluster, snapshots)))
-    yield from unanswered[:MOST_UNANSWERED]
-    if len(unanswered) > MOST_UNANSWERED:
-        yield f"  … and {len(unanswered) - MOST_UNANSWERED} more requests are not answered"
-    yield from islice(_suspects(cluster, snapshots), MOST_SUSPECTS)
-    running = {name: snapshot for name, snapshot in snapshots.items() if snapshot.state == "running"}
-    running_servers = _without_clerks(cluster, running)
-    is_waiting = cycle or others or unanswered or any(snapshot.calls for snapshot in running_servers.values())
-    # If a real process reports no tasks, it is a program in another language. We do not know what it waits for.
-    knows_all_waits = cluster.world == "sim" or all(snapshot.tasks for snapshot in running.values())
-    if knows_all_waits and not is_waiting:
-        yield "  no server waits for a reply from another server"
-    yield from _activities(cluster, running_servers)
-
-
-def _without_clerks(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> dict[str, Snapshot]:
-    return {name: snapshot for name, snapshot in snapshots.items() if name not in cluster._clerks}
-
-
-def _clerks(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
-    """Describe the lines of code at which clerks wait while they handle a request of the test, outermost call first.
-
-    Clerks that wait at the same lines with the same request share one description.
-    """
-    alike: dict[tuple[str, tuple[CodeLine, ...]], list[str]] = {}
-    for name, snapshot in snapshots.items():
-        if name not in cluster._clerks:
-            continue
-        for task in snapshot.tasks[:MOST_READ]:
-            if _is_handler(task):
-                places = tuple(_own(task.places)[-MOST_CLERK_PLACES:])
-                alike.setdefault((task.name, places), []).append(name)
-                break
-    for (request, places), names in list(alike.items())[:MOST_CLERKS]:
-        verb = "has" if len(names) == 1 else "have"
-        yield f"  {', '.join(names)} {verb} not answered {request}, waiting at"
-        yield from (f"    {_short(place)}" for place in places)
-    if len(alike) > MOST_CLERKS:
-        yield f"  … more clerks that wait are in {FILE}"
-
-
-def _short(place: CodeLine) -> CodeLine:
-    """Return a place with only the last folder of its file."""
-    return place._replace(file="/".join(place.file.split("/")[-2:]))
-
-
-def _is_handler(task: Task) -> bool:
-    """Whether a task handles a request, and waits in the solution's own code."""
-    if not task.places:
-        return False
-    handles_request = task.is_handler or task.places[0].function == AWAITS_HANDLER
-    return handles_request and bool(_own(task.places))
-
-
-def _activities(cluster: Cluster, running: Mapping[str, Snapshot]) -> Iterator[str]:
-    """Describe what each server did last, and where its tasks wait. Servers with the same description share a line."""
-    alike: dict[str, list[str]] = {}
-    for name, snapshot in running.items():
-        parts = [_last_action(cluster, name)]
-        if not _awaits_mutex(snapshot):
-            parts.append(_own_tasks(cluster, snapshot))
-        activity = "; ".join(part for part in parts if part)
-        if activity:
-            alike.setdefault(activity, []).append(name)
-    for activity, names in list(alike.items())[:MOST_SERVERS]:
-        yield f"  {', '.join(names)}: {activity}"
-    if len(alike) > MOST_SERVERS:
-        yield f"  … the others are in {FILE}"
-
-
-class _WaitingHandler(NamedTuple):
-    """A handler that has not answered its request."""
-
-    server: str
-    request: str
-    doing: str
-    waits_for_lock: bool
-
-
-def _unanswered(snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
-    """Describe where the servers' handlers wait. Handlers that wait for a lock come first.
-
-    They often show the problem: another handler may hold the lock while it waits for something else.
-    """
-    counts: Counter[_WaitingHandler] = Counter()
-    for name, snapshot in snapshots.items():
-        for task in _deepest_first(snapshot):
-            if _is_handler(task):
-                waits_for_lock = task.activity == MUTEX or LOCKS in task.places[-1].file
-                counts[_WaitingHandler(name, task.name, _doing(task), waits_for_lock)] += 1
-    for handler in sorted(counts, key=lambda each: (not each.waits_for_lock, -counts[each])):
-        times = f" ({counts[handler]} times)" if counts[handler] > 1 else ""
-        yield f"  {handler.server} has not answered {handler.request}{times}: it {handler.doing}"
-
-
-def _suspects(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
-    """If a goroutine of a server waits for a mutex, describe the server's background tasks.
-
-    One of these tasks may hold the mutex, but Go does not record which one.
-    """
-    for name, snapshot in snapshots.items():
-        if _awaits_mutex(snapshot):
-            tasks = (task for task in _deepest_first(snapshot) if not task.is_handler and _own(task.places))
-            lines = [f"  {name}: a {_noun(cluster)} {_doing(task)}" for task in tasks]
-            yield from dict.fromkeys(lines)  # without duplicates
-
-
-def _awaits_mutex(snapshot: Snapshot) -> bool:
-    return any(task.activity == MUTEX for task in snapshot.tasks[:MOST_READ])
-
-
-def _deepest_first(snapshot: Snapshot) -> list[Task]:
-    """Order goroutines so that the holder of a mutex tends to come first. Python's tasks keep their order.
-
-    The holder has come further than the goroutines that wait for the mutex, so its stack is usually deeper.
-    """
-
-    def rank(task: Task) -> tuple[bool, int]:
-        depth = len(task.places) if task.activity else 0  # only goroutines have an activity
-        return task.activity in IDLE, -depth
-
-    return sorted(snapshot.tasks[:MOST_READ], key=rank)
-
-
-def _doing(task: Task) -> str:
-    """Say what a task does, and at which line. For a goroutine, add the callers: one of them may hold a mutex."""
-    innermost, *callers = reversed(_places_to_show(task.places))
-    if not task.activity:
-        return f"waits at {_short(innermost)}"
-    return "\n    called from ".join([f"{task.activity} at {innermost}", *map(str, callers)])
+            lines.append(f"{state}: {', '.join(names)}")
+    return lines + cuts(cluster)
 
 
 def find_cycle(waits: list[Wait]) -> list[Wait]:
@@ -399,32 +294,8 @@ _STACKS: Final = re.compile(r"^(?:Current thread|Thread) 0x.*\n(?:  .*\n?)*", re
 """A traceback that the harness has made a busy server print. It does not count as the server's own output."""
 
 
-_MARK: Final = re.compile(r"[\d. ]*--- ")
-"""The beginning of a line that the harness has added to a log."""
-
-
 def _log_lines(cluster: Cluster, name: str) -> list[str]:
     return [line.strip() for line in _STACKS.sub("", cluster.log(name)).rstrip().splitlines()]
-
-
-def _last_action(cluster: Cluster, name: str) -> str:
-    """Describe the last message of a server, or else the last line that it has printed.
-
-    The printed line is used if the message is unknown, or belongs to a lab that this lab builds on.
-    """
-    if name in cluster.last_messages:
-        _, _, request, _ = cluster.last_messages[name]
-        if is_of_layer_below(request, cluster.package):
-            return _last_output(cluster, name)
-    return _last_message(cluster, name) or _last_output(cluster, name)
-
-
-def _last_output(cluster: Cluster, name: str) -> str:
-    """Describe the last line that the server itself has written to its log. Return "" if there is none."""
-    for line in reversed(_log_lines(cluster, name)):
-        if line and not _MARK.match(line) and not log_warnings.WARNING.match(line):
-            return f"last wrote {shown(line)}"
-    return ""
 
 
 def _last_message(cluster: Cluster, name: str) -> str:
@@ -435,36 +306,6 @@ def _last_message(cluster: Cluster, name: str) -> str:
     if is_reply:
         return f"last answered {request.__name__} from {other} at {time:.2f} s"
     return f"last sent {request.__name__} to {other} at {time:.2f} s"
-
-
-def _own_tasks(cluster: Cluster, snapshot: Snapshot) -> str:
-    """Name the line of the server's own code at which most tasks wait, or say that it has no tasks.
-
-    Lines of this lab come before those of a lab that it builds on.
-    """
-    in_own_code: Counter[CodeLine] = Counter()
-    in_this_lab: Counter[CodeLine] = Counter()
-    for task in _deepest_first(snapshot):
-        own = _own(task.places)
-        if own:
-            in_own_code[own[-1]] += 1
-        of_lab = [place for place in own if cluster.package in place.file.split("/")]
-        if of_lab:
-            in_this_lab[of_lab[-1]] += 1
-    counts = in_this_lab or in_own_code
-    if not counts:
-        return f"no {_noun(cluster)} is running" if cluster.world == "sim" and not snapshot.tasks else ""
-    place = max(counts, key=lambda each: counts[each])
-    file = os.path.basename(place.file) if os.path.isabs(place.file) else place.file  # Go's paths are short already
-    return f"a {_noun(cluster)} {_activity_at(snapshot, place)} at {file}:{place.line} in {place.function}"
-
-
-def _activity_at(snapshot: Snapshot, place: CodeLine) -> str:
-    """Return the activity of the first task whose innermost line is `place`. By default, it is "waits"."""
-    for task in snapshot.tasks[:MOST_READ]:
-        if task.places and task.places[-1] == place:
-            return task.activity or "waits"
-    return "waits"
 
 
 def _noun(cluster: Cluster) -> str:
@@ -484,16 +325,18 @@ def _tasks(cluster: Cluster, snapshot: Snapshot) -> list[str]:
 
     def rank(title_and_places: tuple[str, tuple[CodeLine, ...]]) -> tuple[bool, int]:
         _, places = title_and_places
-        return not _own(places), -len(places)
+        return not own(places), -len(places)
 
     lines = []
+    if len(snapshot.tasks) > MOST_READ:
+        lines.append(f"  only its first {MOST_READ} {_noun(cluster)}s are counted")
     for title, places in sorted(counts, key=rank)[:MOST_TASKS]:
         count = counts[title, places]
         how_many = f" ({count} of them)" if count > 1 else ""
         lines.append(f"  {_noun(cluster)} {title}{how_many}")
         lines += [f"    {place}" for place in places]
     if len(counts) > MOST_TASKS:
-        lines.append(f"  … and {len(counts) - MOST_TASKS} more")
+        lines.append(f"  … and others, at {len(counts) - MOST_TASKS} more places")
     return lines
 
 
@@ -502,10 +345,5 @@ def _places_to_show(places: list[CodeLine]) -> tuple[CodeLine, ...]:
 
     If there are none, return the innermost lines of all code.
     """
-    candidates = _own(places) or places
+    candidates = own(places) or places
     return tuple(candidates[-MOST_PLACES:])
-
-
-def _own(places: Sequence[CodeLine]) -> list[CodeLine]:
-    """Return the lines that belong to the server, and not to Python or the harness."""
-    return [each for each in places if is_own_code(each.file)]

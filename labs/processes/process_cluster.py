@@ -482,10 +482,12 @@ class ProcessCluster(Cluster):
     async def _examine(self, name: str) -> Snapshot:
         snapshot = await self.snapshot(name)
         command = self._keeper.command
-        if command is None or snapshot.state != "running":
-            return snapshot
-        source = command.folder if self._is_trusted else None
-        return await snapshots.take_if_offered(self._running(name).signal, self.net / name, self.patience, source)
+        if command is not None and snapshot.state == "running":
+            source = command.folder if self._is_trusted else None
+            send = self._running(name).signal
+            snapshot = await snapshots.take_if_offered(send, self.net / name, self.patience, source)
+        snapshot.is_starting = self.running(name) and self._servers[name].endpoint is None
+        return snapshot
 
     def log(self, name: str) -> str:
         log = self.logs / f"{name}.log"

@@ -12,6 +12,8 @@
 * `breakpoints`, `line_coverage`: Pdb and coverage.py for simulated servers.
 * `task_errors`: Describes an exception in a task that nothing has awaited. Real processes use it, too.
 * `guard`: Stops code that no seed can repeat, such as real time, threads and sockets.
+* `runaway`: Describes an endless loop.
+* `lock_holders`: Remembers where each lock was taken.
 * `shared_state`: Finds variables of modules and classes that several servers would share.
 * `uniform`: Replaces the parts of asyncio that differ between Python versions.
 * `output`: Catches what simulated servers print.

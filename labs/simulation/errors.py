@@ -2,9 +2,18 @@
 
 from typing import Final
 
+from common.snapshot import CodeLine
+
 
 class SimulationError(BaseException):
     """The run cannot continue. This is a `BaseException`, so that `except Exception` in a server does not catch it."""
+
+    def __init__(self, message: str = "", place: CodeLine | None = None, server: str = "") -> None:
+        super().__init__(message)
+        self.origin = f"{place.file}:{place.line}" if place else ""
+        """The line that has caused the error, if there is one."""
+        self.server = server
+        """The server that is in an endless loop, if there is one."""
 
 
 class Deadlock(SimulationError):

@@ -49,6 +49,7 @@ class Kind(StrEnum):
     LINKS = "K"
     GOROUTINES = "G"
     HEAP = "H"
+    FIND_LOOP = "W"
     # From the process.
     IDLE = "I"
     BUSY = "B"
@@ -59,6 +60,7 @@ class Kind(StrEnum):
     LOCKS = "L"
     EXITS = "X"
     REFUSES = "F"
+    LOOPS = "O"
     PRINTED = "P"
     """Standard output or error. Go's runtime writes these frames."""
     # In both directions.

@@ -1,25 +1,30 @@
 """The cluster of a graded test in the simulation, with servers in Go."""
 
 import asyncio
-from typing import Any
+from typing import Any, Final
 
 from common.snapshot import Snapshot, Task
 from labs.cluster import ServerStopped
 from labs.course.go.simulated import GoProgram
 from labs.simulation.go_process import GoProcess
+from labs.simulation.job import BusySince
 from labs.simulation.network import SimProcess
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.shapes import loaded_shapes
+
+LONG_BUSY: Final = 1.0
+"""If a test runs out of time, a loop is reported that has kept a server busy for this many virtual seconds."""
 
 
 class GoCluster(SimCluster):
     """A `SimCluster` whose servers are written in Go. The network, the faults and the choices are the same."""
 
-    def __init__(self, program: GoProgram, *settings: Any) -> None:
+    def __init__(self, program: GoProgram, stop_at: BusySince | None, *settings: Any) -> None:
         """`settings` are the arguments of `SimCluster`."""
         super().__init__(*settings)
         self.language = "go"
         self._program = program
+        self._stop_at = stop_at
         self._processes: dict[str, GoProcess] = {}
 
     def _load_roles(self) -> None:
@@ -39,7 +44,20 @@ class GoCluster(SimCluster):
 
     def _new_process(self, name: str, incarnation: int) -> SimProcess:
         self._processes[name] = GoProcess(self._program, name, incarnation, self.network, self._logs[name])
+        if self._stop_at and self._stop_at.server == name:
+            self._processes[name].find_loop_from = self._stop_at.time
         return self._processes[name]
+
+    def first_busy(self, now: float, stopped: str) -> BusySince | None:
+        if stopped and self._processes[stopped].busy_since is None:
+            return None  # it was stopped in the step in which its loop began
+        found = []
+        for name, process in self._processes.items():
+            since = process.busy_since
+            if since is not None and process.alive and name not in self._paused:
+                found.append(BusySince(since, name))
+        first = min(found, default=None)
+        return first if first and (stopped or now - first.time >= LONG_BUSY) else None
 
     async def _run_role(self, process: SimProcess, role: str, arguments: dict[str, Any]) -> None:
         assert isinstance(process, GoProcess)

@@ -7,6 +7,7 @@ the process, this is done by the package `lockstep` in `labs/course/go/simulatio
 
 import asyncio
 import json
+import math
 import re
 from functools import cache, partial
 from pathlib import Path
@@ -22,10 +23,11 @@ from labs.course.go import stacks
 from labs.course.go.simulated import EPOCH, GoProgram, environment
 from labs.simulation import guard
 from labs.simulation.choices import LOCK
-from labs.simulation.errors import NotSimulated, Runaway, SimulationError
+from labs.simulation.errors import NotSimulated, SimulationError
 from labs.simulation.event_loop import SimHandle
-from labs.simulation.go_child import MOST_BUSY, Ended, GoChild, Hangs, Kind, frame
+from labs.simulation.go_child import Ended, GoChild, Hangs, Kind, frame
 from labs.simulation.network import NOTHING, USUAL_DELAY, Network, SimCall, SimProcess
+from labs.simulation.runaway import WAIT_IN_GO, runaway
 from labs.traces.events import EventData
 
 SHORTEST_SLEEP: Final = 1_000_000
@@ -69,9 +71,14 @@ class GoProcess(SimProcess):
         super().__init__(name, incarnation, world, log)
         self.knows_links = False
         """Whether the process knows which servers it can dial now."""
+        self.busy_since: float | None = None
+        """The time since which some goroutine has been in a busy loop. None if the process is idle."""
+        self.find_loop_from = math.inf
+        """From this time on, a busy loop ends the run."""
         self._program = program
         self._child: GoChild | None = None
         self._lateness = Random(f"{world.seed} {name} {incarnation} locks")
+        self._late_until = 0.0
         self._due = 0
         """When the next timer of the process is due, in nanoseconds on the process's clock. 0 means no timer."""
         self._timer: SimHandle | None = None
@@ -93,7 +100,7 @@ class GoProcess(SimProcess):
             self._child = GoChild(words, self._program.folder, settings)
         except OSError as error:
             self._halt(NotSimulated(f"this machine cannot start {self.name}: {error}"))
-        self._exchange(self._links())
+        self._exchange(self._find_loop() + self._links())
 
     def end(self) -> None:
         self.stop_child()
@@ -137,7 +144,10 @@ class GoProcess(SimProcess):
 
     def _step(self, kind: Kind, message: bytes = b"") -> None:
         """Give the process one event, and let it run until all its goroutines are blocked."""
-        self._exchange(self._links() + frame(kind, self._now(), message))
+        self._exchange(self._find_loop() + self._links() + frame(kind, self._now(), message))
+
+    def _find_loop(self) -> bytes:
+        return frame(Kind.FIND_LOOP) if self.world.loop.now >= self.find_loop_from else b""
 
     def _now(self) -> int:
         """Return the virtual time as the clock of the process shows it, in nanoseconds."""
@@ -214,6 +224,10 @@ class GoProcess(SimProcess):
                 return number, body
             if kind == Kind.IDLE:
                 child.note_idle()
+                if self.world.loop.now >= self._late_until:  # a loop that comes late to a Lock is still busy
+                    self.busy_since = None
+            elif kind == Kind.BUSY and self.busy_since is None:
+                self.busy_since = self.world.loop.now
             if kind in (Kind.IDLE, Kind.BUSY):
                 self._set_timer(number)
                 break
@@ -238,6 +252,8 @@ class GoProcess(SimProcess):
                 self._mark_links_as_changed()
             case Kind.EXITS:
                 self._report_exit(number, body.decode(errors="replace"))
+            case Kind.LOOPS:
+                self._report_runaway(stacks.LOOPING, self._goroutines_in(body.decode(errors="replace")))
             case Kind.REFUSES:
                 self._refuse(*body.decode(errors="replace").split("\0", maxsplit=2))
 
@@ -276,6 +292,7 @@ class GoProcess(SimProcess):
         if seconds and self.world.recorder is not None:
             text = f"{self.name} comes {1000 * seconds:.1f} ms late to the Lock at {place}"
             self.world.record("note", self.name, text, "late lock", EventData(seconds=seconds, place=place))
+        self._late_until = max(self._late_until, self.world.loop.now + seconds)
         self._child.send(frame(Kind.ANSWER, round(seconds * 1e9)))
 
     def _take_printed(self) -> str:
@@ -315,21 +332,24 @@ class GoProcess(SimProcess):
     def _refuse(self, kind: str, name: str, stack: str) -> None:
         """End the run because the server has used a file, a socket or another program. See `_INSTEAD` for `kind`."""
         action, instead = _INSTEAD[kind]
-        where = stacks.where(self._goroutines_in(stack))
-        self._halt(
-            NotSimulated(f"{self.name} {action.format(name)}{where}\nA simulation cannot repeat that: {instead}.")
-        )
+        self._forbid(action.format(name), instead, self._goroutines_in(stack))
+
+    def _forbid(self, action: str, instead: str, goroutines: list[Task]) -> NoReturn:
+        message = f"{self.name} {action}{stacks.where(goroutines)}\nA simulation cannot repeat that: {instead}."
+        self._halt(NotSimulated(message, goroutines[0].places[-1] if goroutines else None))
 
     def _report_hang(self, text: str, is_asleep: bool) -> None:
-        goroutines = self._goroutines_in(text)
         active = (stacks.IN_SYSTEM_CALL, stacks.RUNNING, stacks.LOOPING)
         # A goroutine that only waits for its turn is "runnable", and Go prints the one that runs before it.
-        where = stacks.where([each for each in goroutines if each.activity in active])
+        goroutines = [each for each in self._goroutines_in(text) if each.activity in active]
         if is_asleep:
-            advice = "A simulation cannot repeat that: wait with time.Sleep, a channel or a sync.Cond."
-            self._halt(NotSimulated(f"{self.name} is blocked in a system call{where}\n{advice}"))
-        advice = "Let a loop that waits for something sleep in each turn, or wait on a channel or a sync.Cond."
-        self._halt(Runaway(f"{self.name} has computed for {MOST_BUSY:g} s without waiting{where}\n{advice}"))
+            self._forbid("is blocked in a system call", "wait with time.Sleep, a channel or a sync.Cond", goroutines)
+        self._report_runaway("keeps computing", goroutines)
+
+    def _report_runaway(self, problem: str, goroutines: list[Task]) -> NoReturn:
+        """End the run because the first of these goroutines never waits."""
+        first = goroutines[0] if goroutines else Task("", [])
+        self._halt(runaway(self.name, problem, first.name if first.is_handler else "", first.places, WAIT_IN_GO))
 
     def _halt(self, error: SimulationError) -> NoReturn:
         self.stop_child()

@@ -17,16 +17,19 @@ import signal
 import sys
 import threading
 import time
+import traceback
 import types
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from io import TextIOWrapper
+from itertools import takewhile
 from typing import Any, Final
 
 from common.mistakes import BLOCKED, watched
-from labs.course.tracebacks import own_frame, place
-from labs.simulation import uniform
+from common.snapshot import CodeLine
+from labs.course.tracebacks import is_own_code, own_frame
+from labs.simulation import lock_holders, uniform
 from labs.simulation.errors import (
     USE_CALL,
     USE_CLUSTER,
@@ -39,7 +42,9 @@ from labs.simulation.errors import (
     Runaway,
 )
 from labs.simulation.event_loop import OWNER, SimLoop
+from labs.simulation.network import request_in
 from labs.simulation.output import Output
+from labs.simulation.runaway import runaway
 
 
 class _Active:
@@ -223,6 +228,7 @@ def _replacements() -> Iterator[tuple[Any, str, Any]]:
         yield module, "wait_for", uniform.wait_for
         yield module, "as_completed", uniform.as_completed
     yield asyncio.Condition, "wait", uniform.wait
+    yield asyncio.Lock, "acquire", lock_holders.acquire
     yield warnings, "_warn_unawaited_coroutine", _unawaited(warnings._warn_unawaited_coroutine)  # type: ignore[attr-defined]
 
 
@@ -234,15 +240,10 @@ def _unawaited(original: Callable[[Any], None]) -> Callable[[Any], None]:
             original(coroutine)
             return
         origin = getattr(coroutine, "cr_origin", None)
-        where = ""
-        if origin:
-            file, line, function = origin[-1]
-            where = f" It was created at {place(file, line, function)}"
-        _active.loop.halt(
-            ForgottenAwait(
-                f"{running_name()} never awaited the coroutine {coroutine.__qualname__}: is an await missing?{where}"
-            )
-        )
+        place = CodeLine(*origin[-1]).read() if origin else None
+        where = f" It was created at {place}" if place else ""
+        message = f"{running_name()} never awaited the coroutine {coroutine.__qualname__}: is an await missing?{where}"
+        _active.loop.halt(ForgottenAwait(message, place))
 
     return unawaited
 
@@ -341,20 +342,27 @@ def active(loop: SimLoop, test_output: Callable[[str], object], note_origins: bo
             sys.stdout, sys.stderr = old_output, old_errors
 
 
+def _blocked_at(frame: types.FrameType) -> Runaway:
+    """Return the error for code that blocks the event loop in this frame."""
+    stack = (each for each, _ in traceback.walk_stack(frame))
+    frames = list(takewhile(lambda each: each.f_code is not SimLoop._run_all.__code__, stack))
+    places = [CodeLine.of(each) for each in reversed(frames) if is_own_code(each.f_code.co_filename)]
+    owner = OWNER.get()
+    return runaway(owner.name if owner else "", "does not go on", request_in(frames), places, BLOCKED)
+
+
 @contextmanager
 def _alarm(loop: SimLoop) -> Iterator[None]:
     """End the run if some code blocks the event loop for too long."""
 
     def blocked(frame: types.FrameType) -> None:
-        own = own_frame(frame)
-        if own is None or _active is None:
+        if own_frame(frame) is None or _active is None:
             return  # the harness itself waits, for example for the user of a debugger or for a Go server
         if loop.is_halted:
             # The code has caught the `Runaway` from an earlier call of this function, and still blocks the loop.
             # This signal makes the whole process write a traceback and end.
             signal.raise_signal(signal.SIGVTALRM)
-        where = place(own.f_code.co_filename, own.f_lineno, own.f_code.co_name)
-        error = Runaway(f"{running_name()} does not go on at {where}\n{BLOCKED}")
+        error = _blocked_at(frame)
         loop.halt(error)
         raise error
 

@@ -1,6 +1,6 @@
 """What a simulation has to run."""
 
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -10,6 +10,13 @@ from labs.traces.events import Header
 
 LIMIT: Final = 1000.0
 """The default limit for the virtual time of a run, in seconds."""
+
+
+class BusySince(NamedTuple):
+    """The moment from which a server in Go was never idle again."""
+
+    time: float
+    server: str
 
 
 class SimJob(msgspec.Struct):
@@ -70,3 +77,5 @@ class SimJob(msgspec.Struct):
     """If the test is a sweep, the only episode to play. By default, each seed plays its share of the episodes."""
     go: GoProgram | None = None
     """The servers, if they are written in Go."""
+    stop_at: BusySince | None = None
+    """What an earlier run with the same seed has found. This run ends there, and names the server's loop."""

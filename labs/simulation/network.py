@@ -9,11 +9,11 @@ import asyncio
 import math
 import traceback
 from collections import Counter
-from collections.abc import Awaitable, Callable, Coroutine, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
 from contextvars import Context, copy_context
 from functools import partial
 from random import Random
-from types import CoroutineType
+from types import CoroutineType, FrameType
 from typing import Any, Final, Generic, TypeVar
 
 import msgspec
@@ -22,6 +22,7 @@ from common.checks import wrong_request
 from common.disk import Disk
 from common.host import CALL_TIMEOUT, BadRequest, CallFailed, CallRefused, Handlers
 from common.links import check_address
+from common.snapshot import MAIN_TASK
 from common.task_bugs import TaskBugs
 from common.wire import (
     MAX_FRAME,
@@ -63,6 +64,12 @@ LARGE: Final = MAX_FRAME // 2
 """Only parameters or results with more bytes than this are checked against `MAX_FRAME`, the limit for a message."""
 NOTHING: Final = encode(None)
 """The encoded result of a response that reports an error."""
+MOST_WRITES: Final = 20_000
+"""A log takes this many writes in one step. So an endless loop leaves the same log, whenever it is stopped."""
+
+
+class LogMark(str):
+    """A line that the harness has added to a server's log."""
 
 
 class SimProcess:
@@ -82,7 +89,13 @@ class SimProcess:
         """Calls to this process that have no reply yet. They fail when the process ends."""
         self.waiting: dict[SimCall[Any], float] = {}
         """Calls of this process that have no reply yet, with the time when each began."""
+        self.first_tasks: set[int] = set()
+        """The numbers of the tasks that were spawned up to the moment at which the process began to serve."""
+        self._serves_since = math.inf
         self.log = log
+        self._step_of_writes = 0
+        self._writes = 0
+        """The number of writes to the log in that step of the event loop."""
         self.host = SimHost(self, Random(f"{world.seed} {name} {incarnation}"), incarnation)
         self.task_bugs = TaskBugs(self.host.log)
         if context is None:
@@ -92,12 +105,14 @@ class SimProcess:
 
     def run(self, main: Coroutine[Any, Any, None]) -> "asyncio.Task[None]":
         """Start the process's main coroutine."""
-        return self.spawn(main, "main")
+        return self.spawn(main, MAIN_TASK)
 
     def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> "asyncio.Task[None]":
         """Run a coroutine of this process. An exception that it does not catch ends the process."""
         task = self.world.loop.create_task(coroutine, name=name, context=self.context.copy())
         task.add_done_callback(self._task_ended, context=self.context)
+        if self.world.loop.now <= self._serves_since:
+            self.first_tasks.add(hash(task))
         return task
 
     def _task_ended(self, task: "asyncio.Future[None]") -> None:
@@ -108,6 +123,7 @@ class SimProcess:
         """Answer these requests from now on."""
         self.methods = Methods(handlers)
         self.handlers = dict(handlers)
+        self._serves_since = self.world.loop.now
         self.world.add_to_digest("serve", self.name)
         self.world.record("serve", self.name)
         if not self.serving.done():
@@ -142,6 +158,13 @@ class SimProcess:
 
     def write(self, text: str) -> None:
         """Add text that the process has printed. In the log, each line begins with the time."""
+        if self._step_of_writes != self.world.loop.steps:
+            self._step_of_writes, self._writes = self.world.loop.steps, 0
+        self._writes += 1
+        if self._writes > MOST_WRITES:
+            return
+        if self._writes == MOST_WRITES:
+            text = "… further output is left out, until this server waits\n"
         for piece in text.splitlines(keepends=True):
             self._write(piece)
             if self.world.recorder is not None and piece.endswith("\n"):
@@ -149,7 +172,10 @@ class SimProcess:
 
     def mark(self, text: str) -> None:
         """Add a line of the harness to the log."""
+        if self.log and not self.log[-1].endswith("\n"):
+            self.log[-1] += "\n"
         self._write(f"--- {text}\n")
+        self.log[-1] = LogMark(self.log[-1])
 
     def _write(self, piece: str) -> None:
         if self.log and not self.log[-1].endswith("\n"):
@@ -196,7 +222,7 @@ class SimProcess:
             self._fail_to_reply(call, error)
 
     async def _wait(self, call: "SimCall[Any]", outcome: Awaitable[Any]) -> None:
-        """Await a handler, and send its reply. `labs/cluster/stuck.py` recognizes handlers by this method's name."""
+        """Await a handler, and send its reply. This method's name is `common.snapshot.AWAITS_HANDLER`."""
         try:
             result = self._encoded(call, await outcome)
         except Exception as error:
@@ -290,6 +316,14 @@ def _test_request_of(process: SimProcess) -> int | None:
         if call.control:
             return call.number
     return None
+
+
+def request_in(frames: Iterable[FrameType]) -> str:
+    """Return the name of the request whose handler runs in this stack, or "" if there is none."""
+    for frame in frames:
+        if frame.f_code in (SimProcess.take_request.__code__, SimProcess._wait.__code__):
+            return str(frame.f_locals["call"].request.__name__)
+    return ""
 
 
 def _check_length(frame: bytes) -> None:

@@ -23,10 +23,12 @@ from labs.cluster.disks import MemoryDisk
 from labs.cluster.faults import Slowdown
 from labs.cluster.subjects import attach
 from labs.course.slips import error_first
+from labs.simulation import lock_holders
 from labs.simulation.choices import Choices
 from labs.simulation.digest import Digest
 from labs.simulation.event_loop import SimHandle, SimLoop, all_tasks, wake
-from labs.simulation.network import Network, SimCall, SimHost, SimProcess
+from labs.simulation.job import BusySince
+from labs.simulation.network import LogMark, Network, SimCall, SimHost, SimProcess
 from labs.traces.events import Kind, Subject
 from labs.traces.recorder import Recorder
 from labs.traces.shapes import shapes_of_solution
@@ -89,6 +91,13 @@ class SimCluster(Cluster):
 
     def close(self) -> None:
         """Free the run's resources outside of this process. Only servers in Go have such resources."""
+
+    def first_busy(self, now: float, stopped: str) -> BusySince | None:
+        """Return the server whose busy loop is to be reported for a hang. Only in Go does time pass in such a loop.
+
+        The test has ended at the time `now`. If a `Runaway` has ended it, `stopped` is the name of that server.
+        """
+        return None
 
     def stop_recording(self) -> None:
         super().stop_recording()
@@ -249,12 +258,11 @@ class SimCluster(Cluster):
 
     def output(self) -> list[tuple[float, str, str]]:
         """Return the time, server and text of each line that a server has written."""
-        harness_marks = ("--- start ", "--- kill", "--- pause", "--- resume")
         output = []
         for name, log in self._logs.items():
             for line in log:
                 time, _, text = line.strip().partition(" ")
-                if not text.startswith(harness_marks):
+                if not isinstance(line, LogMark):
                     output.append((float(time), name, text))
         return output
 
@@ -270,10 +278,16 @@ class SimCluster(Cluster):
             UnansweredCall(call.dst_name, call.request.__name__, self.now() - since)
             for call, since in process.waiting.items()
         ]
-        return Snapshot("paused" if name in self._paused else "running", calls, self._places_of(process))
+        state = "paused" if name in self._paused else "running"
+        return Snapshot(state, calls, self._places_of(process), is_starting=process.handlers is None)
 
     def _places_of(self, process: SimProcess) -> list[Task]:
-        return places_of(self._tasks_of(process))
+        tasks = self._tasks_of(process)
+        described = places_of(tasks)
+        for task, description in zip(tasks, described, strict=True):
+            description.is_from_start = hash(task) in process.first_tasks
+            description.locked_at = lock_holders.taken_at(task)
+        return described
 
     def _tasks_of(self, process: SimProcess) -> "list[asyncio.Task[Any]]":
         return [task for task in all_tasks(self._loop) if getattr(task, "owner", None) is process]

@@ -287,9 +287,7 @@ def test_a_program_is_not_sent_signals_that_ask_for_a_snapshot(start: Callable[.
 
     async def look(cluster: ProcessCluster) -> None:
         assert (await cluster.snapshot("vs")).state == "running"
-        assert "no server waits" not in await stuck.describe(cluster), (
-            "this is not known of a program in another language"
-        )
+        assert "vs: running" in await stuck.describe(cluster)
         await cluster.sleep(0.2)
         cluster.check()
 

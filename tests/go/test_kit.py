@@ -180,12 +180,12 @@ async def test_a_stuck_server_shows_its_goroutines_and_warnings_and_goes_on(toy,
         for value in ("deadlock", "y"):
             cluster.spawn(cluster.call("a", Start(1, value), None))
         said = ""
-        while not all(each in said for each in ("for a mutex", "for a reply at", "a waits for b (Paxos.Tell, ")):
+        while not all(each in said for each in ("for a mutex", "for a reply\n", "a waits for b (Paxos.Tell, ")):
             assert cluster.now() < 60, said
             said = stuck.summary(await stuck.describe(cluster))
         place = r"src/paxos/paxos.go:\d+"
         assert re.search(
-            rf"Start: it waits for a mutex at {place} in lockAgain: .*\n +called from {place} in Start", said
+            rf"Start: it waits for a mutex\n +at {place} in lockAgain: .*\n +called from {place} in Start", said
         )
         assert said.count("paxos.TellArgs.hops is not sent") == cluster.log("a").count("hops") == 1
         assert await cluster.call("a", Status(0)) == Decided("told")

@@ -240,8 +240,7 @@ def test_all_output_is_in_the_log(run):
         ("recurse", "failed", "fatal error: stack overflow\n  at "),
         ("exit", "failed", "\nit called os.Exit(3)\n  at "),
         ("fatal", "failed", "\nno view\nit called log.Fatal\n  at "),
-        ("deadlock", "failed", "waits for a mutex at "),
-        ("endless", "failed", "is in a busy loop at "),
+        ("deadlock", "failed", "waits for a mutex\n    at "),
         ("file", "error", "used the file notes.txt\n  at "),
         ("folder", "error", "used the file notes.txt\n  at "),
         ("go", "failed", "panic: sync: negative WaitGroup counter\n  at "),
@@ -262,7 +261,7 @@ def test_wrong_code_is_explained_with_its_line(run, program, trick, status, said
     assert not Path(program.folder, "notes.txt").exists()
 
 
-@pytest.mark.parametrize("trick", ["compute", "endless", "print forever"])
+@pytest.mark.parametrize("trick", ["compute", "endless", "print forever", "nested", "flood"])
 def test_the_watchdog_stops_a_server_that_never_rests(run, monkeypatch, trick):
     async def scenario(cluster):
         await cluster.start("viewserver", "vs")
@@ -271,8 +270,22 @@ def test_the_watchdog_stops_a_server_that_never_rests(run, monkeypatch, trick):
     monkeypatch.setattr(go_child, "MOST_BUSY", 0.3)
     outcome = run(scenario, limit=1e6)
     assert outcome.runaway
-    assert re.search(r"vs has computed for .* s without waiting\n  at src/viewservice/tricks.go:", outcome.message)
-    assert line_of(trick) in outcome.message or trick == "print forever"  # that loop has two lines
+    assert re.search(r"vs .* while it handles Ping\n  at src/viewservice/tricks.go:", outcome.message)
+    assert outcome.finding.origin in line_of(trick) or trick == "compute"  # a recursion is stopped at any of its lines
+    assert (outcome.finding.symptom, outcome.finding.subject.servers) == ("hang", ("vs",))
+    assert outcome.finding.frames
+    assert outcome.virtual_seconds < 0.01, "the run ends where the loop begins"
+
+
+def test_a_loop_has_the_same_report_whether_the_watchdog_or_the_time_limit_comes_first(run, monkeypatch):
+    async def scenario(cluster):
+        await cluster.start("viewserver", "endless")
+
+    by_limit = run(scenario, limit=1.5)
+    monkeypatch.setattr(go_child, "MOST_BUSY", 0.1)
+    by_watchdog = run(scenario, limit=1e6)
+    assert f"is in a busy loop\n  at {line_of('endless')}" in by_limit.message
+    assert (by_limit.message, by_limit.digest) == (by_watchdog.message, by_watchdog.digest)
 
 
 def test_the_watchdog_does_not_count_the_time_without_a_processor(run, monkeypatch):

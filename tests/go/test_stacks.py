@@ -30,7 +30,6 @@ def test_only_the_lines_of_the_solution_are_kept():
 def test_a_message_begins_with_the_innermost_line():
     text = stacks.where(stacks.goroutines(TEXT))
     assert text.endswith("\n  called from src/paxos/paxos.go:9 in first[...]")
-    assert stacks.INNERMOST.findall(text) == [("src/paxos/my paxos.go", "52")]
 
 
 def test_a_text_that_was_cut_anywhere_can_be_read():

@@ -3,6 +3,7 @@
 import datetime
 import importlib
 import inspect
+import linecache
 import os
 import random
 import threading
@@ -103,9 +104,9 @@ def test_code_that_never_waits_is_stopped() -> None:
     outcome = misbehave("endless_loop")
     assert outcome.status == "failed"
     assert outcome.runaway
-    assert "Runaway: s-1 does not go on at " in outcome.message
-    assert f"{mischief.__file__}:" in outcome.message
-    assert " in endless_loop: " in outcome.message
+    assert "Runaway: s-1 does not go on while it handles Misbehave\n" in outcome.message
+    assert "at echo_lab/mischief.py:" in outcome.message
+    assert " in endless_loop: while True:" in outcome.message
 
 
 def test_a_loop_in_which_time_does_not_pass_is_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -113,8 +114,8 @@ def test_a_loop_in_which_time_does_not_pass_is_stopped(monkeypatch: pytest.Monke
     outcome = misbehave("busy_waiting")
     assert outcome.status == "failed"
     assert outcome.runaway
-    assert "Runaway: 1000 steps ran at " in outcome.message
-    assert marked("busy_waiting") in outcome.message
+    assert "Runaway: s-1 is in a loop in which no time passes while it handles Misbehave" in outcome.message
+    assert "in busy_waiting: await asyncio.sleep(0)" in outcome.message
 
 
 def test_a_deadlock_is_reported_with_the_lines_that_wait() -> None:
@@ -129,8 +130,8 @@ def test_a_deadlock_is_reported_with_the_lines_that_wait() -> None:
     assert outcome.status == "failed"
     assert outcome.message.startswith("Deadlock: at 0.102 s all tasks are waiting")
     assert 'await cluster.call("s-1", Echo("y"), timeout=None)  # here' in outcome.message
-    assert "s-1 (stopped): Echo waits at " in outcome.message
-    assert "in on_echo: await host.sleep(request.seconds)" in outcome.message
+    assert "paused: s-1" in outcome.stuck
+    assert "in on_echo: await host.sleep(request.seconds)" in outcome.stuck
 
 
 def test_a_time_limit_is_reported_with_the_line_of_the_test() -> None:
@@ -145,7 +146,7 @@ def test_a_time_limit_is_reported_with_the_line_of_the_test() -> None:
     outcome = play(scenario, limit=5.0)
     assert outcome.status == "failed"
     assert outcome.message.startswith("TimeLimit: not done after 5 s of virtual time")
-    assert "await wait_in_vain(cluster)  # from here" in outcome.message
+    assert any("# from here" in linecache.getline(*frame) for frame in outcome.finding.frames)
     assert "await cluster.sleep(0.1)  # here" in outcome.message
 
 

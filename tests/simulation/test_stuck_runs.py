@@ -38,10 +38,9 @@ def test_a_paused_server_is_not_part_of_a_cycle() -> None:
         cluster.pause("b")
         await cluster.call("a", Relay("b", "x", timeout=100.0), timeout=2.0)
 
-    report = summary(play(scenario).stuck)
-    assert "a waits for b (Echo, 2.0 s), which is paused" in report
+    report = play(scenario).stuck
+    assert "a waits for b (Echo, 2.0 s)" in report
     assert "cycle" not in report
-    assert "b waits for a" not in report
 
 
 def test_a_timeout_says_what_each_server_did_last() -> None:
@@ -51,12 +50,11 @@ def test_a_timeout_says_what_each_server_did_last() -> None:
         await cluster.call("a", Relay("b", "x"))
         await cluster.until(lambda: False, 1.0, "nothing")
 
-    assert summary(play(scenario).stuck).splitlines()[1:] == [
-        "  no server waits for a reply from another server",
-        "  a: last sent Echo to b at 0.01 s; no task is running",
-        "  b: last answered Echo from a at 0.01 s; no task is running",
-        "  c, d: sent no message to the others; no task is running",
-    ]
+    report = play(scenario).stuck
+    assert summary(report).splitlines()[1:] == ["  no line of the solution was found at which work is waiting"]
+    assert "last sent Echo to b at 0.01 s" in report
+    assert "last answered Echo from a at 0.01 s" in report
+    assert report.count("sent no message to the others") == 2
 
 
 @pytest.mark.parametrize(("true_from", "status"), [(29.99, "passed"), (30.1, "failed")])
@@ -92,7 +90,7 @@ def test_a_run_without_further_events_has_a_report() -> None:
 
     outcome = play(scenario)
     assert outcome.message.startswith("Deadlock")
-    report = summary(outcome.stuck)
+    report = outcome.stuck
     assert "requests from a to b are held back" in report
     assert "a waits for b (Echo, 0.0 s)" in report  # 0.0 s, because the deadlock is noticed at once
     assert "nobody can call a: its links are cut" in report
@@ -106,7 +104,7 @@ def test_a_call_of_the_test_without_reply_leads_to_a_report() -> None:
 
     outcome = play(scenario)
     assert "CallFailed" in outcome.message
-    assert "a waits for b (Echo, 2.0 s)" in summary(outcome.stuck)
+    assert "b has not answered Echo: it sleeps" in summary(outcome.stuck)
 
 
 def test_a_run_that_reaches_its_time_limit_has_a_report() -> None:
@@ -118,7 +116,7 @@ def test_a_run_that_reaches_its_time_limit_has_a_report() -> None:
     outcome = play(scenario, limit=5.0)
     assert outcome.message.startswith("TimeLimit")
     assert outcome.stuck.startswith("At 5.0 s:")
-    assert "a waits for b (Echo, 5.0 s)" in summary(outcome.stuck)
+    assert "a waits for b (Echo, 5.0 s)" in outcome.stuck
 
 
 @pytest.mark.parametrize("busy", [True, False])
@@ -173,7 +171,7 @@ def test_a_server_that_is_paused_is_not_asked() -> None:
         await asyncio.Event().wait()
 
     report = play(scenario).stuck
-    assert "paused: b" in summary(report)
+    assert "paused: b" in report
     assert report.count("Max() returned Number(seq=-1)") == 1
 
 
@@ -211,5 +209,5 @@ def test_the_report_begins_with_the_line_at_which_a_clerk_waits() -> None:
         await cluster.until(lambda: False, 1.0, "an answer")
 
     first, where, *_ = summary(run(scenario, "lab1_pbservice", 1).stuck).splitlines()[1:]
-    assert first == "  ck has not answered Get, waiting at"
-    assert where.startswith("    pbservice/clerk.py:")
+    assert first.startswith("  ck has not answered Get: it ")
+    assert where.startswith("    at pbservice/clerk.py:")

@@ -15,19 +15,25 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
-from common.snapshot import CodeLine, Task
+from common.snapshot import CodeLine, Task, stack_text
 
 BEGINNING: Final = re.compile(r"^goroutine \d+ [^\[\n]{0,200}\[", re.MULTILINE)
 """Matches the first line of a stack."""
-INNERMOST: Final = re.compile(r"^  at (\S.*\.go):(\d+) in ", re.MULTILINE)
-"""Finds the innermost place in a message that contains a text from the function `where`."""
-MOST_PLACES: Final = 6
 RUNNING: Final = "is running"
 IN_SYSTEM_CALL: Final = "is in a system call"
 LOOPING: Final = "is in a busy loop"
+LOCKING: Final = "waits for a mutex"
+JOINING: Final = "waits for a WaitGroup"
+CALLING: Final = "waits for a reply"
+LISTENING: Final = "listens"
+SENDING: Final = "waits to send on a channel"
+RECEIVING: Final = "waits to receive from a channel"
+SLEEPING: Final = "sleeps"
 
 _LONGEST_LINE: Final = 1000
 _PLACE: Final = re.compile(r"\s+(\S.*\.go):(\d{1,9})\b")
+_CONSTRUCTOR: Final = re.compile(r"[\w/]+\.(?:Make|StartServer|New)\w*\s")
+"""Matches the name of a function that creates a server or a part of it, by the conventions of the course and of Go."""
 _IN_SIMULATION: Final = {"lockstep.nap(": LOOPING, "lockstep.beLate(": "comes late to a Lock"}
 """Maps a function of the simulation to the activity of each goroutine that has this function in its stack."""
 # Each key is a text to look for in a goroutine's first line, which shows its state, and in the function that the
@@ -36,15 +42,15 @@ _IN_SIMULATION: Final = {"lockstep.nap(": LOOPING, "lockstep.beLate(": "comes la
 _ACTIVITIES: Final = {
     "[runn": RUNNING,
     "[syscall": IN_SYSTEM_CALL,
-    "Mutex).": "waits for a mutex",
-    "sync.(*WaitGroup).": "waits for a WaitGroup",
+    "Mutex).": LOCKING,
+    "sync.(*WaitGroup).": JOINING,
     "sync.(*Cond).": "waits for a Cond",
-    ".Call": "waits for a reply",
-    ".Accept(": "listens",
-    "[chan send": "waits to send on a channel",
-    "[chan receive": "waits to receive from a channel",
+    ".Call": CALLING,
+    ".Accept(": LISTENING,
+    "[chan send": SENDING,
+    "[chan receive": RECEIVING,
     "[select": "waits in a select",
-    "[sleep": "sleeps",
+    "[sleep": SLEEPING,
 }
 
 
@@ -65,13 +71,7 @@ def with_lines(tasks: list[Task], source: Path) -> list[Task]:
 
 def where(tasks: list[Task]) -> str:
     """Describe the innermost lines of the first of these goroutines. Each line begins with a line break."""
-    if not tasks:
-        return ""
-    innermost_first = tasks[0].places[::-1]
-    text = ""
-    for depth, place in enumerate(innermost_first[:MOST_PLACES]):
-        text += f"\n  at {place}" if depth == 0 else f"\n  called from {place}"
-    return text
+    return stack_text(tasks[0].places) if tasks else ""
 
 
 def _goroutine(stack: str) -> Task:
@@ -86,7 +86,8 @@ def _goroutine(stack: str) -> Task:
     name = places[-1].function if places else ""
     is_handler = "node.Dispatcher.run(" in stack
     activity = activities[0] if activities else "waits"
-    return Task(name, places[::-1], is_handler, activity)
+    is_main = state.startswith("goroutine 1 ")
+    return Task(name, places[::-1], is_handler, activity, is_main, is_from_start=bool(_CONSTRUCTOR.match(creator)))
 
 
 def _own_places(lines: list[str]) -> tuple[list[CodeLine], str]:

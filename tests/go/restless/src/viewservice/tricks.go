@@ -108,8 +108,18 @@ func (vs *ViewServer) trick(name string) {
 	case "compute":
 		fibonacci(90)
 	case "print forever":
-		for {
-			fmt.Print(".") // print forever
+		for { // print forever
+			fmt.Print(".")
+		}
+	case "nested":
+		for left := 10; left != 0; left -= 4 { // nested
+			for i := 0; i < 100; i++ {
+				fibonacci(1)
+			}
+		}
+	case "flood":
+		for { // flood
+			go time.Sleep(time.Hour)
 		}
 	case "folder":
 		os.Mkdir("notes.txt", 0o777) // folder

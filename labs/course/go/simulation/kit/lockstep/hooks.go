@@ -51,6 +51,10 @@ func spend(cost time.Duration) {
 }
 
 func nap() {
+	if search.isOn {
+		search.watch()
+		return
+	}
 	length := pause + time.Duration(runtime.LabPrints)*costOfPrint
 	work, runtime.LabPrints = 0, 0
 	countPausing(1)
@@ -88,7 +92,7 @@ func LockForCaller(name string) { lock(name, true) }
 
 func lock(name string, isForCaller bool) {
 	spend(costOfLock)
-	if hasLocked {
+	if hasLocked && search.hooks == 0 {
 		if delay := lateness(name, isForCaller); delay > 0 {
 			beLate(delay)
 		}
@@ -139,12 +143,16 @@ func before(what, name string, status int) {
 	if name == os.DevNull {
 		return
 	}
-	mu.Lock()
 	if what == "exit" {
-		add(exits, int64(status), debug.Stack())
-	} else {
-		add(refuses, 0, append([]byte(fmt.Sprintf("%s\x00%s\x00", what, name)), debug.Stack()...))
+		endWith(exits, int64(status), debug.Stack())
 	}
+	endWith(refuses, 0, append([]byte(fmt.Sprintf("%s\x00%s\x00", what, name)), debug.Stack()...))
+}
+
+// endWith sends the last frame of this process, and never returns.
+func endWith(kind byte, number int64, body []byte) {
+	mu.Lock()
+	add(kind, number, body)
 	flush()
 	for {
 		readHeader() // the harness ends this process

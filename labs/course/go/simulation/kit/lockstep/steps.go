@@ -30,6 +30,7 @@ const (
 	links      = 'K' // the names of the servers that a dial reaches from now on
 	goroutines = 'G' // asks for the stacks of all goroutines
 	heap       = 'H' // asks for the size of the heap
+	findLoop   = 'W' // if a goroutine is busy in the next step, report its loop
 )
 
 // The kinds of frames to the harness.
@@ -43,12 +44,13 @@ const (
 	locks   = 'L' // asks how late a Lock comes
 	exits   = 'X' // the program calls os.Exit(number). The body is the goroutine's stack.
 	refuses = 'F' // it does what no seed can repeat. The body says what, and then has the stack.
+	loops   = 'O' // a goroutine is in a busy loop. The body is its stack.
 	answer  = 'A' // the answer to a question, in both directions
 )
 
 var (
 	// The garbage collector can interrupt a goroutine anywhere, so even one thread needs a mutex.
-	mu       sync.Mutex // guards all variables of this package, except work and hasLocked
+	mu       sync.Mutex // guards all variables of this package, except work, hasLocked and search
 	in       *bufio.Reader
 	out      int
 	unsent   []byte
@@ -65,7 +67,11 @@ func init() {
 	rand.Seed(int64(runtime.LabRand()))
 	crypto.Reader = seeded{}
 	runtime.LabBefore = before
-	readHeader() // the first step has no event, but it needs the links
+	// The first step has no event, but it needs the links.
+	if kind, _ := readHeader(); kind == findLoop {
+		search.isOn = true
+		readHeader()
+	}
 	setLinks(readBody())
 	go drive()
 }
@@ -98,10 +104,15 @@ func drive() {
 
 // beginStep answers the questions of the harness until the next event comes.
 func beginStep() {
+	search = loopSearch{}
 	for {
 		kind, now := readHeader()
 		if kind == goroutines {
 			answerWithStacks()
+			continue
+		}
+		if kind == findLoop {
+			search.isOn = true
 			continue
 		}
 		runtime.LabAdvance(now)

@@ -64,6 +64,8 @@ func hooksOf(declaration ast.Decl, name string) (found []insertion) {
 		for _, statement := range statementsOf(node) {
 			if jump, isJump := statement.(*ast.BranchStmt); isJump && jump.Tok == token.GOTO {
 				insert(statement.Pos(), "Turn()")
+			} else if _, isGo := statement.(*ast.GoStmt); isGo {
+				insert(statement.Pos(), "Go()")
 			} else if isLock(statement) {
 				locks++
 				insert(statement.Pos(), fmt.Sprintf(`%s("%s#%d")`, hook, name, locks))

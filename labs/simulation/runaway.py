@@ -1,0 +1,24 @@
+"""Describe code that keeps running and never waits, in the same way for Python and Go."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from common.snapshot import CodeLine, stack_text
+from labs.simulation.errors import Runaway
+
+CHECK_CONDITION: Final = "If this is a loop that should end by itself, check why its condition stays true."
+WAIT_IN_PYTHON: Final = (
+    f"{CHECK_CONDITION}\nIf it waits for something, let time pass in each turn, as with `await host.sleep(0.01)`."
+)
+WAIT_IN_GO: Final = f"{CHECK_CONDITION}\nIf it waits for something, use time.Sleep, a channel or a sync.Cond."
+
+
+def runaway(server: str, problem: str, request: str, places: Sequence[CodeLine], advice: str) -> Runaway:
+    """Return the error that ends the run.
+
+    `server` is "" for the test's own code, and `request` is "" outside of a handler. `places` are the solution's lines
+    in the stack, the innermost last.
+    """
+    during = f" while it handles {request}" if request else ""
+    message = f"{server or 'the test'} {problem}{during}{stack_text(places)}\n{advice}"
+    return Runaway(message, places[-1] if places else None, server)
