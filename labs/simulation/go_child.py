@@ -20,6 +20,8 @@ from labs.simulation import guard
 
 MOST_BUSY: Final = 5.0
 """A server may use this many seconds of processor time without becoming idle. After that, it counts as hanging."""
+MOST_SEARCHING: Final = 15.0
+"""The same limit while the kit looks for the loop, which slows the loop down."""
 LOOK_EVERY: Final = 0.25
 """Real seconds between two looks of the watchdog, which checks whether the process hangs."""
 LOOKS_ASLEEP: Final = 8
@@ -104,6 +106,8 @@ class GoChild:
         self._poll = select.poll()
         self._poll.register(self._output, select.POLLIN)
         self._unread = bytearray()
+        self.is_searching = False
+        """Whether the process has been asked to find a busy loop."""
         self._next_look = 0.0
         self._used_at_first_look: float | None = None
         """The processor time of the process at the watchdog's first look since the process was last idle."""
@@ -170,7 +174,7 @@ class GoChild:
                 self._used_at_first_look = used
             if self._looks_asleep >= LOOKS_ASLEEP:
                 raise Hangs(is_asleep=True)
-            if used - self._used_at_first_look > MOST_BUSY:
+            if used - self._used_at_first_look > (MOST_SEARCHING if self.is_searching else MOST_BUSY):
                 raise Hangs(is_asleep=False)
 
     def last_stacks(self) -> str:

@@ -147,7 +147,11 @@ class GoProcess(SimProcess):
         self._exchange(self._find_loop() + self._links() + frame(kind, self._now(), message))
 
     def _find_loop(self) -> bytes:
-        return frame(Kind.FIND_LOOP) if self.world.loop.now >= self.find_loop_from else b""
+        """Return the frame that asks for the place of a busy loop, or b"" if it is not time for that."""
+        if self.world.loop.now < self.find_loop_from or self._child is None:
+            return b""
+        self._child.is_searching = True
+        return frame(Kind.FIND_LOOP)
 
     def _now(self) -> int:
         """Return the virtual time as the clock of the process shows it, in nanoseconds."""

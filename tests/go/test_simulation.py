@@ -267,7 +267,8 @@ def test_the_watchdog_stops_a_server_that_never_rests(run, monkeypatch, trick):
         await cluster.start("viewserver", "vs")
         await cluster.call("vs", Ping(trick, 0), timeout=None)
 
-    monkeypatch.setattr(go_child, "MOST_BUSY", 0.3)
+    if trick != "flood":  # the kit itself stops that
+        monkeypatch.setattr(go_child, "MOST_BUSY", 0.3)
     outcome = run(scenario, limit=1e6)
     assert outcome.runaway
     assert re.search(r"vs .* while it handles Ping\n  at src/viewservice/tricks.go:", outcome.message)

@@ -24,7 +24,7 @@ created by labs/src/paxos.Make in goroutine 1
 
 def test_only_the_lines_of_the_solution_are_kept():
     places = [CodeLine("src/paxos/paxos.go", 9, "first[...]"), CodeLine("src/paxos/my paxos.go", 52, "propose.func1")]
-    assert stacks.goroutines(TEXT) == [Task("first[...]", places, True, "waits for a mutex")]
+    assert stacks.goroutines(TEXT) == [Task("first[...]", places, True, "waits for a mutex", is_from_start=True)]
 
 
 def test_a_message_begins_with_the_innermost_line():
