@@ -130,6 +130,26 @@ def in_processes(folder: Path) -> list[Event]:
     return read(folder / FILE)[1]
 
 
+def test_faults_are_recorded_with_their_data(tmp_path: Path) -> None:
+    events: list[Event] = []
+
+    async def scenario(cluster: SimCluster) -> None:
+        assert cluster.recorder is not None
+        cluster.recorder.subscribe(events.append)  # `read` would add the data that an event lacks
+        await cluster.start("echo", "a")
+        await cluster.start("echo", "b")
+        cluster.hold_replies("a", "b")
+        await cluster.call("a", Relay("b", "held", timeout=0.1))
+        cluster.release("a", "b")
+        await cluster.kill("b")
+        await cluster.call("a", Relay("b", "dead", timeout=0.1))
+
+    assert play(scenario, folder=tmp_path).status == "passed"
+    notes = [(event.subkind, event.target) for event in events if event.kind == "note"]
+    assert notes == [("hold replies", ("a", "b")), ("release replies", ("a", "b"))]
+    assert [event.data.reason for event in events if event.kind == "fail"] == ["timeout", "not listening"]
+
+
 def comparable(events: Iterable[Event]) -> list[Event]:
     """Leave out the events that differ between real processes and the simulation.
 
@@ -150,7 +170,7 @@ def test_both_worlds_record_the_same_events(tmp_path: Path) -> None:
 
     def essentials(event: Event) -> tuple[object, ...]:
         text = "" if event.kind in ("fail", "crash") else event.text.rpartition(" was refused: ")[2]
-        return event.kind, event.src, event.dst, event.method, repr(event.body), text
+        return event.kind, event.src, event.dst, event.method, repr(event.body), text, event.subkind, event.data
 
     def calls(events: list[Event]) -> list[Counter[tuple[object, ...]]]:
         ids = dict.fromkeys(event.id for event in events if is_message(event))
