@@ -54,7 +54,7 @@ def _facts_in_note(text: str) -> tuple[Subkind, dict[str, Any]]:
         return "gap", {"count": int(found[1])}
     if re.fullmatch(r"storm: .*, \d+ deaths", text):
         return "storm", {}
-    if found := re.match(r"(storm|attack): (\w+)", text):
+    if found := re.match(r"(storm|attack): (lose disk|\w+)", text):
         return "storm" if found[1] == "storm" else "attack", {"fault": found[2]}
     return "", {}
 

@@ -59,7 +59,7 @@ def test_held_replies_are_a_fault_of_a_link_whatever_their_text() -> None:
         ("note", "a comes 2.0 ms late to the Lock at a.go:3", "late lock", {"seconds": 0.002, "place": "a.go:3"}),
         ("note", "12 events were left out here: of a long run, beginning and end are kept", "gap", {"count": 12}),
         ("note", "storm: cut 0.50, pause 0.10, 2 deaths", "storm", {}),
-        ("note", "attack: kill 0.5 a", "attack", {"fault": "kill"}),
+        ("note", "attack: lose disk 0.5 a", "attack", {"fault": "lose disk"}),
         ("note", "> put a '12 events were left out here'", "", {}),
         ("log", "the stopped messages go on", "", {}),
         ("tap", "no faults", "untap", {}),
