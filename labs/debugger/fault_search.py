@@ -16,24 +16,28 @@ from typing import Final
 
 from labs.debugger.schedules import STEPS, count, is_timing, kind_of
 from labs.debugger.shrinking import Shrinker
-from labs.simulation.choices import Choice
+from labs.simulation.choices import Choice, ChoiceKey
 from labs.simulation.one_run import Outcome
 from labs.traces.findings import Finding
 
-WORK: Final = 400_000
+WORK: Final = 480_000
 """The limit for the work of all runs. The unit is one step of the event loop with servers in Python."""
 WORK_PER_RUN: Final = 500
 """The work of starting and ending a run."""
-GO_FACTOR: Final = 2
+GO_FACTOR: Final = 4
 """A run is about this many times as much work if the servers are Go processes."""
 BYTES_PER_STEP: Final = 2000
 """Messages of this total size are as much work as one step."""
 LONGEST_RUN: Final = 0.25
 """A single run is stopped after this share of the work."""
-FOR_FAULTS: Final = 0.75
+FOR_FAULTS: Final = 0.85
 """Leaving out faults and delays ends at this share of the work. The rest is for testing the remaining ones."""
 FOR_DETAILS: Final = 0.25
 """Leaving out test steps and parts of faults matters less, so it ends at this share of the work."""
+FEW: Final = 6
+"""If at most this many faults and delays remain, each of them is tested."""
+TESTED_OF_MANY: Final = 2
+"""Otherwise only the last ones are tested. Many of the earlier ones are needed only because they shift later events."""
 
 Play = Callable[[Sequence[Choice] | None, int], Outcome]
 """Runs the test with these choices, for at most this many steps. With None, the choices are drawn from the seed."""
@@ -84,13 +88,23 @@ class FaultSearch:
 
     def _leave_out_faults(self) -> None:
         for belongs in (_is_fault, is_timing):
-            kept: set[tuple[str, int]] = set()
+            kept: set[ChoiceKey] = set()
             while True:
                 self._fails([choice for choice in self._choices if choice.key in kept or not is_timing(choice)])
                 candidates = [choice for choice in self._choices if belongs(choice) and choice.key not in kept]
                 if self._fails(_without(self._choices, candidates)):
                     break
-                kept.add(self._last_that_matters(candidates).key)
+                last = self._last_that_matters(candidates)
+                kept.add(last.key)
+                self._keep_similar(last, _without(candidates, [last]))
+
+    def _keep_similar(self, suspect: Choice, candidates: list[Choice]) -> None:
+        """Try to leave out all candidates, or else those that hit another method than the suspect, or another link."""
+        of_messages = [choice for choice in candidates if choice.method]
+        other_methods = [choice for choice in of_messages if choice.method != suspect.method]
+        other_links = [choice for choice in of_messages if choice.of != suspect.of]
+        for left_out in (candidates, of_messages, other_methods, other_links):
+            self._fails(_without(self._choices, left_out))
 
     def _last_that_matters(self, candidates: list[Choice]) -> Choice:
         """Leave out as many of the last candidates as possible. Return the last one that has to stay."""
@@ -116,7 +130,8 @@ class FaultSearch:
         """Run the test without each fault, and then without each delay. The last ones are most likely needed."""
         self._progress("testing which faults the failure needs")
         candidates = [choice for choice in reversed(self._choices) if kind_of(choice) != STEPS]
-        for choice in sorted(candidates, key=is_timing):
+        candidates.sort(key=is_timing)
+        for choice in candidates if len(candidates) <= FEW else candidates[:TESTED_OF_MANY]:
             if self._outcome(_without(self._choices, [choice])).status == "passed":
                 self.needed.append(choice)
 

@@ -155,7 +155,7 @@ class Shrinker:
 
         If so, keep it as the smallest so far.
         """
-        key = repr([(choice.of, choice.number, choice.value) for choice in choices])
+        key = repr([(choice.key, choice.value) for choice in choices])
         if self.spent or key in self._tried:
             return False
         self._tried.add(key)
@@ -173,8 +173,8 @@ class Shrinker:
         start = 0
         while start < len(self._choices_of(kind)) and not self.spent:
             piece = self._choices_of(kind)[start : start + size]
-            left_out = {(choice.of, choice.number) for choice in piece}
-            kept = [choice for choice in self.best.choices if (choice.of, choice.number) not in left_out]
+            left_out = {choice.key for choice in piece}
+            kept = [choice for choice in self.best.choices if choice.key not in left_out]
             if not self._fails(kept):
                 start += size
         return size
@@ -188,5 +188,5 @@ class Shrinker:
             for place, simplest_part in enumerate(choice.simplest):
                 value = [*choice.value[:place], simplest_part, *choice.value[place + 1 :]]
                 if value not in (choice.value, choice.simplest):
-                    simpler = Choice(choice.of, choice.number, choice.time, value, choice.simplest)
-                    self._fails([simpler if other == choice else other for other in self.best.choices])
+                    simpler = replace(choice, value=value)
+                    self._fails([simpler if other.key == choice.key else other for other in self.best.choices])

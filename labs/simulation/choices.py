@@ -8,11 +8,14 @@ A schedule lists only the choices whose outcome was not the simplest. All other 
 a schedule describes the whole run.
 
 Choices are numbered for each link. So if a fault is removed from a schedule, later faults on the same link can hit
-other messages.
+other messages. A search for a simpler run therefore matches choices by method: the second Transfer on a link stays the
+second Transfer, however many Pings are sent before it.
 """
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable
+from itertools import count
+from operator import attrgetter
 from typing import Any, Final, Literal, TypeVar
 
 import msgspec
@@ -33,6 +36,7 @@ NEVER: Final = 1e6
 
 Leg = Literal["request", "reply", "failure"]
 """A part of a call that takes time. With `failure`, the caller learns that no reply will come."""
+ChoiceKey = tuple[str, str, Leg, int]
 
 
 class Choice(msgspec.Struct, omit_defaults=True):
@@ -51,55 +55,62 @@ class Choice(msgspec.Struct, omit_defaults=True):
     place: str = ""
     """The file and the line in the solution, if the choice is about one. It is only shown to the user."""
     method: str = ""
-    """The method of the call, if the choice is about a message. Like the next fields, a replay does not use it."""
+    """The method of the call, if the choice is about a message."""
     leg: Leg = "request"
     call: int = 0
     """The id of the call in the trace. 0 if the run has no trace."""
+    occurrence: int = 0
+    """Like `number`, but counts only the choices with the same `method` and `leg`."""
 
     @property
-    def key(self) -> tuple[str, int]:
-        """Identifies the choice within a run."""
-        return self.of, self.number
+    def key(self) -> ChoiceKey:
+        """Identifies the choice as, for example, the second Transfer on its link."""
+        return self.of, self.method, self.leg, self.occurrence if self.method else self.number
 
 
 class Choices:
     """Makes the choices of one run: at random or, if there is a schedule, according to it.
 
-    `instead` lists choices with a fixed outcome, which overrides both the random outcome and the schedule.
+    `instead` lists choices with a fixed outcome, which overrides both the random outcome and the schedule. With
+    `by_method`, the choices of the schedule are matched by their `key`, and not by their `number`.
     """
 
     def __init__(
-        self, schedule: Iterable[Choice] | None, now: Callable[[], float], instead: Iterable[Choice] = ()
+        self,
+        schedule: Iterable[Choice] | None,
+        now: Callable[[], float],
+        instead: Iterable[Choice] = (),
+        by_method: bool = False,
     ) -> None:
         self.made: list[Choice] = []
         """The choices whose outcome was not the simplest, in order."""
         self.latest: Choice | None = None
         """The latest choice, even if its outcome was the simplest."""
-        self._schedule = None if schedule is None else _values(schedule)
-        self._instead = _values(instead)
+        self._key_of = attrgetter("key") if by_method else attrgetter("of", "number")
+        self._schedule = None if schedule is None else {self._key_of(choice): choice.value for choice in schedule}
+        self._instead = {self._key_of(choice): choice.value for choice in instead}
         self._now = now
-        self._counts: defaultdict[str, int] = defaultdict(int)
+        self._counts: defaultdict[object, count[int]] = defaultdict(count)
 
     def choose(self, of: str, draw: Callable[[], T], simplest: T, place: str = "") -> T:
         """Make the next choice about `of`, and return its outcome. `draw` returns a random outcome."""
-        number = self._counts[of]
-        self._counts[of] += 1
-        value = draw()  # always draw, so that later draws from the same generator do not change
-        if self._schedule is not None:
-            value = self._schedule.get((of, number), simplest)
-        if self._instead:
-            value = self._instead.get((of, number), value)
-        self.latest = Choice(of, number, self._now(), value, simplest, place)
-        if value != simplest:
-            self.made.append(self.latest)
+        drawn = draw()  # always draw, so that later draws from the same generator do not change
+        value: T = self._decide(Choice(of, next(self._counts[of]), self._now(), drawn, simplest, place))
         return value
 
-    def label_latest(self, method: str, leg: Leg, call: int) -> None:
-        """Note which message the latest choice is about."""
-        assert self.latest is not None
-        self.latest.method, self.latest.leg, self.latest.call = method, leg, call
+    def choose_for_message(self, of: str, drawn: T, simplest: T, method: str, leg: Leg, call: int) -> T:
+        """Like `choose`, for the delay or the fate of a message. `drawn` is the random outcome."""
+        number, occurrence = next(self._counts[of]), next(self._counts[of, method, leg])
+        value: T = self._decide(Choice(of, number, self._now(), drawn, simplest, "", method, leg, call, occurrence))
+        return value
 
-
-def _values(choices: Iterable[Choice]) -> dict[tuple[str, int], Any]:
-    """Return the outcome of each choice, by its `of` and its number."""
-    return {choice.key: choice.value for choice in choices}
+    def _decide(self, choice: Choice) -> Any:
+        """Replace the random outcome of a choice if it is fixed. Record the choice, and return its outcome."""
+        if self._schedule is not None:
+            choice.value = self._schedule.get(self._key_of(choice), choice.simplest)
+        if self._instead:
+            choice.value = self._instead.get(self._key_of(choice), choice.value)
+        self.latest = choice
+        if choice.value != choice.simplest:
+            self.made.append(choice)
+        return choice.value

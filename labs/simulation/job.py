@@ -62,6 +62,8 @@ class SimJob(msgspec.Struct):
 
     Without a schedule, the run makes new random choices.
     """
+    by_method: bool = False
+    """Whether the choices of the schedule follow their methods if other messages come or go. See `Choice.key`."""
     until_failure: bool = False
     """Whether to leave out the seeds after the first one that fails."""
     terminal: str | None = None

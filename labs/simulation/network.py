@@ -409,7 +409,7 @@ class Network:
             random = self._randoms[src, dst] = Random(f"{self.seed} {src} {dst}")
         return random
 
-    def delay(self, src: str, dst: str) -> float:
+    def delay(self, src: str, dst: str, method: str = "", leg: Leg = "request", call_id: int = 0) -> float:
         """Choose the delay of the next message from src to dst, in seconds."""
         random = self._randoms.get((src, dst)) or self.random(src, dst)  # this usually saves a function call
         draw = random.random()  # one number decides both whether the delay is long, and how long it is
@@ -419,15 +419,12 @@ class Network:
             delay = USUAL_DELAY[0] + (USUAL_DELAY[1] - USUAL_DELAY[0]) * draw
         if self.choices is None:
             return delay
-        return self.choices.choose(f"delay of {src} > {dst}", lambda: delay, USUAL_DELAY[0])
+        return self.choices.choose_for_message(f"delay of {src} > {dst}", delay, USUAL_DELAY[0], method, leg, call_id)
 
     def _delay_of(self, call: SimCall[Any], leg: Leg) -> float:
         """Choose the delay of a part of this call, in seconds."""
-        caller, callee = call.src.name, call.dst_name
-        delay = self.delay(caller, callee) if leg == "request" else self.delay(callee, caller)
-        if self.choices is not None:
-            self.choices.label_latest(call.request.__name__, leg, call.id)
-        return delay
+        src, dst = (call.src.name, call.dst_name) if leg == "request" else (call.dst_name, call.src.name)
+        return self.delay(src, dst, call.request.__name__, leg, call.id)
 
     # --- a call, from start to end -----------------------------------------------------------------------------------
 
@@ -530,10 +527,9 @@ class Network:
         random = self.random(src, dst)
         if self.choices is None:
             return faults.draw(random)
-        value = self.choices.choose(
-            f"fate of {src} > {dst}", lambda: as_json(faults.draw(random)), as_json(faults.simplest)
-        )
-        self.choices.label_latest(call.request.__name__, "request", call.id)
+        drawn, simplest = as_json(faults.draw(random)), as_json(faults.simplest)
+        method = call.request.__name__
+        value = self.choices.choose_for_message(f"fate of {src} > {dst}", drawn, simplest, method, "request", call.id)
         return msgspec.convert(value, Fate)
 
     def _lose(self, call: SimCall[Any]) -> None:
