@@ -1,6 +1,7 @@
 """Tools for a failing run of the simulation: `lab debug`, `lab shrink` and `lab replay`.
 
-After a failed test, `lab test` also looks for the simplest run that fails (`cause`).
+After a failed test, `lab test` also looks for the simplest run that fails (`fault_search`), describes the faults
+that remain in it (`random_faults`), and saves it (`cause`).
 
 `lab debug` steps forward and backward through a run:
 

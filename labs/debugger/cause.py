@@ -51,7 +51,7 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
         def play(choices: Sequence[Choice] | None, max_steps: int) -> Outcome:
             return run(worker, replace(job, max_steps=max_steps, failed_twice=False, by_method=True), choices)
 
-        search = FaultSearch(play, failure.finding, progress, is_go=job.go is not None)
+        search = FaultSearch(play, failure, progress, is_go=job.go is not None)
         search.run()
         simplest = None
         try:

@@ -14,22 +14,24 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final
 
-from labs.debugger.schedules import STEPS, count, is_timing, kind_of
+from labs.debugger.schedules import STEPS, is_timing, kind_of
 from labs.debugger.shrinking import Shrinker
+from labs.scoring.results import Failure
 from labs.simulation.choices import Choice, ChoiceKey
 from labs.simulation.one_run import Outcome
+from labs.support.text import counted
 from labs.traces.findings import Finding
 
 WORK: Final = 480_000
-"""The limit for the work of all runs. The unit is one step of the event loop with servers in Python."""
+"""The limit for the work of all runs. The unit is one step of the event loop, about 20 µs with Python servers."""
 WORK_PER_RUN: Final = 500
 """The work of starting and ending a run."""
 GO_FACTOR: Final = 4
 """A run is about this many times as much work if the servers are Go processes."""
 BYTES_PER_STEP: Final = 2000
 """Messages of this total size are as much work as one step."""
-LONGEST_RUN: Final = 0.25
-"""A single run is stopped after this share of the work."""
+LONGEST_RUN: Final = 0.35
+"""A single run is stopped after this share of the work. If the original run is longer, there is no search."""
 FOR_FAULTS: Final = 0.85
 """Leaving out faults and delays ends at this share of the work. The rest is for testing the remaining ones."""
 FOR_DETAILS: Final = 0.25
@@ -51,23 +53,28 @@ class FaultSearch:
     """The search for one failure. After `run`, its results are in `best` and `needed`."""
 
     def __init__(
-        self, play: Play, finding: Finding, progress: Callable[[str], object], is_go: bool = False, work: int = WORK
+        self, play: Play, failure: Failure, progress: Callable[[str], object], is_go: bool = False, work: int = WORK
     ) -> None:
         self.best: Outcome | None = None
         """The simplest failing run so far."""
         self.needed: list[Choice] = []
         """The choices of `best` without which the test has passed."""
         self._play = play
-        self._finding = finding
+        self._failure = failure
         self._progress = progress
         self._work = work // GO_FACTOR if is_go else work
         self._limit: float = self._work
         """No run of the current phase begins after this much work."""
+        self._max_steps = int(LONGEST_RUN * self._work)
         self._spent = 0
+        self._proof: tuple[Outcome, list[Choice]] | None = None
+        """The first run that was shown to need a choice, and that choice. It is used if the search gets no further."""
         self._outcomes: dict[str, Outcome] = {}
 
     def run(self) -> None:
         """Search until nothing is left to try, or the work is used up."""
+        if self._failure.steps > self._max_steps:
+            return
         with suppress(_OutOfWork):
             self._progress("trying the test without random delays and faults")
             if not self._fails([]):
@@ -80,6 +87,8 @@ class FaultSearch:
             self._limit = share * self._work
             with suppress(_OutOfWork):
                 phase()
+        if self._proof and not self.needed and len(_faults_and_delays(self._choices)) > FEW:
+            self.best, self.needed = self._proof
 
     @property
     def _choices(self) -> list[Choice]:
@@ -87,15 +96,18 @@ class FaultSearch:
         return self.best.choices
 
     def _leave_out_faults(self) -> None:
+        """Go backwards through the faults, and then through the delays. Keep those that cannot be left out."""
         for belongs in (_is_fault, is_timing):
             kept: set[ChoiceKey] = set()
             while True:
                 self._fails([choice for choice in self._choices if choice.key in kept or not is_timing(choice)])
                 candidates = [choice for choice in self._choices if belongs(choice) and choice.key not in kept]
-                if self._fails(_without(self._choices, candidates)):
+                if not candidates or self._fails(_without(self._choices, candidates)):
                     break
                 last = self._last_that_matters(candidates)
                 kept.add(last.key)
+                if self.best and self._proof is None and self._is_needed(last):
+                    self._proof = self.best, [last]
                 self._keep_similar(last, _without(candidates, [last]))
 
     def _keep_similar(self, suspect: Choice, candidates: list[Choice]) -> None:
@@ -129,19 +141,21 @@ class FaultSearch:
     def _find_needed(self) -> None:
         """Run the test without each fault, and then without each delay. The last ones are most likely needed."""
         self._progress("testing which faults the failure needs")
-        candidates = [choice for choice in reversed(self._choices) if kind_of(choice) != STEPS]
-        candidates.sort(key=is_timing)
+        candidates = sorted(_faults_and_delays(self._choices)[::-1], key=is_timing)
         for choice in candidates if len(candidates) <= FEW else candidates[:TESTED_OF_MANY]:
-            if self._outcome(_without(self._choices, [choice])).status == "passed":
+            if self._is_needed(choice):
                 self.needed.append(choice)
+
+    def _is_needed(self, choice: Choice) -> bool:
+        return self._outcome(_without(self._choices, [choice])).status == "passed"
 
     def _fails(self, choices: Sequence[Choice] | None) -> bool:
         """Whether the run with these choices fails like the original run. If so, it becomes `best`."""
         outcome = self._outcome(choices)
-        if outcome.status != "failed" or not _are_alike(outcome.finding, self._finding):
+        if outcome.status != "failed" or not _are_alike(outcome.finding, self._failure.finding):
             return False
         self.best = outcome
-        self._progress(f"looking for a simpler run: {count(outcome.choices)} left")
+        self._progress(f"looking for a simpler run: {counted(len(outcome.choices), 'random choice')} left")
         return True
 
     def _outcome(self, choices: Sequence[Choice] | None) -> Outcome:
@@ -150,7 +164,7 @@ class FaultSearch:
         if key not in self._outcomes:
             if self._spent >= self._limit:
                 raise _OutOfWork
-            outcome = self._play(choices, int(LONGEST_RUN * self._work))
+            outcome = self._play(choices, self._max_steps)
             self._spent += self._work_of(outcome)
             self._outcomes[key] = outcome
             if outcome.status == "failed":  # it may have ended before some of the choices
@@ -172,6 +186,10 @@ def _are_alike(one: Finding, other: Finding) -> bool:
 
 def _is_fault(choice: Choice) -> bool:
     return kind_of(choice) != STEPS and not is_timing(choice)
+
+
+def _faults_and_delays(choices: Sequence[Choice]) -> list[Choice]:
+    return [choice for choice in choices if kind_of(choice) != STEPS]
 
 
 def _without(choices: Sequence[Choice], left_out: Sequence[Choice]) -> list[Choice]:

@@ -70,7 +70,8 @@ def shrink(
                 f" Run the tests to find a seed that fails{details}"
             )
         item = item.playing(first.episode)
-        trial = partial(run, worker, replace(job, episode=item.episode))
+        job = replace(job, episode=item.episode)
+        trial = partial(run, worker, replace(job, by_method=True))
         if trial(first.choices).digest != first.digest:
             console.print(
                 "Repeating the run gave a different run, so it cannot be shrunk. Something in it does not depend on the"
@@ -84,7 +85,7 @@ def shrink(
         except KeyboardInterrupt:  # the smallest run so far is still useful
             interrupted = True
         best = shrinker.best
-        again = trial(best.choices)
+        again = run(worker, job, best.choices)
     if again.digest != best.digest:
         console.print("Repeating the shrunk run gave a different run, so nothing was saved.")
         return FAILED

@@ -326,12 +326,13 @@ class Reporter:
         attempts = [each for each in self._with_skipped() if each.suite not in self.unbuilt]
         run = FinishedRun(self.folder, attempts, time.monotonic() - self._started, self.interrupted)
         screen = LastScreen(self.console, self._options, self._items, run)
-        if failures := failures_in_order(attempts):
-            notice = failure_text.notice(failures[0])
-            with self.console.status(notice) as status, suppress(KeyboardInterrupt):
-                screen.explain_failure(self._simplify, lambda step: status.update(notice + f"\n{step}"))
+        if failures_in_order(attempts):
+            if screen.can_simplify:  # the user can read the message during the search
+                self._announce()
+            with self.console.status("explaining the failure") as status, suppress(KeyboardInterrupt):
+                screen.explain_failure(self._simplify, status.update)
                 jsonlines.write(self.folder / ATTEMPTS, self.attempts())
-                status.update(notice + "\nwriting the report")
+                status.update("writing the report")
                 self._report(self)
         screen.show()
         if self.unbuilt:

@@ -45,6 +45,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
         stuck="" if outcome.runaway else stuck.summary(outcome.stuck),
         cause=finding.cause,
         episode=item.episode,
+        steps=outcome.steps,
         finding=classified(finding, given.original_paths(outcome.message)),
     )
 

@@ -199,9 +199,7 @@ class ProcessRunner:
         again = Failure("", seed, failure.replay, str(folder / events.RERUN_FOLDER))
         with self._turn():
             status = self._once(item, seed, folder / events.RERUN_FOLDER, again, tap_all=True)
-        if status in ("passed", "failed"):
-            failure.repeats = again.repeats = status == "failed" and again.signature == failure.signature
-        if again.repeats:
+        if status == "failed" and again.signature == failure.signature:
             if self.options.repeat or self.options.until_confident:  # the other runs may pass
                 again.search = failure.search
             return again

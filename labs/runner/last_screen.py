@@ -60,19 +60,30 @@ class LastScreen:
         self._changes = changes.record(options, run.attempts, run.folder)
         self._is_simplified = False
 
+    @property
+    def can_simplify(self) -> bool:
+        """Whether to look for a simpler run of the failure that will be shown."""
+        attempt = self._failed[0]
+        return attempt.world == "sim" and attempt.status == "failed" and not self._run.interrupted
+
     def explain_failure(self, simplify: Simplify | None, progress: Callable[[str], object]) -> None:
-        """Add a story to the failure that will be shown. In the simulation, first look for a simpler run."""
+        """Add a story to the failure that will be shown. In the simulation, first look for a simpler run.
+
+        If Ctrl-C ends the search, explain the original run before `KeyboardInterrupt` is passed on.
+        """
         attempt = self._failed[0]
         failure = attempt.failure
         assert failure
-        if simplify and attempt.world == "sim" and attempt.status == "failed" and not self._run.interrupted:
-            with suppress(KeyboardInterrupt):
-                simpler = simplify(self._item(attempt).id, failure, progress)
+        try:
+            if simplify and self.can_simplify:
+                test = self._item(attempt).id
+                simpler = simplify(test, failure, lambda step: progress(f"{step} (Ctrl-C skips this)"))
                 self._is_simplified = simpler is not None and simpler.message != failure.message
-                failure = simpler or failure
-        width = max(NARROWEST_STORY, self._console.width - len(failure_text.INDENT))
-        attempt.failure = explain(failure, self._options.course, width)
-        self._remember(attempt, failure)
+                attempt.failure = failure = simpler or failure
+        finally:
+            self._remember(attempt, failure)
+            width = max(NARROWEST_STORY, self._console.width - len(failure_text.INDENT))
+            attempt.failure = explain(failure, self._options.course, width)
 
     def _remember(self, attempt: Attempt, failure: Failure) -> None:
         options, item = self._options, self._item(attempt)

@@ -87,8 +87,6 @@ class Runner:
         status = runner.repeat(item, seed, folder / "repeated")
         if status == "passed":
             report.repeat = "passed"
-            if report.failure.repeats is None:  # no other run has shown yet whether this failure happens again
-                report.failure.repeats = False
             if world == "process":
                 report.failure.search = self.processes.search(item.playing(report.failure.episode), report.failure)
         elif status == "failed":

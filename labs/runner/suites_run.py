@@ -35,6 +35,9 @@ from labs.support.usage import BAD_USAGE, FAILED, INCONCLUSIVE, INTERRUPTED, PAS
 WIDTH: Final = 100
 """If the output does not go to a terminal, it is this many characters wide."""
 
+QUICK_REPORT: Final = 4 * 1024**2
+"""A report on traces of this many bytes takes about two seconds to write."""
+
 
 def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     """Run the tests and show the results. Return the exit status. Raises `BadUsage`."""
@@ -145,11 +148,13 @@ def _missing_layers(run: Path) -> list[str]:
 
 
 def _report(options: TestOptions, lab: str, reporter: Reporter) -> None:
-    """Write the report about the failures."""
+    """Write the report about the failures. Without `--out`, leave a large report to `lab show`."""
     from labs.report.gathering import run_of
     from labs.report.showing import FILE, write
 
     run = run_of(reporter.folder.resolve(), _run_result(options, lab, reporter), reporter.attempts())
+    if not options.out and sum(scene.trace.stat().st_size for scene in run.scenes if scene.trace) > QUICK_REPORT:
+        return
     try:
         write(reporter.folder / FILE, run)
     except BadUsage as error:  # for example, the disk is full. The results are still shown

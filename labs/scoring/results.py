@@ -59,10 +59,6 @@ class Failure(msgspec.Struct):
     """The last lines of the servers' logs, by server. Only servers that wrote something themselves are included."""
     stuck: str = ""
     """If a time limit was exceeded, this says which servers were waiting for which others, and which links were cut."""
-    parting: str = ""
-    """Describes a random delay or fault without which the run passes. Empty if none is known."""
-    turning: int = 0
-    """If `parting` is the delay or the fault of a message, the id of that message's call."""
     story: list[str] = []
     """A heading, and lines that tell what happened (`labs/story`). Only the failure that is shown first has them."""
     table: list[str] = []
@@ -83,8 +79,8 @@ class Failure(msgspec.Struct):
     """
     finding: Finding = Finding()
     """The exception that ended the run. It is empty if there was none, for example after a failed build."""
-    repeats: bool | None = None
-    """Whether a second run has failed in the same way. None if there was no second run."""
+    steps: int = 0
+    """The length of a simulated run, in steps of the event loop."""
 
     def tidy(self) -> None:
         """Shorten long texts, and make control characters visible, because servers may have written them."""

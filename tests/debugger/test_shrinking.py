@@ -120,6 +120,10 @@ def test_it_ends_after_the_maximum_number_of_runs() -> None:
         (some("storm", 1, ["pause", "kv-1", 0.313], []), "   0.1000 s  storm: pause kv-1 0.31"),
         (some("delay of a > b", 2, 0.0153, 0.0002), "   0.2000 s  a > b: message 2 takes 15.3 ms"),
         (some("delay of a > b", 2, NEVER + 0.01, 0.0002), "   0.2000 s  a > b: message 2 never arrives"),
+        (
+            Choice("delay of a > b", 2, 0.2, 0.01, 0.0002, "", "Get", "reply"),
+            "   0.2000 s  a > b: the reply to Get takes 10.0 ms",
+        ),
         (some("ck-1", 2, "", "x"), "   0.2000 s  ck-1: nothing"),
         (some("disk of a, sync", 5, 0.0012, 0.0005), "   0.5000 s  disk of a, sync: 5 takes 1.2 ms"),
         (some("disk of a, unsynced change", 5, ["lost"], []), "   0.5000 s  disk of a, unsynced change: 5 lost"),
