@@ -44,7 +44,7 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
         job = job_of(course, item, failure.seed, options.submission, options.patience)
     except BadUsage:
         return None
-    if job.go and failure.finding.error == Runaway.__name__:
+    if failure.finding.error == Runaway.__name__:
         return None  # each run would take seconds, and the watchdog would end it at another moment
     with SimWorker() as worker:
 

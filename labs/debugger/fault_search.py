@@ -141,7 +141,7 @@ class FaultSearch:
     def _find_needed(self) -> None:
         """Run the test without each fault, and then without each delay. The last ones are most likely needed."""
         self._progress("testing which faults the failure needs")
-        candidates = sorted(_faults_and_delays(self._choices)[::-1], key=is_timing)
+        candidates = sorted(_faults_and_delays(self._choices), key=lambda choice: (is_timing(choice), -choice.time))
         for choice in candidates if len(candidates) <= FEW else candidates[:TESTED_OF_MANY]:
             if self._is_needed(choice):
                 self.needed.append(choice)
