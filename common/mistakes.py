@@ -125,8 +125,10 @@ class _LoopFinder:
     comes to that line again after `WATCH_LOOP`, `found` is called with the frame.
     """
 
-    def __init__(self, frame: FrameType, found: Callable[[FrameType], None]) -> None:
+    def __init__(self, frame: FrameType, found: Callable[[FrameType], None], progress: Callable[[], int]) -> None:
         self._found = found
+        self._progress = progress
+        self._step = progress()
         self._began = process_time()
         self._first = (0, sys.maxsize)
         """The level and the line of the best candidate. The interrupted frame has level 0, and its caller -1."""
@@ -135,9 +137,11 @@ class _LoopFinder:
             for depth, (each, _) in enumerate(traceback.walk_stack(frame)):
                 self._levels[each] = -depth
                 each.f_trace = self._trace
-            sys.settrace(lambda *_: None)  # new frames are not traced
+            sys.settrace(self._trace)  # it returns None, so the lines of new frames are not traced
 
     def _trace(self, frame: FrameType, event: str, _argument: object) -> None:
+        if self._progress() != self._step:  # the computation has ended after all
+            self.stop()
         if event != "line" or frame not in self._levels:
             return
         place = self._levels[frame], frame.f_lineno
@@ -169,10 +173,6 @@ def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -
     place: tuple[CodeType, int] | None = None
     finder: _LoopFinder | None = None
 
-    def found(frame: FrameType) -> None:
-        if progress() == step:  # otherwise the computation has ended after all
-            blocked(frame)
-
     def look(_signal: int, frame: FrameType | None) -> None:
         nonlocal step, looks, since, sleeps, place, finder
         signal.setitimer(signal.ITIMER_VIRTUAL, MOST_IN_ONE_CALL)
@@ -188,7 +188,7 @@ def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -
         if looks >= LOOKS:
             blocked(frame)
         elif process_time() - since > MOST_COMPUTING:
-            finder = finder or _LoopFinder(frame, found)
+            finder = finder or _LoopFinder(frame, blocked, progress)
             if not finder.is_searching():
                 finder.stop()
                 blocked(frame)

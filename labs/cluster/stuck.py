@@ -15,10 +15,11 @@ import math
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from textwrap import indent
 from typing import Any, Final, NamedTuple
 
 from common.host import CallFailed, CallRefused
-from common.snapshot import CodeLine, Snapshot
+from common.snapshot import CodeLine, Snapshot, stack_text
 from common.wire import Request
 from labs.cluster import Cluster, log_warnings, waiting_tasks
 from labs.cluster.waiting_tasks import MOST_READ, is_handler, own
@@ -211,8 +212,7 @@ def _unresponsive(cluster: Cluster, snapshots: Mapping[str, Snapshot], until: fl
     for name, snapshot in snapshots.items():
         if snapshot.state == "busy":
             places = own(snapshot.tasks[0].places) if snapshot.tasks else []
-            where = f", at {places[-1].short()}" if places else ""
-            yield f"  {name} is busy and does not react{where}"
+            yield f"  {name} is busy and does not react" + indent(stack_text(places), "  ")
         elif snapshot.is_starting and until - cluster.starting.get(name, 0.0) >= LASTING and not has_shown_start:
             has_shown_start = True
             yield from waiting_tasks.of_start(name, snapshot, cluster.language)

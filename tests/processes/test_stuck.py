@@ -68,7 +68,7 @@ async def test_the_report_shows_where_a_busy_server_is(
     spinning = cluster.spawn(cluster.call("a", Spin(), timeout=None))
     await cluster.until(lambda: "spinning" in cluster.log("a"), SOON, "a to spin")
     said = await stuck.describe(cluster)
-    assert "a is busy and does not react, at " in stuck.summary(said)
+    assert "a is busy and does not react\n    at " in stuck.summary(said)
     assert "in handle_spin" in stuck.summary(said)
     assert cluster.running("a")
     spinning.cancel()
