@@ -2,60 +2,67 @@
 
 from collections import deque
 from collections.abc import Iterable
-from dataclasses import dataclass
-from typing import Final
+from typing import Final, NamedTuple
 
 from labs.traces.events import Subject
 
+LARGE: Final = 64 * 1024
+"""Messages with more bytes are kept apart, so that a few of them do not displace thousands of others."""
 MAX_BYTES: Final = 16 * 1024**2
-"""When the requests and replies take more memory than this, the oldest ones are forgotten."""
+"""When the large messages or the others take more memory than this, the oldest of them are forgotten."""
 OVERHEAD: Final = 300
-"""About this many bytes are needed for an entry, apart from its encoded request and reply."""
+"""About this many bytes are needed for an entry, apart from its message."""
 
 
-@dataclass(slots=True)
-class LoggedRequest:
-    """One `Cluster.call`."""
+class LoggedMessage(NamedTuple):
+    """The request or the reply of a `Cluster.call`."""
 
-    id: int
+    call: int
     """The id of the call in the trace."""
     time: float
     address: str
-    request: object
-    reply: object = None
+    message: object
+    size: int
+
+
+class _LatestMessages:
+    """A queue of at most `MAX_BYTES`."""
+
+    def __init__(self) -> None:
+        self.entries: deque[LoggedMessage] = deque()
+        self._bytes = 0
+
+    def add(self, entry: LoggedMessage) -> None:
+        self.entries.append(entry)
+        self._bytes += entry.size + OVERHEAD
+        while self._bytes > MAX_BYTES:
+            self._bytes -= self.entries.popleft().size + OVERHEAD
 
 
 class RequestLog:
     """The latest requests of a recorded test, and their replies."""
 
     def __init__(self) -> None:
-        self._entries: dict[int, LoggedRequest] = {}
-        self._sizes: deque[tuple[int, int]] = deque()
-        """The id and the size of each request and each reply, oldest first."""
-        self._bytes = 0
+        self._small = _LatestMessages()
+        self._large = _LatestMessages()
 
-    def add(self, entry: LoggedRequest, size: int) -> None:
-        """Remember a request of `size` bytes. Call this again with the size of its reply."""
-        self._entries[entry.id] = entry
-        self._sizes.append((entry.id, size + OVERHEAD))
-        self._bytes += size + OVERHEAD
-        while self._bytes > MAX_BYTES and len(self._entries) > 1:
-            oldest, freed = self._sizes.popleft()
-            self._entries.pop(oldest, None)
-            self._bytes -= freed
+    def add(self, entry: LoggedMessage) -> None:
+        """Remember a request or a reply."""
+        queue = self._large if entry.size > LARGE else self._small
+        queue.add(entry)
+
+    def _entries(self) -> list[LoggedMessage]:
+        return sorted([*self._small.entries, *self._large.entries], key=lambda entry: entry.call)
 
     def ids_of(self, messages: Iterable[object]) -> tuple[int, ...]:
         """Return the ids of the calls that have sent or returned these very objects. Skip all other objects."""
-        ids = {}
-        for entry in self._entries.values():
-            ids[id(entry.request)] = ids[id(entry.reply)] = entry.id
-        ids.pop(id(None), None)
-        return tuple(dict.fromkeys(ids[id(each)] for each in messages if id(each) in ids))
+        calls = {id(entry.message): entry.call for entry in self._entries() if entry.message is not None}
+        return tuple(dict.fromkeys(calls[id(each)] for each in messages if id(each) in calls))
 
     def named_by(self, subject: Subject) -> tuple[int, ...]:
         """Return the id of the request that the fields `asked`, `request` and `sent` describe, if there is one."""
         wanted = subject.asked, subject.request
-        entries = [each for each in self._entries.values() if (each.address, type(each.request).__name__) == wanted]
+        entries = [each for each in self._entries() if (each.address, type(each.message).__name__) == wanted]
         if subject.sent is None:
-            return tuple(each.id for each in entries[-1:])
-        return tuple(each.id for each in entries if each.time >= subject.sent)[:1]
+            return tuple(each.call for each in entries[-1:])
+        return tuple(each.call for each in entries if each.time >= subject.sent)[:1]

@@ -7,7 +7,7 @@ from paxos_helpers import Peers
 
 from common.protocol import Decided, Join
 from labs.cluster import request_log
-from labs.cluster.request_log import LoggedRequest, RequestLog
+from labs.cluster.request_log import LoggedMessage, RequestLog
 from labs.cluster.wrong_reads import dispute_of
 from labs.testing import History, contrast
 from labs.traces import events
@@ -116,11 +116,11 @@ def test_a_peer_that_contradicts_itself_has_decided_before_its_restart(tmp_path)
     assert trace[-1].text == 'px-0 decided "new" for instance 0, but px-0 had decided "old" before its restart'
 
 
-def test_requests_are_found_by_identity_and_old_ones_are_forgotten():
-    log, replies = RequestLog(), [["same"] for _ in range(3)]
+def test_requests_are_found_by_identity_and_large_ones_displace_only_each_other():
+    log, replies = RequestLog(), [["same"] for _ in range(4)]
     for number, reply in enumerate(replies):
-        log.add(LoggedRequest(number, 0.0, "server", object(), reply), request_log.MAX_BYTES // 3)
-    assert log.ids_of([["same"], None, *reversed(replies)]) == (2, 1)
+        log.add(LoggedMessage(number, 0.0, "server", reply, request_log.MAX_BYTES // 3 if number else 10))
+    assert log.ids_of([["same"], None, *reversed(replies)]) == (3, 2, 0)
 
 
 def test_long_lists_and_sets_of_groups_show_where_they_differ():

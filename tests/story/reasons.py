@@ -82,6 +82,8 @@ def fits(quoted, traced):
         return False
     text, length = uncut(traced)
     part, stated = re.fullmatch(r'"(.*)"(?: \((\d+) characters\))?', quoted, re.DOTALL).groups()
+    if not text and length:  # the trace has only the size of a huge value
+        return True
     if stated and int(stated) != length and not traced.endswith("bytes)"):
         return False
     if part.startswith("…"):
@@ -177,10 +179,10 @@ def check_decisions(message, named, trace):
 def check_replies(message, named):
     """The numbers, views and configurations that the message quotes are the replies in the subject."""
     if claim := re.match(r"(Min|Max)\(\) at (\S+) gave (-?\d+)(?: after it had given (-?\d+))?", message):
-        assert (named[0].method, named[0].name, named[0].result) == (claim[1], claim[2], [int(claim[3])]), message
-        assert not claim[4] or named[1].result == [int(claim[4])], message
+        assert (named[0].method, named[0].name, named[0].result[-1]) == (claim[1], claim[2], int(claim[3])), message
+        assert not claim[4] or named[1].result[-1] == int(claim[4]), message
     if claim := re.match(r"Submit\(.* gave index (\d+), which already belongs", message):
-        assert [each.result for each in named] == 2 * [[int(claim[1])]], message
+        assert [each.result[-1] for each in named] == 2 * [int(claim[1])], message
     view = r"(?:^|gave |followed by |and then )View\(viewnum=(\d+), primary='(.*?)', backup='(.*?)'\)"
     for number, primary, backup in re.findall(view, message):
         assert [int(number), primary, backup] in [each.result for each in named], message

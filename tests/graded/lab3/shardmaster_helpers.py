@@ -339,17 +339,19 @@ def _evidence(clerk: str, asked: Sequence[Asked]) -> Iterator[object]:
     changes = [one for one in asked if not isinstance(one.request, Query) and one.start < query.end]
     if query.request == Query(query.config.num) or not changes:
         return
-    if query.request == NEWEST and (lacking := _lacking_change(query.config, query.start, changes)):
+    lacking = _lacking_change(query.config, query.start, changes) if query.request == NEWEST else None
+    *earlier, last = changes
+    if lacking:
         yield lacking.request
-        yield from [
-            one.request for one in changes if _undoes(one.request, lacking.request) and _shows(query.config, one)
-        ][-1:]
-    elif all(one.end < changes[-1].start for one in changes[:-1]):
-        yield changes[-1].request
-        since = changes[-2].end if len(changes) > 1 else 0.0
-        yield from [
-            one.config for one in asked if one.request == NEWEST and since < one.start < one.end < changes[-1].start
-        ][-1:]
+        opposites = [one for one in changes if _undoes(one.request, lacking.request)]
+        yield from [one.request for one in opposites if _shows(query.config, one)][-1:]
+    elif all(one.end < last.start for one in earlier):
+        yield last.request
+        since = max((one.end for one in earlier), default=0.0)
+        between = [one for one in asked if since < one.start and one.end < last.start]
+        yield from [one.config for one in between if one.request == NEWEST][-1:]
+    elif _undoes(last.request, earlier[-1].request):  # one clerk has undone a change that another still retried
+        yield from (last.request, earlier[-1].request)
 
 
 def _lacking_change(config: Config, time: float, changes: Sequence[Asked]) -> Asked | None:
