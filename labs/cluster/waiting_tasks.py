@@ -35,7 +35,7 @@ _TIMER: Final = re.compile(r"(?:<-|range )\s*(?:[\w.]+\.C\b|time\.)")
 """Matches Go code that receives from a timer or a ticker."""
 
 
-class _Position(NamedTuple):
+class _TaskPosition(NamedTuple):
     """What a task does, and where. Tasks with equal positions share a description."""
 
     request: str
@@ -122,10 +122,10 @@ def _activity(task: Task) -> str:
     return task.activity or next(known, "waits")
 
 
-def _position(task: Task) -> _Position:
+def _position(task: Task) -> _TaskPosition:
     activity = _activity(task)
     most = PLACES_AT_LOCK if activity in _LOCKING else PLACES
-    return _Position(task.name if is_handler(task) else "", activity, tuple(_places(task)[-most:]), task.locked_at)
+    return _TaskPosition(task.name if is_handler(task) else "", activity, tuple(_places(task)[-most:]), task.locked_at)
 
 
 def _is_idle(task: Task, is_stalled: bool) -> bool:
@@ -147,19 +147,19 @@ def _only_waits_for_locks(snapshot: Snapshot) -> bool:
     return bool(at_work) and all(_activity(task) in _LOCKING for task in at_work)
 
 
-def _handlers(snapshots: Mapping[str, Snapshot]) -> dict[_Position, Counter[str]]:
+def _handlers(snapshots: Mapping[str, Snapshot]) -> dict[_TaskPosition, Counter[str]]:
     """Count the handlers of each server at each position."""
-    found: dict[_Position, Counter[str]] = defaultdict(Counter)
+    found: dict[_TaskPosition, Counter[str]] = defaultdict(Counter)
     for name, snapshot in snapshots.items():
         for task in filter(is_handler, _tasks(snapshot)):
             found[_position(task)][name] += 1
     return found
 
 
-def _others(snapshots: Mapping[str, Snapshot], involved: Collection[str]) -> dict[_Position, Counter[str]]:
+def _others(snapshots: Mapping[str, Snapshot], involved: Collection[str]) -> dict[_TaskPosition, Counter[str]]:
     """Count the other tasks that are not idle. Servers at which requests wait come first."""
     stalled = {name for name, each in snapshots.items() if name in involved or any(map(is_handler, _tasks(each)))}
-    found: dict[_Position, Counter[str]] = defaultdict(Counter)
+    found: dict[_TaskPosition, Counter[str]] = defaultdict(Counter)
     for name in sorted(snapshots, key=lambda name: name not in stalled):
         for task in _tasks(snapshots[name]):
             if not is_handler(task) and not _is_idle(task, name in stalled):
@@ -167,7 +167,7 @@ def _others(snapshots: Mapping[str, Snapshot], involved: Collection[str]) -> dic
     return found
 
 
-def _most_telling(positions: Collection[_Position], most: int) -> list[_Position]:
+def _most_telling(positions: Collection[_TaskPosition], most: int) -> list[_TaskPosition]:
     """Choose some positions. Many tasks may queue for a lock, but they must leave room for the one that holds it.
 
     Of these tasks, the one with the deepest stack comes first: it may have taken the lock itself.
@@ -178,7 +178,7 @@ def _most_telling(positions: Collection[_Position], most: int) -> list[_Position
     return [*locking[:1], *others, *locking[1:]][:most]
 
 
-def _unanswered(position: _Position, counts: Counter[str], snapshots: Mapping[str, Snapshot]) -> str:
+def _unanswered(position: _TaskPosition, counts: Counter[str], snapshots: Mapping[str, Snapshot]) -> str:
     verb, pronoun = ("has", "it") if len(counts) == 1 else ("have", "each")
     times = ""
     if counts.total() > len(counts):

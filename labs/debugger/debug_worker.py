@@ -116,6 +116,10 @@ class DebugWorker:
         if order.stop is None:
             context = DebugContext(order, lambda cluster: 0.0)
             outcome = self._run(order, context)
+            if outcome.busy:  # end where the loop begins, as the run of `lab test` does
+                order.job.stop_at = outcome.busy
+                context = DebugContext(order, lambda cluster: 0.0)
+                outcome = self._run(order, context)
             send_answer(self._answers, RecordedRun(outcome, context.events))
             return
         current_order = order  # the latest `RunOrder` for this run
