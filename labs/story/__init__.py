@@ -1,24 +1,21 @@
-"""Explain a failed run: a few lines about the subject of its failure, and the state table at that moment.
+"""Explain a failed run: the evidence of its failure in a few lines, and the state table at that moment.
 
-These lines are the *story*. Every line repeats recorded events. Nothing here guesses the cause, or the faulty line of
-the solution. The modules use these terms:
+These lines are the *story*. Every line repeats recorded events. Nothing here guesses the faulty line of the solution.
+The *subject* is what the failure is about: a key, a shard, an instance or a view, and the values in dispute.
 
-* The *subject* is what the failure is about, such as a key, a shard or a Paxos instance.
-* A *value in dispute* is a value that the failure is about, such as the expected and the actual result of a Get.
-* The *layer below* is a service on which the lab builds, such as Paxos below a key/value store.
+A story has four kinds of evidence. All that is found is shown, and nothing is added to fill the screen.
 
-The modules:
+* `faults`: The faults that the failure needs, and those that have hit the story's servers.
+* `answers`: The answers that the check has compared.
+* `values`: How far the right value got, and where the wrong one first appeared. `proposals` follows it through Paxos.
+* `hangs`: The calls that still repeat or wait at the end.
 
-* `focus`: Finds the failing operation in the trace. `guessing` reads the subject from the failure's text.
-* `topics`: Decides whether a message is about the subject, about something else, or neither.
-* `groups`: Finds the groups and clusters of servers.
-* `exchanges`: Finds what became of each request. `setbacks` finds requests that bring outdated data.
-* `slicing`: Cuts the run down to the cluster and the time of the failure, and sorts its messages by topic.
-* `rules`: The rules that choose the events of a story. `variety` puts different kinds of message first.
-* `lines`: A line of a story. `narrator` writes the lines about messages, and `shortening` shortens long messages.
-* `faults`: The lines about deaths, pauses, disks and links.
-* `remarks`: The other lines: roles, logs, what did not happen, and the failure itself.
-* `telling`: Applies the rules until the story is full.
-* `table_text`: Prints the lab's state table.
-* `explaining`: Adds the story and the table to a `Failure`.
+The last two lead to a server. `inputs` finds what this server had last heard, and `roles` adds who was in charge.
+
+To read the trace, `focus` finds the failing operation, with `guessing` for a test that states no subject. `calls` finds
+what became of each request, `topics` what it is about, and `groups` which servers belong together. A `Slice`
+offers all this to the evidence.
+
+To write the story, `telling` collects the evidence, and `narrator` turns calls into `lines`, with `shortening` for long
+messages. `explaining` adds the story and the `table_text` to a `Failure`.
 """

@@ -1,24 +1,22 @@
 """Find the subject of a failure in its trace: the failing operation, the values in dispute, and the moment."""
 
 from collections.abc import Iterator, Sequence
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
 from common.protocol import shard_of
-from labs.story.exchanges import LATE
+from labs.story.calls import LATE
 from labs.story.guessing import subject_in
 from labs.story.shortening import parts_of
-from labs.story.topics import carried, configurations, has_text, numbers_named
+from labs.story.topics import carried, configurations, numbers_named
 from labs.support.text import first_difference
 from labs.traces.events import HARNESS, Event, RunVerdict, Subject, Symptom
-from labs.traces.wording import content, is_below
+from labs.traces.wording import content
 
 ROUNDING: Final = 1e-6
 """A trace has times in whole microseconds."""
-RESULT_PREFIX: Final = 40
-"""To decide whether a reply contains an operation's result, look only for this many of its first characters."""
 
 
 class Focus(NamedTuple):
@@ -32,32 +30,57 @@ class Focus(NamedTuple):
     """The beginning of the failing operation: the `call` of a clerk, or a `request` of the test."""
     is_hang: bool = False
     """Whether the test has failed because an answer, or something else that it waited for, did not come."""
-    turning: int = 0
-    """The id of the call whose delay or fault decides whether the run fails, if that is known."""
+    compared: tuple[int, ...] = ()
+    """The beginnings of the other operations and requests whose answers the failing one contradicts."""
+    halted: str = ""
+    """The server that has crashed, or is in an endless loop."""
 
 
 def focus_of(events: Sequence[Event]) -> Focus:
     """Return the focus of a failed run. The last event is its verdict."""
     last = len(events) - 1
-    verdict = _verdict(events[last])
+    verdict = verdict_in(events[last])
     subject = replace(verdict.subject, rules=())
     if subject == Subject(values=subject.values):  # the test has stated nothing, or only values
         subject = subject_in(events[last], events)
         subject = replace(subject, values=verdict.subject.values or subject.values)
     crash = _crash(events, subject) if verdict.symptom in ("stop", "") else None
     if crash is not None:
-        return Focus(Subject(servers=(events[crash].src,)), crash, turning=verdict.turning)
-    asked = _operation(events, verdict, subject)
+        waiting = tuple(_still_waiting(events[:crash]))
+        return Focus(Subject(servers=(events[crash].src,)), crash, compared=waiting[-1:], halted=events[crash].src)
+    if subject.is_busy:
+        return Focus(subject, last, compared=tuple(_still_waiting(events))[-1:], halted=subject.servers[0])
+    stated = _stated(events, verdict)
+    asked = stated[0] if stated else _operation(events, verdict, subject)
     answer = None if asked is None else _answers(events).get((events[asked].kind, events[asked].id))
     is_hang = verdict.symptom == "hang" or (not verdict.symptom and answer is None)
     end = last if is_hang or answer is None or _is_an_old_change(events, subject, asked) else answer
     if asked is not None:
         subject = _with_operation(subject, events[asked])
     if subject.key:
-        subject = replace(subject, values=_disputed(events[: end + 1], subject, asked, is_hang))
+        written = [value for at in sorted(stated) if (value := written_by(events[at], subject.key)) is not None]
+        values = tuple(dict.fromkeys(written)) or _disputed(events[: end + 1], subject, asked, is_hang)
+        subject = replace(subject, values=values)
     if subject.key and subject.shard is None:
         subject = replace(subject, shard=_shard(events, subject.key))
-    return Focus(subject, end, asked, is_hang, verdict.turning)
+    if max(stated, default=0) > end:
+        end = last
+    compared = {*stated, *_writes_of(events[: end + 1], subject, stated)}
+    return Focus(subject, end, asked, is_hang, tuple(sorted(at for at in compared if at != asked)))
+
+
+def _stated(events: Sequence[Event], verdict: RunVerdict) -> list[int]:
+    """Return the beginnings of the operations and requests that the check has compared, the wrong one first."""
+    wanted = [("call", number) for number in verdict.subject.operations or verdict.proof]
+    wanted += [("request", number) for number in verdict.subject.requests]
+    indexes = {(str(event.kind), event.id): at for at, event in enumerate(events) if (event.kind, event.id) in wanted}
+    return [indexes[each] for each in wanted if each in indexes]
+
+
+def _writes_of(events: Sequence[Event], subject: Subject, stated: Sequence[int]) -> list[int]:
+    """Return the operation that wrote each value in dispute: one that the check has named, or else the last."""
+    writes = {written_by(events[at], subject.key): at for at in (*range(len(events)), *stated)}
+    return [writes[value] for value in subject.values if value in writes]
 
 
 def _is_an_old_change(events: Sequence[Event], subject: Subject, asked: int | None) -> bool:
@@ -65,13 +88,14 @@ def _is_an_old_change(events: Sequence[Event], subject: Subject, asked: int | No
 
     The reply to such a request contains no data, so it cannot show the failure.
     """
-    if subject.sent is None or asked is None:
+    if asked is None or events[asked].kind == "call" or (subject.sent is None and not subject.requests):
         return False
     replies = (each for each in events[asked:] if (each.kind, each.id) == ("reply", events[asked].id))
     return not any(parts_of(content(reply)) for reply in replies)
 
 
-def _verdict(event: Event) -> RunVerdict:
+def verdict_in(event: Event) -> RunVerdict:
+    """Return the body of the last event of a failed run."""
     try:
         return msgspec.convert(event.body, RunVerdict)
     except msgspec.ValidationError:
@@ -87,14 +111,11 @@ def _crash(events: Sequence[Event], subject: Subject) -> int | None:
 def _operation(events: Sequence[Event], verdict: RunVerdict, subject: Subject) -> int | None:
     """Return the index at which the failing operation begins, or None if that is not known.
 
-    If a hang has no subject, the failing operation is the oldest one that still waits.
+    If a hang names only servers, or nothing, the failing operation is the oldest one that still waits.
     """
-    calls = {event.id: at for at, event in enumerate(events) if event.kind == "call"}
-    if verdict.proof and verdict.proof[0] in calls:
-        return calls[verdict.proof[0]]
     if subject.asked:
         return _asked(events, subject, verdict.symptom)
-    if verdict.symptom == "hang" and subject == Subject():
+    if verdict.symptom == "hang" and subject == Subject(servers=subject.servers):
         return next(_still_waiting(events), None)
     return None
 
@@ -236,27 +257,3 @@ def _shard(events: Sequence[Event], key: str) -> int | None:
             for _, owners in configurations(content(event)):
                 return shard_of(key, len(owners))
     return None
-
-
-def answering_server(events: Sequence[Event], focus: Focus) -> str:
-    """Return the server whose reply has ended the failing operation, or "" if the trace leaves any doubt.
-
-    Look at the last reply that the clerk got to a request about the key. If this reply contains the operation's result,
-    return its sender. A later reply about something else, such as a configuration, does not count. The trace must have
-    all messages.
-    """
-    if focus.asked is None or focus.is_hang or focus.end == len(events) - 1:
-        return ""
-    client, result = focus.subject.asked, events[focus.end].body
-    during = [each for each in events[focus.asked : focus.end] if each.src == client and not is_below(each)]
-    bodies: dict[tuple[str, int], Any] = {(each.kind, each.id): each.body for each in during}
-    for event in reversed(during):
-        if event.kind != "return" or ("request", event.id) not in bodies:
-            continue
-        if focus.subject.key and not has_text(bodies["request", event.id], focus.subject.key):
-            continue
-        reply = bodies.get(("reply", event.id))
-        if isinstance(result, str) and result and not has_text(reply, result[:RESULT_PREFIX]):
-            return ""
-        return event.dst
-    return ""

@@ -2,10 +2,13 @@
 
 import re
 from collections.abc import Iterable, Sequence
-from itertools import pairwise
+from functools import cache
+from itertools import pairwise, product
 
 from labs.traces.events import HARNESS, Event
 from labs.traces.wording import is_below
+
+Link = tuple[str, str]
 
 
 class Groups:
@@ -14,19 +17,22 @@ class Groups:
     def __init__(self, events: Sequence[Event]) -> None:
         self._roles = {event.src: event.text for event in events if event.kind == "start"}
         self.servers = frozenset(name for name, role in self._roles.items() if not role.endswith("clerk"))
+        groups: dict[tuple[str, str], set[str]] = {}
+        for name in self.servers:
+            groups.setdefault((self._roles[name], stem(name)), set()).add(name)
+        self._groups = {name: frozenset(group) for group in groups.values() for name in group}
         requests = [event for event in events if event.kind == "request" and event.src != HARNESS]
         self._links = {(event.src, event.dst) for event in requests}
         self._replicas = self.with_their_groups({event.src for event in requests if is_below(event)})
         """The servers that send requests of the layer below the lab, such as those of Paxos, and their groups."""
-        self.talk = any(src in self.servers for src, _ in self._links)
-        """Whether any server has called another one."""
+
+    def role(self, name: str) -> str:
+        """Return the role with which a server was started, such as "viewserver". Empty if it was never started."""
+        return self._roles.get(name, "")
 
     def group(self, name: str) -> frozenset[str]:
         """Return the group of a server. The group of a clerk contains only that clerk."""
-        if name not in self.servers:
-            return frozenset([name])
-        role_and_stem = self._roles[name], stem(name)
-        return frozenset(other for other in self.servers if (self._roles[other], stem(other)) == role_and_stem)
+        return self._groups.get(name) or frozenset([name])
 
     def with_their_groups(self, names: Iterable[str]) -> frozenset[str]:
         """Return these servers and all other members of their groups."""
@@ -61,6 +67,7 @@ class Groups:
         return neighbours
 
 
+@cache
 def stem(name: str) -> str:
     """Return a name without the number at its end."""
     return re.sub(r"(?<=\D)\d+$", "", name)
@@ -76,3 +83,32 @@ def listed(names: Sequence[str]) -> str:
             groups.append(name)
     halves = ", ".join(groups[:-1]), "".join(groups[-1:])
     return " and ".join(half for half in halves if half)
+
+
+def listed_links(links: Sequence[Link]) -> str:
+    """List links in a short form, such as `a and b → c; d ↔ e`. A link in both directions is listed once, with ↔."""
+    two_way = {(src, dst) for src, dst in links if (dst, src) in links and src != dst}
+    one_way = set(links) - two_way
+    parts = []
+    while two_way:
+        sources, targets = _largest_block(two_way)
+        two_way -= set(product(sources, targets))
+        two_way -= set(product(targets, sources))
+        parts.append(f"{listed(sources)} ↔ {listed(targets)}")
+    while one_way:
+        sources, targets = _largest_block(one_way)
+        one_way -= set(product(sources, targets))
+        parts.append(f"{listed(sources)} → {listed(targets)}")
+    return "; ".join(parts)
+
+
+def _largest_block(links: set[Link]) -> tuple[list[str], list[str]]:
+    """Return sources and targets such that each source has a link to each target, with as many links as possible."""
+    targets: dict[str, set[str]] = {}
+    for src, dst in sorted(links):
+        targets.setdefault(src, set()).add(dst)
+    blocks = []
+    for block_targets in targets.values():
+        sources = [src for src in targets if targets[src].issuperset(block_targets)]
+        blocks.append((sources, sorted(block_targets)))
+    return max(blocks, key=lambda block: len(block[0]) * len(block[1]))

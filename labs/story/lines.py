@@ -2,16 +2,13 @@
 
 import textwrap
 from collections.abc import Sequence
-from functools import lru_cache
 from typing import Final, Literal, NamedTuple
 
 from labs.support.text import visible
+from labs.traces.state_table import cut
 
-WIDTH: Final = 86
-"""The text of a line is wrapped at this width. With the time, it fits into a terminal with 100 columns."""
-MOST_ROWS: Final = 4
-"""A line that describes calls has at most this many rows."""
-MOST_ROWS_WITHOUT_CALLS: Final = 2
+MAX_CHARACTERS: Final = 450
+"""The terminal cuts the text of a line at this length."""
 
 LineKind = Literal["message", "operation", "fault", "death", "note", "failure"]
 """The kinds of line.
@@ -40,33 +37,24 @@ class Line(NamedTuple):
     label: str = ""
     """The text beside the arrow, without the names that the arrow shows. If it is empty, use `text`."""
     fate: Fate = ""
+    needed: tuple[str, ...] = ()
+    """The faults in this line without which the test was run, and has passed."""
 
-    def wrapped(self) -> list[str]:
-        """Return the rows of the text."""
-        return _wrapped(self.text, MOST_ROWS if self.calls else MOST_ROWS_WITHOUT_CALLS)
-
-
-@lru_cache(maxsize=1024)  # `telling` writes the whole story again for each part that it tries to add
-def _wrapped(text: str, most_rows: int) -> list[str]:
-    wrapper = textwrap.TextWrapper(WIDTH, subsequent_indent="    ", break_on_hyphens=False, placeholder=" …")
-    wrapper.max_lines = most_rows
-    return wrapper.wrap(visible(text))
+    @property
+    def remarks(self) -> list[str]:
+        """A sentence for each of the `needed` faults."""
+        details = ["" if fault == self.text else f": {visible(fault)}" for fault in self.needed]
+        return [f"The test passes without this{each}." for each in details]
 
 
 def rows_of(lines: Sequence[Line], columns: int = 100) -> list[str]:
-    """Return the rows for the terminal. Each line begins with its time in seconds.
-
-    With fewer `columns`, the same text takes more rows.
-    """
+    """Return the rows for a terminal of this width. Each line begins with its time in seconds."""
     width = max((len(f"{line.time:.4f}") for line in lines), default=0)
-    room = columns - width - 2
+    wrapper = textwrap.TextWrapper(columns - width - 2, subsequent_indent="    ", break_on_hyphens=False)
     rows = []
     for line in lines:
-        wrapped = line.wrapped()
-        if room < WIDTH:
-            text = " ".join(row.strip() for row in wrapped)
-            wrapped = textwrap.wrap(text, room, subsequent_indent="    ", break_on_hyphens=False)
-        for number, row in enumerate(wrapped):
+        texts = [cut(visible(line.text), MAX_CHARACTERS), *(f"^ {remark}" for remark in line.remarks)]
+        for number, row in enumerate(row for text in texts for row in wrapper.wrap(text)):
             time = "" if number else f"{line.time:.4f}"
             rows.append(f"{time:>{width}}  {row}")
     return rows

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Sequence
-from functools import lru_cache
 from typing import Any, Final
 
 from labs.support.text import first_difference
@@ -53,15 +52,14 @@ def shortened(
     if len(text) <= most:
         return text
     if not parts:
-        return _excerpt(text, [_compact(other) for other in others])
+        return _excerpt(text, [_compact(other) for other in others], wanted)
     needed = _needed(value, wanted, others)
     opening, closing = (f"{value.name}(", ")") if isinstance(value, NamedMessage) else (text[0], text[-1])
     rest = [key for key in parts if key not in needed]
     if not isinstance(value, list):
         rest.sort(key=lambda key: (parts[key] == known, bool(parts_of(parts[key]))))
-    first = next(iter(parts))
-    if isinstance(value, NamedMessage) and isinstance(first, str) and is_count(parts[first]):
-        needed.setdefault(first, [])  # often a term or an instance
+    if isinstance(value, NamedMessage):  # its numbers are often a ballot, an instance or a view
+        needed = {key: [] for key in parts if isinstance(key, str) and is_count(parts[key])} | needed
     room = most - len(opening)
     kept: dict[Any, str] = {}
     for key in dict.fromkeys([*needed, *rest]):
@@ -137,14 +135,18 @@ def _keys_with(wanted: Sequence[str], parts: dict[Any, Any]) -> list[Any]:
     return keys
 
 
-def _excerpt(text: str, others: Sequence[str]) -> str:
-    """Keep the beginning of a long text, and its end or the place where it differs from the others."""
+def _excerpt(text: str, others: Sequence[str], wanted: Sequence[str]) -> str:
+    """Keep a long text around the first `wanted` one. Else keep its beginning, and its end or where it differs."""
     if len(text) <= LONGEST_TEXT:
         return text
     half = LONGEST_TEXT // 2
+    for value in (each.strip('"') for each in wanted[:1]):
+        if 1 < len(value) <= half and (place := text.rfind(value)) >= half:
+            rest = text[place - half // 2 :]
+            return f'"…{rest}' if len(rest) <= LONGEST_TEXT else f'"…{rest[:LONGEST_TEXT]}…"'
     common_length = max((first_difference(text, other) for other in others if other != text), default=0)
     if half <= common_length < len(text) - half:
-        return f"{text[:half]}…{text[common_length : common_length + half]}…"
+        return f"{text[:half]}…{text[common_length : common_length + half]}…{text[-1]}"
     return f"{text[:half]}…{text[-half:]}"
 
 
@@ -160,12 +162,7 @@ def is_id(value: Any) -> bool:
 
 def _compact(value: Any) -> str:
     """Write a value without encoded data, with only the end of a long id, and with a count for a repeated number."""
-    return _compact_text(format_value(value))
-
-
-@lru_cache(maxsize=1024)  # `telling` writes the whole story again for each part that it tries to add
-def _compact_text(text: str) -> str:
-    text = _ENCODED_DATA.sub("…", text)
+    text = _ENCODED_DATA.sub("…", format_value(value))
     text = _STRING_OR_TIGHT_COMMA.sub(lambda match: match[1] or ", ", text)  # so that rows can break after a comma
     text = _LONG_NUMBER.sub(r"…\1", text)
     return _REPEATED_NUMBER.sub(_with_count, text)

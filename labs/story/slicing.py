@@ -1,192 +1,183 @@
-"""Cut a run down to what has to do with its failure: one cluster, up to the failure, and its messages by topic."""
+"""A failed run up to its failure, with the lookups that all kinds of evidence need."""
 
-import math
-from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import cached_property
+from itertools import pairwise
 from typing import Final
 
-from labs.story import faults, remarks
-from labs.story.exchanges import LATE, Call, Exchange, calls_of, exchanges_of
-from labs.story.focus import Focus, answering_server
-from labs.story.groups import Groups
-from labs.story.lines import Line
-from labs.story.setbacks import setbacks
-from labs.story.topics import Topic, carried, topic_of
+from labs.story.calls import LATE, TOGETHER, Call, calls_of, grouped
+from labs.story.focus import Focus
+from labs.story.groups import Groups, stem
+from labs.story.shortening import parts_of
+from labs.story.topics import Topic, carried, has_text, topic_of
+from labs.traces.bodies import is_cut
 from labs.traces.events import HARNESS, Event, Header
-from labs.traces.tables import Role
-from labs.traces.wording import is_below
+from labs.traces.wording import content, is_below
 
-ROUTINE: Final = 3
-"""A method is routine if its requests get the same reply this often in a row, like a heartbeat."""
+RESULT_PREFIX: Final = 40
+"""To decide whether a reply contains an operation's result, look only for this many of its first characters."""
 
 
 class Slice:
-    """The part of a failed run from which the rules choose."""
+    """The events of a run up to its failure, and the calls of the cluster in which it failed."""
 
-    def __init__(self, header: Header, trace: Sequence[Event], focus: Focus, roles: Sequence[Role]) -> None:
-        """`roles` are the roles that servers have taken according to the lab's state table, such as primary."""
+    def __init__(self, header: Header, trace: Sequence[Event], focus: Focus) -> None:
+        self.header = header
         self.focus = focus
         self.subject = focus.subject
-        self.roles = roles
         self.events = trace[: focus.end + 1]
         self.groups = Groups(trace)
-        self.has_all_messages = header.complete and not remarks.is_cut(trace)
-        is_of_a_clerk = self.subject.asked not in self.groups.servers
-        self.answerer = answering_server(trace, focus) if header.complete and is_of_a_clerk else ""
-        """The server that has given the wrong answer to a clerk, if the trace shows it."""
-        self.last_line = remarks.last_line(trace, focus, self.answerer)
-        self.named = frozenset({*self.subject.servers, self.subject.asked, self.answerer} - {""})
+        self.has_all_messages = header.complete and not any(event.subkind == "gap" for event in self.events)
+        self.named = frozenset({*self.subject.servers, self.subject.asked} - {""})
         """The servers and clerks that the failure names."""
-        self.servers = self._cluster()
+        self.servers = self.groups.cluster(self.named) & self.groups.servers
         """All servers of the cluster in which the failure happened."""
-        self.exchanges = self._exchanges(shows_timeouts=header.world == "sim")
-        self.topics = {each: topic_of([each.request, *each.replies], self.subject) for each in self.exchanges}
-        self.setbacks = setbacks(self.exchanges)
-        self._links = faults.LinkFaults(self.events, self.servers, self.subject.asked, focus.asked)
-
-    def _cluster(self) -> frozenset[str]:
-        """Return the servers of the failure's cluster.
-
-        Servers with similar names that never call each other, such as two view services, are no cluster.
-        """
-        is_alone = self.subject.asked in self.groups.servers and self.has_all_messages and not self.groups.talk
-        members = self.named if is_alone else self.groups.cluster(self.named)
-        return members & self.groups.servers
-
-    def _exchanges(self, shows_timeouts: bool) -> list[Exchange]:
-        """Return the exchanges of the failure's cluster.
-
-        Leave out the call that the last line describes. Also leave out requests that got no reply only because the run
-        ended, or because their server was still starting.
-        """
-        end = self.events[-1]
+        self.by_id = calls_of(self.events)
         other_servers = self.groups.servers - self.servers
-        serves_since = {event.src: event.t for event in reversed(self.events) if event.kind == "serve"}
+        self.calls = [call for call in self.by_id.values() if call.dst not in other_servers]
+        self._topics: dict[Hashable, Topic] = {}
 
-        def has_happened(exchange: Exchange) -> bool:
-            if any(call.reply or call.is_stopped or call.lost for call in exchange.calls):
-                return True
-            if exchange.request.t > end.t - LATE and end.kind != "crash":
-                return False
-            is_too_early = exchange.until <= max(serves_since.get(name, -math.inf) for name in exchange.callees)
-            return any(call.arrived for call in exchange.calls) or not is_too_early
-
-        calls = [call for call in calls_of(self.events, shows_timeouts) if call.request.dst not in other_servers]
-        calls = [call for call in calls if call.request.id not in self.last_line.calls]
-        return [exchange for exchange in exchanges_of(calls) if has_happened(exchange)]
-
-    def about(self, *topics: Topic) -> list[Exchange]:
-        """Return the exchanges with these topics. Leave out the exchange that the story's last line describes."""
-        return [each for each in self.exchanges if self.topics[each] in topics and each is not self._in_last_line]
+    # --- operations of clerks ----------------------------------------------------------------------------------------
 
     @cached_property
-    def related(self) -> list[Exchange]:
-        """All exchanges except those that are only about another key, shard or instance."""
-        return self.about("value", "key", "data", "number", "neither")
+    def answered_at(self) -> dict[int, int]:
+        """The index of each operation's answer, by the operation's id."""
+        return {event.id: index for index, event in enumerate(self.events) if event.kind == "answer"}
 
-    @cached_property
-    def cast(self) -> frozenset[str]:
-        """The servers that the failure names or that have handled its subject, with their groups.
+    def tries(self, began: int) -> list[Call]:
+        """Return the calls that a clerk has made for the operation, or the request of the test, at index `began`.
 
-        If no message is about the subject, these are all servers of the cluster.
+        A call without the operation's key, such as one that asks for the view, is no try.
         """
-        on_subject = [each for each in self.about("value", "key", "data", "number") if not each.is_a_look]
-        if not on_subject:
-            return self.servers
-        names = set(self.named)
-        for exchange in on_subject + self.attempts:
-            names.add(exchange.request.src)
-            names.update(exchange.callees)
-        return self.groups.with_their_groups(names) & self.groups.servers
-
-    @cached_property
-    def attempts(self) -> list[Exchange]:
-        """The requests that a clerk has sent for the failing operation."""
-        if self.focus.asked is None or self.subject.asked in self.groups.servers:
+        event = self.events[began]
+        if event.kind == "call":
+            clerk, ended = event.src, self.answered_at.get(event.id)
+        else:
+            clerk, ended = event.dst, self.by_id[event.id].replied_at
+        if clerk in self.groups.servers:
             return []
-        began = self.events[self.focus.asked].t
-        return [each for each in self.exchanges if each.request.src == self.subject.asked and each.until >= began]
+        calls = [call for call in self.calls if call.src == clerk and began < call.sent_at < (ended or self.focus.end)]
+        key = event.body["key"] if event.kind == "call" else parts_of(content(event)).get("key")
+        if not isinstance(key, str):
+            return calls
+        return [call for call in calls if has_text(call.request.body, key, whole=True) or is_cut(call.request.body)]
 
-    @cached_property
-    def answered_call(self) -> Call | None:
-        """The clerk's request that has got the wrong answer."""
-        calls = [call for exchange in self.attempts for call in exchange.calls]
-        for call in reversed(calls):
-            if call.request.dst == self.answerer and call.returned and call.arrived:
-                return call
-        return None
-
-    @cached_property
-    def _in_last_line(self) -> Exchange | None:
-        """The exchange that needs no line of its own, because the story's last line describes it completely.
-
-        That is the exchange that brought the wrong result of a Get, if it was neither delayed nor repeated.
-        """
-        call, end = self.answered_call, self.events[-1]
-        is_a_read = end.kind == "answer" and end.body is not None
-        if call is None or not is_a_read or call.is_late or call.is_stopped or call.repeats:
+    def answering_call(self, began: int) -> Call | None:
+        """Return the try whose reply has ended the operation at index `began`, or None if the trace leaves a doubt."""
+        operation = self.events[began]
+        ended = self.answered_at.get(operation.id)
+        if operation.kind != "call" or ended is None or not self.header.complete:
             return None
-        return next(each for each in self.attempts if call in each.calls)
+        returned = [call for call in self.tries(began) if call.reply and call.returned_at and call.returned_at < ended]
+        last = max(returned, key=lambda call: call.returned_at or 0, default=None)
+        result = self.events[ended].body
+        if last and isinstance(result, str) and result:
+            body = last.replies[0].body
+            return last if has_text(body, result[:RESULT_PREFIX]) or is_cut(body) else None
+        return last
 
     @cached_property
-    def before_the_answer(self) -> Sequence[Event]:
-        """The events up to the sending of the wrong answer. Later events of that server would look like its cause."""
-        call = self.answered_call
-        return self.events[: call.indexes.get("reply")] if call and self._in_last_line else self.events
+    def wrong_call(self) -> Call | None:
+        """The call in which a server has given the wrong answer, to a clerk or to the test."""
+        if self.focus.asked is None or self.focus.is_hang:
+            return None
+        asked = self.events[self.focus.asked]
+        if asked.kind == "call":
+            return self.answering_call(self.focus.asked)
+        returned = [call for call in self.tries(self.focus.asked) if call.returned_at]
+        return returned[-1] if returned else self.by_id[asked.id]
+
+    @property
+    def waits_since(self) -> int:
+        """In a hang, the index at which the unanswered operation began. 0 if the test has polled instead."""
+        asked = self.focus.asked
+        if asked is None or (self.events[asked].kind == "request" and self.by_id[self.events[asked].id].reply):
+            return 0
+        return asked
+
+    # --- what a call is about ----------------------------------------------------------------------------------------
+
+    def topic(self, call: Call) -> Topic:
+        """Return whether a call is about the subject of the failure."""
+        key = call.identity, call.outcome  # most calls of a long run are repeats
+        if key not in self._topics:
+            self._topics[key] = topic_of(call.messages, self.subject)
+        return self._topics[key]
+
+    def values_in(self, call: Call) -> set[str]:
+        """Return the values in dispute that are in the request or the reply."""
+        return {value for message in call.messages for value in carried(message, self.subject)}
 
     @cached_property
-    def owners(self) -> list[Line]:
-        """The lines about the groups that the subject's shard has belonged to."""
-        if self.subject.shard is None:
-            return []
-        callees = {name for each in self.about("value", "key") for name in each.callees}
-        return remarks.owners(self.events, self.subject.shard, self.groups.with_their_groups(callees))
+    def between_servers(self) -> list[Call]:
+        """The calls that servers have made, except for those that the end of the run has cut short."""
+        return [call for call in self.calls if call.src in self.groups.servers and not self.is_under_way(call)]
+
+    def is_under_way(self, call: Call) -> bool:
+        """Whether a call was made so shortly before the failure that it need not have ended."""
+        is_being_handled = bool(call.arrived_at) and call.reply is None and call.dst in self.named
+        return call.is_open and call.request.t > self.events[-1].t - LATE and not is_being_handled
+
+    def is_lookup(self, call: Call) -> bool:
+        """Whether a server asks another service for its role, as with Ping or Query."""
+        return call.src in self.servers and self.groups.role(call.dst) not in ("", self.groups.role(call.src))
+
+    def is_agreement(self, call: Call) -> bool:
+        """Whether a call is part of the protocol by which a group of replicas agrees, such as Paxos."""
+        return is_below(call.request) or (call.method in self._protocol and stem(call.src) == stem(call.dst))
 
     @cached_property
-    def routine(self) -> set[str]:
-        """The methods that are sent again and again with the same reply, by one server or by several."""
-        repeats: dict[str, Counter[str]] = {}
-        for exchange in self.exchanges:
-            for call in exchange.calls:
-                if call.repeats and call.reply:
-                    senders = repeats.setdefault(call.request.method, Counter())
-                    senders[call.request.src] = max(senders[call.request.src], len(call.repeats))
-        # The 1 stands for the first request, which is no repeat.
-        return {method for method, senders in repeats.items() if senders.total() + 1 >= ROUTINE}
+    def _protocol(self) -> set[str]:
+        """If the servers of a group broadcast to each other, the methods that only they use among themselves."""
+        inside = [call for call in self.calls if stem(call.src) == stem(call.dst)]
+        outside = {call.method for call in self.calls if stem(call.src) != stem(call.dst) and call.src != HARNESS}
+        for calls in grouped(inside, lambda call: (call.src, call.method)).values():
+            if 3 * sum(self._are_a_broadcast(*pair) for pair in pairwise(calls)) >= len(calls):
+                return {call.method for call in inside} - outside
+        return set()
+
+    def _are_a_broadcast(self, first: Call, second: Call) -> bool:
+        """Whether two calls go to different servers at once, or an equal one follows as soon as the first has ended."""
+        end = first.failure or self.events[first.returned_at or first.sent_at]
+        start = end.t if first.identity == second.identity else first.request.t
+        return first.dst != second.dst and second.request.t <= start + TOGETHER
+
+    def is_late(self, call: Call) -> bool:
+        """Whether the network has delayed the request or the reply, or has copied the request."""
+        if call.reply and call.returned_at and self.events[call.returned_at].t > call.reply.t + LATE:
+            return True
+        return len(call.arrived_at) > 1 or any(self.events[at].t > call.request.t + LATE for at in call.arrived_at)
+
+    # --- equal calls -------------------------------------------------------------------------------------------------
 
     @cached_property
-    def polls(self) -> set[str]:
-        """The routine methods that never carry a value in dispute, such as Ping."""
-        return self.routine - {each.request.method for each in self.about("value")}
+    def _by_identity(self) -> dict[Hashable, list[Call]]:
+        return grouped(self.by_id.values(), lambda call: call.identity)
 
-    def values_in(self, exchange: Exchange) -> frozenset[str]:
-        """Return the values in dispute that are in the request or the replies of an exchange."""
-        messages = exchange.request, *exchange.replies
-        return frozenset(value for message in messages for value in carried(message, self.subject))
+    def equal_to(self, call: Call) -> list[Call]:
+        """Return all calls with the same caller and the same request as this one."""
+        return self._by_identity[call.identity]
 
-    def is_of_a_clerk(self, exchange: Exchange) -> bool:
-        """Whether neither a server nor the test has sent the request."""
-        return exchange.request.src != HARNESS and exchange.request.src not in self.groups.servers
+    def round_of(self, call: Call) -> list[Call]:
+        """Return a call of an agreement with the equal one to each other replica. Any other call stands alone."""
+        if not self.is_agreement(call):
+            return [call]
+        by_distance = sorted(self.equal_to(call), key=lambda other: abs(other.sent_at - call.sent_at))
+        return [calls[0] for calls in grouped(by_distance, lambda other: other.dst).values()]
 
-    def is_unusual(self, exchange: Exchange) -> bool:
-        """Whether a message was late, copied, refused or out of date, or a reply was lost."""
-        is_refused = any(reply.text for reply in exchange.replies) and exchange.request.src != HARNESS
-        is_late = any(call.is_late or call.is_overdue or call.lost == "reply" for call in exchange.calls)
-        return is_refused or is_late or exchange in self.setbacks
+    def series_of(self, call: Call, is_single: Callable[[Call], bool]) -> list[Call]:
+        """Return the call with its repeats: the equal calls before and after it, as long as they have its outcome."""
+        same_link = [other for other in self.equal_to(call) if other.dst == call.dst]
+        place = same_link.index(call)
+        earlier = list(_repeats(call, reversed(same_link[:place]), is_single))
+        return [*reversed(earlier), call, *_repeats(call, same_link[place + 1 :], is_single)]
 
-    def worth_a_line(self, exchanges: Iterable[Exchange]) -> list[Exchange]:
-        """Leave out the requests with which the test only reads a state, and the messages of the layer below the lab.
 
-        A message of the layer below, such as Paxos, is kept if it brings an old record again.
-        """
-        without_looks = [each for each in exchanges if not each.is_a_look]
-        return [each for each in without_looks if not is_below(each.request) or each in self.setbacks]
-
-    def link_faults(self, lines: Sequence[Line], exchanges: Iterable[Exchange]) -> Iterator[Line]:
-        """Yield the faults of links that are in force at these lines, and that concern their servers or groups."""
-        names = {name for line in lines for name in (line.src, *line.dst)}
-        names.update(self.subject.servers)
-        names.discard("")
-        moments = [line.event for line in lines] + [each.calls[-1].indexes["request"] for each in exchanges]
-        return self._links.lines(moments, self.groups.with_their_groups(names))
+def _repeats(call: Call, others: Iterable[Call], is_single: Callable[[Call], bool]) -> Iterator[Call]:
+    for other in others:
+        if is_single(other):
+            return
+        if other.outcome == call.outcome:
+            yield other
+        elif not other.lost:  # a lost message does not show that anything has changed
+            return

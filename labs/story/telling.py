@@ -1,28 +1,22 @@
-"""Tell in a few lines how a run came to its failure. `rules` says which events may be told, and in which order."""
+"""Collect the evidence of a failed run, and put it in order."""
 
-from collections.abc import Iterator, Sequence
-from itertools import islice
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from labs.course import Course
-from labs.story.exchanges import TOGETHER, Exchange
-from labs.story.focus import focus_of
-from labs.story.lines import Line, rows_of
-from labs.story.narrator import ROOMY, TIGHT, Narrator
-from labs.story.rules import RULES, Part, Rule
+from labs.story import answers, faults, hangs, values
+from labs.story.calls import Call
+from labs.story.focus import focus_of, verdict_in
+from labs.story.lines import Line
+from labs.story.narrator import Narrator, Series
+from labs.story.roles import role_lines
 from labs.story.slicing import Slice
 from labs.support.garbage import no_collection
 from labs.support.text import shown, visible
-from labs.traces.events import HARNESS, Event, Header, Subject
+from labs.traces.events import HARNESS, Event, Header, RunVerdict, Subject
 from labs.traces.naming import named_run
-from labs.traces.tables import follow
+from labs.traces.tables import Role, follow
 
-ROWS: Final = 18
-"""A story has at most this many rows, so that the whole failure fits a screen."""
-ROWS_OF_A_HANG: Final = 16
-"""The story of a hang is shorter, because its screen also shows where each server waits."""
-MOST_MISFITS: Final = 4
-"""A story counts as full when this many parts were rejected because they did not fit into its remaining rows."""
 LONGEST_KEY: Final = 40
 """A heading shows at most this many characters of a key."""
 
@@ -36,11 +30,6 @@ class Story(NamedTuple):
     subject: Subject = Subject()
     is_complete: bool = True
     """Whether the trace has all messages between servers."""
-
-    @property
-    def rows(self) -> list[str]:
-        """The lines for the terminal."""
-        return rows_of(self.lines)
 
     @property
     def servers(self) -> frozenset[str]:
@@ -78,97 +67,73 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
     events = named_run(events, course)
     focus = focus_of(events)
     table = follow(header, events[: focus.end + 1], course)
-    run = Slice(header, events, focus, table.roles if table else ())
-    lines = _Draft(run, ROWS_OF_A_HANG if focus.is_hang else ROWS).filled()
-    if len(lines) == 1 and focus.asked is None:
-        lines = []
+    run = Slice(header, events, focus)
+    last = answers.last_line(run)
+    if focus.subject.is_computation:
+        lines = list(Narrator(run, [[call] for call in answers.compared_calls(run)], [last]).lines())
+    else:
+        lines = _evidence(run, verdict_in(events[-1]), table.roles if table else (), last)
+    lines.sort(key=lambda line: (line.event, line.time))
+    if lines or focus.asked is not None:
+        lines.append(last)
     return Story(events[focus.end].t, lines, focus.subject, header.complete)
 
 
-class _Draft:
-    """A story that is being written: the parts that are chosen so far. It may have at most `room` rows."""
+def _evidence(run: Slice, verdict: RunVerdict, roles: Sequence[Role], last: Line) -> list[Line]:
+    """Return the lines that come before the `last` one, in any order."""
+    needed = faults.needed_faults(run, verdict)
+    hit_ids = {verdict.turning, *(fault.call for fault in needed)}
+    hit = [call for call in run.calls if call.stopped or call.request.id in hit_ids]
+    exact = [*hit, *answers.compared_calls(run)]
+    followed = list(values.followed(run))
+    ongoing = []
+    if run.focus.is_hang or not (exact or run.wrong_call or run.subject.values or run.focus.halted):
+        ongoing = hangs.unfinished(run)  # without any answer to compare, the check may have counted these calls
+    if run.focus.is_hang:
+        repeated = {(call.src, call.method) for call in ongoing if run.subject.view is None}
+        followed = [call for call in followed if (call.src, call.method) not in repeated]
+        followed += hangs.last_news(run, ongoing)
+    calls = [*exact, *(each for call in (*hit, *followed, *ongoing) for each in run.round_of(call))]
 
-    def __init__(self, run: Slice, room: int) -> None:
-        self._run = run
-        self._room = room
-        self._parts: list[Part] = []
-        self._roomy: set[Exchange] = set()
-        """The exchanges whose messages are shown at greater length, because rows were left over."""
-
-    def filled(self) -> list[Line]:
-        """Add the parts that fit. Use the rows that are left to show more of the messages between servers."""
-        lines = self._lines()
-        misfits = 0
-        for part in _in_order(self._run):
-            self._parts.append(part)
-            longer = self._lines()
-            if self._rows_left(longer) >= 0:
-                lines = longer
-            else:
-                self._parts.pop()
-                misfits += 1
-            if misfits == MOST_MISFITS or self._rows_left(lines) == 0:
-                break
-        for part in self._parts:
-            if isinstance(part, Exchange) and self._rows_left(lines) != 0:
-                self._roomy.add(part)
-                longer = self._lines()
-                if self._rows_left(longer) >= 0:
-                    lines = longer
-                else:
-                    self._roomy.remove(part)
-        return lines
-
-    def _rows_left(self, lines: Sequence[Line]) -> int:
-        return self._room - sum(len(line.wrapped()) for line in lines)
-
-    def _lines(self) -> list[Line]:
-        run = self._run
-        exchanges: list[Exchange] = []
-        others: list[Line] = []
-        for part in self._parts:
-            if isinstance(part, Exchange):
-                exchanges.append(part)
-            else:
-                others += part
-        exchanges.sort(key=lambda exchange: exchange.request.id)
-        narrator = Narrator(run.subject, exchanges, [*others, run.last_line])
-        messages: list[Line] = []
-        for exchange in exchanges:
-            sizes = ROOMY if exchange in self._roomy else TIGHT
-            messages += narrator.lines(exchange, run.setbacks.get(exchange), sizes)
-        lines = [line for line in messages if not _is_the_answer(line, run.last_line)] + others
-        lines += run.link_faults([*lines, run.last_line], exchanges)
-        lines.sort(key=_position)
-        return [*lines, run.last_line]
+    servers = {*run.named, last.src, *(name for call in calls for name in (call.src, call.dst))}
+    of_servers = faults.server_faults(run, servers if run.has_all_messages else servers | run.servers, calls)
+    calls += faults.first_calls(run, of_servers)
+    lines = [
+        *faults.server_lines(run, of_servers, calls),
+        *faults.meanwhile(run),
+        *answers.compared_operations(run),
+        *values.never_reached(run),
+        *role_lines(run, roles, calls),
+        *_instead_of_messages(run),
+    ]
+    calls = [call for call in calls if call.request.id not in last.calls]
+    lines += Narrator(run, _with_repeats(run, calls, exact, ongoing), [*lines, last], ongoing).lines()
+    lines += faults.cut_lines(run, [*lines, last])
+    return faults.marked(run, lines, needed)
 
 
-def _position(line: Line) -> tuple[int, bool]:
-    """Return the key by which lines are sorted: their event. At the same event, a line about a role comes first."""
-    is_role = line.kind == "note" and bool(line.label)
-    return line.event, not is_role
+def _with_repeats(
+    run: Slice, calls: Iterable[Call], exact: Collection[Call], ongoing: Collection[Call]
+) -> list[Series]:
+    """Return each call with its repeats. An `exact` or a late call matters as a single event, and stands alone."""
+    repeating = {call.identity for call in ongoing}
+
+    def is_single(call: Call) -> bool:
+        if call in exact or call.identity in repeating:
+            return call in exact
+        return run.is_late(call) or (run.is_agreement(call) and not run.focus.is_hang)
+
+    series = [[call] if is_single(call) else run.series_of(call, is_single) for call in calls]
+    return list({each[0]: each for each in series}.values())
 
 
-def _is_the_answer(line: Line, last: Line) -> bool:
-    """Whether a line only announces the arrival of the reply that the last line describes."""
-    return line.fate == "late" and (line.src, line.dst) == (last.src, last.dst) and last.time <= line.time + TOGETHER
-
-
-def _in_order(run: Slice) -> Iterator[Part]:
-    """Yield the share of each rule, and then one more part of each in turn. No part comes twice."""
-    offered: list[Part] = []
-
-    def new_parts(rule: Rule) -> Iterator[Part]:
-        return (part for part in rule.offer(run) if part not in offered)
-
-    offers = [new_parts(rule) for rule in RULES]
-    shares = [rule.share for rule in RULES]
-    while True:
-        offered_before = len(offered)
-        for parts, share in zip(offers, shares, strict=True):
-            for part in islice(parts, share):
-                offered.append(part)
-                yield part
-        if len(offered) == offered_before:
-            return
-        shares = [1] * len(RULES)
+def _instead_of_messages(run: Slice) -> Iterator[Line]:
+    """If the trace lacks messages, say where it has a gap, or show the last line that each server has logged."""
+    last_logs = {}
+    for index, event in enumerate(run.events):
+        if event.subkind == "gap":
+            yield Line(event.t, event.text, event=index)
+        elif event.kind == "log" and event.src in run.servers and event.text.strip():
+            last_logs[event.src] = Line(event.t, f"{event.src} writes: {event.text}", event=index, dst=(event.src,))
+    if not run.header.complete and run.events[-1].kind != "crash":  # the message of a crash has the log
+        yield from last_logs.values()

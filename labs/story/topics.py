@@ -4,16 +4,17 @@ A solution defines its own messages. So this module can only look at the texts i
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any, Final, Literal
 
 import msgspec
 
 from common.protocol import DoneUpTo, Join, Leave, Query
-from labs.story.shortening import is_count, parts_of
+from labs.story.shortening import is_count, is_id, parts_of
+from labs.traces.bodies import is_cut
 from labs.traces.events import Event, Subject
 from labs.traces.naming import kept_bytes
-from labs.traces.wording import NamedMessage, content
+from labs.traces.wording import NamedMessage, content, format_value
 
 DISTINCT: Final = 5
 """A value with at least this many characters is also recognised inside a longer text, such as a Get's result."""
@@ -29,17 +30,14 @@ WITHOUT_SHARD: Final = frozenset(name.lower() for name in (Join.__name__, Leave.
 A solution may use one record for all requests to the shard master. In these requests, the record's field for the shard
 is unused, and must be ignored.
 """
-_LARGE: Final = re.compile(r"… \(\d{5,} bytes\)")
-"""Matches the text that a trace has in place of a very large part of a message."""
+LONG_VALUE: Final = 60
+"""A longer value is recognised by this many of its first characters, because the trace cuts long messages."""
 
-Numbered = Literal["shard", "instance", "view"]
-Topic = Literal["value", "key", "data", "number", "neither", "other"]
-"""How a message is related to the subject. The message has:
+Topic = Literal["subject", "data", "neither", "other"]
+"""How a call is related to the subject. It has:
 
-- value: a value in dispute.
-- key: an operation on the key, with another value.
-- data: a copy of the key's data without a value in dispute, or a large message that may be the shard.
-- number: the shard, instance or view.
+- subject: an operation on the key, a value in dispute, the shard or the instance.
+- data: a table with the key, or a message so large that the trace has left it out.
 - neither: nothing of these kinds.
 - other: only another key, shard or instance.
 """
@@ -50,19 +48,33 @@ def topic_of(messages: list[Event], subject: Subject) -> Topic:
     by_number = _by_number(messages, subject)
     if by_number == "other" and subject.instance is not None:  # the same value may be proposed in another instance
         return "other"
+    if subject.key and any(stored_value(message, subject.key) is not None for message in messages):
+        return "data"
     if any(carried(message, subject) for message in messages):
-        return "value"
-    if subject.key and any(_keys(content(message)) for message in messages):
-        return "key" if any(subject.key in _keys(content(message)) for message in messages) else "other"
+        return "subject"
+    keys = {key for message in messages for key in _keys(content(message))} if subject.key else set()
+    is_key_unused = keys == {""} and by_number == "subject"  # one record may serve for operations and for transfers
+    if keys and not is_key_unused:
+        return "subject" if subject.key in keys else "other"
     if subject.shard is not None and _is_without_shard(messages[0]):
         return "neither"
     if by_number == "other":
         return "other"
     if subject.key and any(_has_key(message, subject.key) for message in messages):
-        return "data"
-    if subject.shard is not None and any(_LARGE.search(repr(message.body)) for message in messages):
-        return "data"
-    return by_number
+        return "subject"
+    return "data" if any(is_cut(message.body, large=True) for message in messages) else by_number
+
+
+def stored_value(message: Event, key: str) -> str | None:
+    """Return the value that a table in this message has for a key, or None if there is no such table."""
+    return _stored(content(message), key)
+
+
+def _stored(body: Any, key: str) -> str | None:
+    if isinstance(body, dict) and isinstance(value := body.get(key), str):
+        return value
+    found = (_stored(part, key) for part in parts_of(body).values())
+    return next((value for value in found if value is not None), None)
 
 
 def _is_without_shard(request: Event) -> bool:
@@ -74,16 +86,15 @@ def _has_key(message: Event, key: str) -> bool:
 
 
 def _by_number(messages: list[Event], subject: Subject) -> Topic:
-    """Return the topic of these messages, judged only by the shards, instances or views that they name."""
-    wanted: dict[Numbered, int | None] = {"instance": subject.instance, "shard": subject.shard, "view": subject.view}
-    for name, number in wanted.items():
+    """Return the topic of these messages, judged only by the shards or instances that they name."""
+    for name, number in (("instance", subject.instance), ("shard", subject.shard)):
         if number is None:
             continue
         named = {each for message in messages for each in numbers_named(content(message), name)}
         is_declared_done = messages[0].method == DoneUpTo.__name__ and number < max(named, default=0)
         if number in named or is_declared_done:
-            return "number"
-        if named and name != "view":  # another view is not off topic, since one view leads to the next
+            return "subject"
+        if named:
             return "other"
     return "neither"
 
@@ -108,6 +119,16 @@ def numbers_named(body: Any, name: str) -> set[int]:
         if name != "instance" or (isinstance(value, NamedMessage) and not str(field).lower().startswith("v")):
             numbers |= numbers_named(value, name)
     return numbers
+
+
+def enclosed_name(body: Any) -> str:
+    """If a message names its instance only in a record inside it, return the name of that record. Otherwise ""."""
+    parts = parts_of(body)
+    records = [part for part in parts.values() if isinstance(part, NamedMessage)]
+    if len(records) != 1 or any(FIELDS["instance"].fullmatch(str(field).lower()) for field in parts):
+        return ""
+    is_of_a_client = "key" in records[0].fields or any(map(is_id, records[0].fields.values()))
+    return records[0].name if numbers_named(records[0], "instance") and not is_of_a_client else ""
 
 
 def _numbers(value: Any) -> Iterator[int]:
@@ -146,7 +167,7 @@ def _keys(body: Any) -> set[str]:
     """Return the values of all fields that are called `key` or `keys`."""
     keys = set()
     for field, value in parts_of(body).items():
-        if str(field).lower() == "key" and isinstance(value, str) and value:
+        if str(field).lower() == "key" and isinstance(value, str):
             keys.add(value)
         elif str(field).lower() == "keys" and isinstance(value, list):
             keys.update(each for each in value if isinstance(each, str))
@@ -167,19 +188,37 @@ def carried(message: Event, subject: Subject) -> list[str]:
     if not _count(texts, subject.key, may_be_part=False):
         return []
     values = []
-    is_a_get = any(str(text).lower().endswith("get") for text in (message.method, *texts))
     for value in subject.values:
-        if not value and is_a_get:  # a Get often has an unused, empty field for the value
+        if not value and is_a_get(message):  # a Get often has an unused, empty field for the value
             continue
         needed = 2 if value == subject.key else 1  # one occurrence is the key itself
-        if _count(texts, value, may_be_part=len(value) >= DISTINCT) >= needed:
+        if _count(texts, value[:LONG_VALUE], may_be_part=len(value) >= DISTINCT) >= needed:
             values.append(value)
     return values
 
 
-def has_text(body: Any, text: str) -> bool:
-    """Whether the body of a message has this text, or a longer one that contains it."""
-    return _count(list(_texts(body)), text, may_be_part=True) > 0
+def is_a_get(message: Event) -> bool:
+    """Whether a request asks for a Get, or passes one on."""
+    return any(str(text).lower().endswith("get") for text in (message.method, *_texts(message.body)))
+
+
+def has_text(body: Any, text: str, whole: bool = False) -> bool:
+    """Whether the body of a message has this text. Unless `whole` is true, a part of a longer text counts, too."""
+    return _count(list(_texts(body)), text, may_be_part=not whole) > 0
+
+
+def has_empty_table(body: Any) -> bool:
+    """Whether a message has a table without entries, as a transfer of no data does."""
+    return body == {} or any(map(has_empty_table, parts_of(body).values()))
+
+
+def wanted_texts(subject: Subject, values: Sequence[str]) -> list[str]:
+    """Return the texts that a shortened message with these disputed values should keep, the most important first."""
+    wanted = [format_value(text) for text in (*values[-2:], subject.key) if text]
+    if (shard := subject.shard) is not None:
+        # The forms with a space match a field of the message itself. The others match a field of a nested record.
+        wanted += [f"shard={shard}", f"Shard={shard}", f'"shard" {shard}', f'"Shard":{shard}', f'"Shard" {shard}']
+    return wanted
 
 
 def _count(texts: list[str | bytes], value: str, may_be_part: bool) -> int:

@@ -28,11 +28,6 @@ TIME_DIGITS: Final = 6
 HARNESS: Final = "the harness"
 """The `src` of calls that the test makes itself. Faults do not affect these calls. No server can have this name."""
 
-EPISODE_BEGINS: Final = "the episode begins at"
-"""When a sweep stops a request or a reply, the next event is a note that begins with these words."""
-MESSAGES_GO_ON: Final = "the stopped messages go on"
-"""The note at the end of an episode's fault."""
-
 Symptom = Literal["wrong", "hang", "stop", ""]
 """How a run fails: a check finds something wrong, a wait runs out of time, or a server stops. "" is none of these."""
 
@@ -70,6 +65,8 @@ class Subject(msgspec.Struct, frozen=True, omit_defaults=True):
     """The same for the test's own requests, such as Status or Query."""
     is_computation: bool = False
     """Whether `requests` are the input and the output of a wrong computation. Then no message or fault explains it."""
+    is_busy: bool = False
+    """Whether the run was stopped because the first of `servers` is in an endless loop."""
 
 
 class RandomFault(msgspec.Struct, frozen=True, omit_defaults=True):

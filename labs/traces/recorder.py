@@ -33,9 +33,6 @@ MANY: Final = 10_000
 """When this many events are waiting to be written, the recorder calls `flush` itself."""
 
 
-LEFT_OUT: Final = "events were left out here"
-"""A long trace has a note with this text in the place of the events that are missing."""
-
 _time = attrgetter("t")
 
 
@@ -123,7 +120,7 @@ class Recorder:
         if self._out is None:
             return
         if self._left_out:
-            text = f"{self._left_out} {LEFT_OUT}: only the beginning and the end of a long run are kept"
+            text = f"{self._left_out} events were left out here: only the beginning and the end of a long run are kept"
             time = msgspec.json.decode(self._end[0], type=Event).t if self._end else self._latest
             gap = Event(time, "note", text=text, subkind="gap", data=EventData(count=self._left_out))
             self._out.write(self._encode(gap) + b"\n")

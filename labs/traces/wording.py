@@ -13,7 +13,6 @@ LONGEST: Final = 300
 """The `summary` of an event is cut after this many characters."""
 
 BACK: Final[tuple[Kind, ...]] = ("reply", "lose reply", "return", "fail")
-LINKS: Final = tuple(kind for kind, info in KINDS.items() if info.about == "link")
 
 
 class NamedMessage(NamedTuple):

@@ -176,6 +176,13 @@ def test_a_long_story_of_many_servers_fits_the_window_with_the_headline_and_the_
 
 
 @pytest.mark.slow
+def test_a_fault_that_the_failure_needs_is_marked(opened: Open) -> None:
+    lines = old_primary_story()
+    lines[0] = lines[0]._replace(needed=("<i>Forward</i> is lost",))
+    remarks = opened(*old_primary(), lines).locator(".story .needed .remark").all_inner_texts()
+    assert remarks == ["The test passes without this: <i>Forward</i> is lost."]
+
+
 def test_the_texts_of_a_story_stay_text(opened: Open) -> None:
     lines = [message(text, f"pb {text}", text=text, label=text) for text in HOSTILE]
     lines += [Line(time=1.0, text=text, kind="death", dst=(text,)) for text in HOSTILE]

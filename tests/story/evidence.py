@@ -3,9 +3,14 @@
 import json
 import re
 
-from labs.traces.events import EPISODE_BEGINS, HARNESS
+import pytest
+
+from labs.traces.events import HARNESS
 from labs.traces.naming import named_run
-from labs.traces.wording import LINKS, content, format_value
+from labs.traces.wording import content, format_value
+
+QUOTED = r'"(?:[^"\\]|\\.)*"'
+TIME = r"(\d+\.\d{4}) s"
 
 
 def names_in(text):
@@ -17,72 +22,125 @@ def names_in(text):
     return names
 
 
+def times_of(events, *kinds):
+    return {f"{event.t:.4f}" for event in events if event.kind in kinds}
+
+
 def check_lines(story, events):
     """Assert that each line repeats the event that it points to, and claims nothing that the trace lacks."""
-    events = named_run(events)
+    tried = [fault for fault in events[-1].body.get("faults", ()) if fault.get("is_needed")]
+    if not story.lines:
+        return
+    events = named_run(events)[: story.lines[-1].event + 1]
     assert [line.event for line in story.lines] == sorted(line.event for line in story.lines)
+    calls = {}
+    for event in events:
+        if event.dst and event.method:
+            calls.setdefault(event.id, []).append(event)
     for line in story.lines:
+        assert {*line.needed} <= {fault["text"] for fault in tried}, line
+        if line.text in line.needed:
+            continue
         event = events[line.event]
         assert line.time == event.t, line
-        check = {"message": _message, "fault": _fault, "death": _fault, "failure": _failure}.get(line.kind, _other)
-        check(line, event, events)
+        if line.kind == "message":
+            _message(line, event, events, calls)
+            _counts(line, event, calls)
+        else:
+            {"fault": _fault, "death": _fault, "failure": _failure}.get(line.kind, _other)(line, event, events)
     _check_order(story, events)
 
 
 def _check_order(story, events):
-    """A slow request has a line of its own for its arrival if the story tells something else before that."""
-    told = [line.event for line in story.lines if events[line.event].kind not in LINKS]
+    """A single slow request has a line of its own for its arrival if the story tells something else before that."""
+    told = [line.event for line in story.lines if events[line.event].kind != "cut" and line.text not in line.needed]
     sent = {event.id: (index, event) for index, event in enumerate(events) if event.kind == "request"}
     arrived = {event.id: (index, event) for index, event in reversed([*enumerate(events)]) if event.kind == "arrive"}
     late = {call for line in story.lines if line.fate == "late" for call in line.calls}
-    for line in (line for line in story.lines if line.kind == "message"):
+    for line in (line for line in story.lines if line.kind == "message" and " times until " not in line.text):
         for call in {*line.calls} & arrived.keys() - late:
             (began, request), (ended, arrival) = sent[call], arrived[call]
-            is_passed = any(began < index < ended <= story.lines[-1].event for index in told)
+            is_passed = any(began < index < ended and events[index].id not in line.calls for index in told)
             assert arrival.t <= request.t + 0.003 or not is_passed, line
 
 
-def _message(line, event, events):
-    own = [each for each in events if each.dst and each.method and each.id in line.calls]
+def _message(line, event, events, calls):
+    own = [each for call in line.calls for each in calls[call]]
     kinds = {each.kind for each in own}
     assert event in own, line
-    assert event.method in line.text or content(own[0]).name in line.text, line
     callers, callees = {each.src for each in own}, {each.dst for each in own}
     ends = ({*line.dst}, {line.src}) if event.kind == "return" else ({line.src}, {*line.dst})
     assert ends == (callers, callees), line
-    words = re.sub(r'"(?:[^"\\]|\\.)*"', '""', line.text)
-    for claim, kind in {
-        r"[→:] lost": "lose request",
-        "reply is lost": "lose reply",
-        "gives up|gave up": "fail",
-    }.items():
+    words = re.sub(QUOTED, '""', line.text)
+    claims = {r"[→:] lost": "lose request", "reply is lost": "lose reply", "gives up|gave up": "fail"}
+    for claim, kind in claims.items():
         assert not re.search(claim, words) or kind in kinds, line
-    assert "episode stops the reply" not in words or any(
-        f"{EPISODE_BEGINS} the reply" in each.text for each in events
-    ), line
-    assert "episode" not in words or any(each.text.startswith(EPISODE_BEGINS) for each in events), line
-    assert " arrives at " not in words or "arrive" in kinds, line
-    if times := re.search(r", (\d+) times until ([\d.]+) s", words):
-        first = own[0]
-        same = [each for each in events if (each.kind, each.src, each.dst) == ("request", first.src, first.dst)]
-        same = [each for each in same if each.body == first.body and first.t <= each.t <= float(times[2]) + 1e-4]
-        assert len(same) >= int(times[1]), line
+    stopped = [each.data for each in events if each.subkind == "stop message" and each.data.call in line.calls]
+    assert "episode" not in words or stopped[0].is_reply == bool(re.search(r"episode \w+ the reply", words)), line
+    cuts = [each for each in events if each.kind == "cut" and each.src in callers and each.dst in callees]
+    moments = {
+        "arrives (?:again )?at": times_of(own, "arrive"),
+        "back at": times_of(own, "return"),
+        "of": times_of(own, "request"),
+        "no link since": times_of(cuts, "cut"),
+    }
+    for claim, times in moments.items():
+        assert {*re.findall(f" {claim} {TIME}", words)} <= times, line
+    for claim, kind in {r"[)}\]\"] after": "reply", "gave up after": "fail", "no reply within": "fail"}.items():
+        spans = [each.t - calls[each.id][0].t for each in own if each.kind == kind]
+        for seconds in re.findall(rf"{claim} ([\d.]+) s", words):
+            assert pytest.approx(float(seconds), rel=1e-3, abs=1e-5) in spans, line
     bodies = " ".join(f"{format_value(content(each))} {each.text}" for each in own)
-    for text in re.findall(r'"(?:[^"\\]|\\.)*"', line.text.partition(" with ")[0]):
+    for text in re.findall(QUOTED, line.text.partition(" with ")[0]):
         assert "…" in text or "\\" in text or " ".join(text.split()) in " ".join(bodies.split()), (text, line)
 
 
+def _result(call):
+    """Return what became of a call, given its events."""
+    replies = [(each.body, each.text) for each in call if each.kind == "reply"]
+    return replies[:1], {each.kind for each in call} - {"fail"}
+
+
+def _counts(line, event, calls):
+    """Count the equal calls with the same result again."""
+    sent = [call for call in calls.values() if (call[0].kind, call[0].src) == ("request", event.src)]
+    sent = [call for call in sent if call[0].method == event.method]
+    if similar := re.search(rf"one of (?:at least )?(\d+) calls of (\S+) since {TIME}", line.text):
+        named = [call[0] for call in sent if similar[2] in f"{event.method} {format_value(content(call[0]))}"]
+        assert len([each for each in named if round(each.t, 4) >= float(similar[3])]) == int(similar[1]), line
+    claim = re.search(rf", (at least )?(\d+)(?: to (\d+))? times until {TIME}", line.text)
+    if not claim:
+        return
+    counts, ends = [], []
+    for dst in line.dst:
+        ids = [number for number in line.calls if calls[number][0].dst == dst]
+        equal = [call for call in sent if (call[0].dst, call[0].body) == (dst, event.body)]
+        series = [call for call in equal if min(ids) <= call[0].id <= max(ids)]
+        same = [call for call in series if _result(call) == _result(series[0])]
+        assert all(call in same or _result(call)[1] & {"lose request", "lose reply"} for call in series), line
+        counts.append(len(same))
+        ends.append(same[-1][0].t)
+    assert min(counts) == int(claim[2]), line
+    assert claim[1] or max(counts) == int(claim[3] or claim[2]), line
+    assert f"{max(ends):.4f}" == claim[4], line
+
+
 def _fault(line, event, events):
-    if event.kind in ("cut", "join", "hold", "release"):
-        kinds = ("cut", "join") if event.kind in ("cut", "join") else ("hold", "release")
-        state = {(each.src, each.dst): each.kind for each in events[: line.event + 1] if each.kind in kinds}
-        for sources, arrow, targets in re.findall(r"[:;] (.+?) ([↔→]) ([^;]+)", line.text.partition(", after")[0]):
+    end = re.search(f"(?:until|restarted at) {TIME}", line.text)
+    later = [each for each in events[line.event + 1 :] if (each.src, each.dst) == (event.src, event.dst)]
+    ends = [each for each in later if each.exact_kind in event.info.ended_by and each is not events[-1]]
+    if end:
+        assert end[1] == f"{ends[0].t:.4f}", line
+    else:
+        assert bool(ends) == ("and restarted" in line.text), line
+    if event.kind == "cut":
+        state = {(each.src, each.dst): each.kind for each in events[: line.event + 1] if each.kind in ("cut", "join")}
+        for sources, arrow, targets in re.findall(r"[:;] (.+?) ([↔→]) ([^;]+)", line.text):
             links = [(src, dst) for src in names_in(sources) for dst in names_in(targets)]
             links += [link[::-1] for link in links] if arrow == "↔" else []
-            assert all(state.get(link) == kinds[0] for link in links) or "…" in line.text, line
+            assert all(state.get(link) == "cut" for link in links), line
         return
-    words = {"kill": "killed", "crash": "ends by itself", "start": "restarted", "pause": "paused", "tap": "faults|reli"}
-    assert re.search(words.get(event.kind, re.escape(event.text)), line.text), line
+    assert {"kill": "killed", "pause": "paused"}.get(event.kind, event.text) in line.text, line
     for name in line.dst:
         assert any((each.kind, each.src) == (event.kind, name) and abs(each.t - event.t) < 0.1 for each in events), line
 
@@ -94,6 +152,10 @@ def _failure(line, event, events):
     if line.src and HARNESS not in line.dst:
         replies = [each for each in events[: line.event] if (each.kind, each.src) == ("return", line.dst[0])]
         assert line.src in {each.dst for each in replies}, line
+    if since := re.search(f"has waited for .* since {TIME}$", line.text):
+        answered = {each.id for each in events if each.kind == "answer"}
+        waiting = [each for each in events if each.src in line.dst and each.id not in answered]
+        assert since[1] in times_of(waiting, "call"), line
 
 
 def _other(line, event, events):
@@ -104,9 +166,10 @@ def _other(line, event, events):
             rf'num"?[=:]{owner[1]}, ?"?shards"?[=:]\[([^]]*)\]', format_value(content(event)), re.IGNORECASE
         )
         assert owners[1].split(", ")[int(owner[2])] == (owner[3] or "0"), line
-    elif silence := re.match(r"from here to [\d.]+ s, (.+) send each other (.+)", line.text):
-        servers = {*names_in(silence[1])}
-        later = [
-            each for each in events[line.event + 1 :] if each.kind == "request" and {each.src, each.dst} <= servers
-        ]
-        assert not [each for each in later if silence[2] == "nothing" or each.method in silence[2].split()], line
+    elif line.kind == "operation":
+        answers = times_of([each for each in events if each.id == event.id], "answer")
+        assert {*re.findall(f" at {TIME}$", line.text)} == answers, line
+    elif absent := re.fullmatch(f"until now, no message with ({QUOTED}) has reached (.+)", line.text):
+        arrived = {each.id for each in events if (each.kind, each.dst) == ("arrive", absent[2])}
+        bodies = [format_value(content(each)) for each in events if each.kind == "request" and each.id in arrived]
+        assert not any(f"value={absent[1]}" in body for body in bodies), line

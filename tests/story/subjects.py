@@ -8,6 +8,7 @@ from labs.course import inherited_course
 from labs.story import telling
 from labs.traces import events
 from tests.story.evidence import check_lines
+from tests.story.reasons import check_reasons
 
 
 def check_story(header, trace):
@@ -15,7 +16,10 @@ def check_story(header, trace):
     verdict = msgspec.convert(trace[-1].body, events.RunVerdict)
     subject, text = verdict.subject, "\n".join(line.text for line in story.lines)
     check_lines(story, trace)
-    assert len(story.rows) <= telling.ROWS
+    check_reasons(trace)
+    if not story.lines:
+        assert not subject.asked
+        return
     if verdict.symptom == "stop":
         assert all(f"{name} ends by itself" in story.lines[-1].text for name in subject.servers)
         return
@@ -28,28 +32,12 @@ def check_story(header, trace):
     if subject.key and any(event.text == "shardkv" for event in trace):
         assert f"of shard {subject.shard}" in story.heading
         assert subject.shard is not None
-    check_subject(subject, story, trace)
-    if any(event.text.startswith(events.EPISODE_BEGINS) for event in trace[: story.lines[-1].event]):
-        stopped = next(at for at, event in enumerate(trace) if event.text.startswith(events.EPISODE_BEGINS))
-        sent = [event.id for event in trace[:stopped] if event.kind in ("request", "reply")]
-        assert any(sent[-1] in line.calls for line in story.lines), text
+    assert all(str(number) in story.heading for number in (subject.instance, subject.shard) if number is not None)
+    told = {call for line in story.lines for call in line.calls}
+    assert told >= {*subject.requests}, text
+    stopped = {event.data.call for event in trace[: story.lines[-1].event] if event.subkind == "stop message"}
+    assert subject.is_computation or told >= stopped, text
 
 
 def quoted_key(subject):
     return msgspec.json.encode(subject.key).decode()[:20]
-
-
-def check_subject(subject, story, trace):
-    """The messages of the story name the instance or shard of the failure, and no other one alone.
-
-    One line may: the step of an episode, or the move of a table of executed requests while a client retries.
-    """
-    has_a_cause = any(event.text.startswith(events.EPISODE_BEGINS) or event.kind == "lose reply" for event in trace)
-    lines = [line for line in story.lines[:-1] if not re.search("key=|DoneUpTo", line.text)]  # other meanings of seq
-    for field, number in (("seq", subject.instance), ("shard", subject.shard)):
-        if number is None:
-            continue
-        assert str(number) in story.heading
-        named = [{*re.findall(rf"\b{field}=(\d+)", line.text)} for line in lines]
-        others = [numbers for numbers in named if numbers and str(number) not in numbers]
-        assert len(others) <= has_a_cause, story.rows

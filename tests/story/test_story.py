@@ -7,65 +7,12 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from labs.story import telling
-from labs.story.lines import WIDTH
 from labs.story.shortening import shortened
 from labs.traces.events import HARNESS, Event, Header
+from labs.traces.naming import named_run
 from labs.traces.shapes import Shape
-from labs.traces.wording import NamedMessage
-from tests.story.evidence import check_lines
-
-HEADER = Header(world="sim", package="lab1_pbservice")
-STALE = 'Get("a") by ck-2 gave "", expected "new"'
-
-
-class Run:
-    """Builds the events of a run."""
-
-    def __init__(self, *servers: str) -> None:
-        self.events = [Event(0.0, "start", name, text="pbserver") for name in servers]
-        self.number = 0
-
-    def message(self, t: float, src: str, dst: str, method: str, body: list[Any], arrives: float | None = None) -> None:
-        """Add a request with its reply. It is lost if it never arrives (-1)."""
-        self.number += 1
-        arrives = t + 0.001 if arrives is None else arrives
-        call: dict[str, Any] = {"src": src, "dst": dst, "id": self.number, "method": method}
-        self.events.append(Event(t, "request", **call, body=body))
-        if arrives < 0:
-            self.events.append(Event(t, "lose request", **call))
-        else:
-            self.events += [Event(arrives, "arrive", **call), Event(arrives, "reply", **call, body=["Done"])]
-            self.events.append(Event(arrives + 0.001, "return", **call))
-
-    def operation(
-        self, number: int, t: float, client: str, method: str, key: str, value: str | None, result: Any
-    ) -> None:
-        """Add an operation that takes 10 ms."""
-        body = {"key": key} if value is None else {"key": key, "value": value}
-        self.events.append(Event(t, "call", client, id=number, method=method, body=body))
-        self.events.append(Event(t + 0.01, "answer", client, id=number, method=method, body=result))
-
-    def told(self, message: str, t: float, header: Header = HEADER, **verdict_fields) -> str:
-        """End the run with this failure, and return its story."""
-        verdict = Event(t, "verdict", text=message, body={"status": "failed", **verdict_fields})
-        events = [*sorted(self.events, key=lambda event: event.t), verdict]
-        story = telling.story_of(header, events)
-        check_lines(story, events)
-        self.heading = story.heading
-        return "\n".join(story.rows)
-
-
-def lost_write(forwarded: float | None) -> Run:
-    """A Put reaches pb-1, and a later Get at pb-2 does not see it."""
-    run = Run("pb-1", "pb-2")
-    run.operation(1, 1.0, "ck-1", "put", "a", "new", None)
-    run.message(1.001, "ck-1", "pb-1", "Write", ["a", "new"])
-    if forwarded is not None:
-        run.message(1.003, "pb-1", "pb-2", "Forward", ["a", "new"], forwarded)
-    run.events.append(Event(2.0, "kill", "pb-1"))
-    run.operation(2, 3.0, "ck-2", "get", "a", None, "")
-    run.message(3.001, "ck-2", "pb-2", "Read", ["a"])
-    return run
+from labs.traces.wording import NamedMessage, is_below
+from tests.story.runs import HEADER, REAL, STALE, Run, lost_write
 
 
 @pytest.mark.parametrize(
@@ -127,14 +74,6 @@ def test_messages_in_the_wrong_order_are_marked() -> None:
     assert '"other") → Done()\n1.0090  pb-1\'s Forward of 1.0030 s arrives at pb-2' in run.told(STALE, 3.1)
 
 
-def test_a_long_silence_is_reported() -> None:
-    run = Run("px-0", "px-1")
-    run.message(1.0, "px-0", "px-1", "Prepare", [1])
-    assert "from here to 30.0 s, px-0,1 send each other nothing" in run.told("waited 29 s", 30.0)
-    run.message(29.0, "px-0", "px-1", "Ping", [])
-    assert "from here to 30.0 s, px-0,1 send each other no Prepare" in run.told("waited 29 s", 30.0)
-
-
 def test_requests_to_several_servers_share_a_line() -> None:
     run = Run("px-0", "px-1", "px-2")
     run.message(1.0, "px-0", "px-1", "Accept", [7, "old"])
@@ -151,32 +90,12 @@ def test_a_server_that_repeats_a_request_without_a_pause_is_shown() -> None:
     assert "pb-1 → pb-2: Forward(), 400 times until 1.3990 s" in told
 
 
-def test_a_restart_separates_equal_requests() -> None:
-    run = Run("pb-1")
-    for t in (1.0, 1.2):
-        run.message(t, "ck-1", "pb-1", "Write", [1234567890123456, 1, "a", "new"])
-    assert 'Write(…456, 1, "a", "new"), 2 times until 1.2000 s' in run.told('gave "", expected "new"', 2.0)
-    run.events.append(Event(1.1, "start", "ck-1", text="clerk"))
-    run.events.sort(key=lambda event: event.t)
-    told = run.told('gave "", expected "new"', 2.0)
-    assert told.count('Write(…456, 1, "a", "new") → ') == 2
-
-
 def test_an_incomplete_trace_says_so_and_claims_neither_who_answered_nor_what_did_not_happen() -> None:
     run, incomplete = lost_write(None), Header(world="process", package="lab1_pbservice", complete=False)
     told = run.told(STALE, 3.1, incomplete)
     assert run.heading == 'What happened to key "a", as far as messages were recorded'
     assert told.endswith('ck-2 gets "" for Get("a")')
     assert "no message" not in told
-
-
-def test_a_long_story_is_cut() -> None:
-    run = lost_write(1.004)
-    for number in range(100):
-        run.message(1.1 + number / 1000, "pb-1", "pb-2", f"Forward{number}", ["a", "new"])
-    lines = run.told(STALE, 3.1).splitlines()
-    assert len(lines) == telling.ROWS
-    assert all(len(line) <= WIDTH + 8 for line in lines)
 
 
 @pytest.mark.parametrize("quotes", ['""', "''", "``", "\u201c\u201d"])
@@ -212,46 +131,22 @@ def sharded() -> Run:
     return run
 
 
-def test_the_story_has_the_changes_and_configurations_and_not_the_layer_below() -> None:
+def test_the_story_has_no_agreements_on_other_things() -> None:
     run = sharded()
     run.operation(2, 3.0, "ck-2", "get", "1", None, "")
     run.message(3.001, "ck-2", "pb-2", "Read", ["1"])
     told = run.told('Get("1") by ck-2 gave "", expected "1"', 3.1)
-    assert "the test → mck: Leave(100) → Done()" in told
-    assert "Config(num=2, shards=[0 (10 times)])" in told
     assert 'no message with "1" has reached pb-2' in told
     assert "Agree" not in told
 
 
-def test_the_story_shows_what_a_waiting_client_tries_and_its_links() -> None:
+def test_the_story_shows_what_a_waiting_client_tries() -> None:
     run = sharded()
-    run.events += [Event(2.9, "cut", "ck-2", "pb-1"), Event(3.0, "call", "ck-2", id=2, method="get", body={"key": "1"})]
+    run.events += [Event(3.0, "call", "ck-2", id=2, method="get", body={"key": "1"})]
     for number in range(20):
         run.message(3.0 + number / 2, "ck-2", "pb-2", "Where", [])
     told = run.told("Get was not answered within 10 s", 13.0)
-    assert "cut now: ck-2 → pb-1" in told
     assert "ck-2 → pb-2: Where(), 20 times" in told
-
-
-def test_an_old_record_that_comes_again_is_shown_even_in_the_layer_below():
-    run = sharded()
-    run.events[0].body.append(Shape("Choose", {"seq": "int", "config": 0}, reply="any", below=True))
-    for seq, number in enumerate((1, 2, 3, 1)):
-        run.message(3.0 + seq, "pb-1", "pb-2", "Choose", [seq, [number, []]])
-    told = " ".join(run.told("it failed", 7.0).split())
-    assert "Choose(seq=3, config=Config(num=1, shards=[])), after one with num=3" in told
-    assert told.count("Choose(") == 1
-
-
-def test_the_round_that_led_to_the_disputed_message_is_kept():
-    run = Run("a", "b", "c")
-    for epoch in range(1, 40):
-        run.message(epoch / 10, "a", "b", "Elect", [epoch])
-        run.message(4 + epoch / 100, "b", "c", f"Other{epoch}", [])
-    run.message(2.05, "a", "b", "Store", [20, "x"])
-    told = run.told('"x" is lost', 5.0)
-    assert "Elect(20)" in told
-    assert told.endswith("5.0000  the test fails")
 
 
 def test_a_late_reply_is_told_when_it_arrives():
@@ -259,37 +154,19 @@ def test_a_late_reply_is_told_when_it_arrives():
     run.message(1.0, "a", "b", "Elect", [1])
     run.events[-1].t = 2.5
     run.message(2.0, "a", "b", "Elect", [2])
-    assert "2.5000  a gets Done() from b for its Elect of 1.0000 s" in run.told("it failed", 3.0)
-
-
-def test_repeats_are_counted_for_each_server_and_never_include_a_late_one():
-    run = Run("a", "b", "c")
-    for t, dst, arrives in ((1.0, "b", None), (1.0, "c", None), (1.1, "b", None), (1.2, "b", 1.9)):
-        run.message(t, "a", dst, "Go", [], arrives)
-    told = run.told("it failed", 2.0)
-    assert "repeated until 1.1000 s → b: Done() (2 times); c: Done() (once)\n" in told
-    assert "1.2000  a → b: Go() → Done(), the request arrives at 1.9000 s" in told
-
-
-def test_a_refused_call_stands_out():
-    run = Run("a", "b")
-    for number in range(50):
-        run.message(1 + number / 100, "a", "b", "Go", [number])
-        if number == 5:
-            run.events[-2].text = "bad number"
-    assert "Go(5) → refused: bad number" in run.told("it failed", 2.0)
+    assert "2.5000  a gets Done() from b for its Elect of 1.0000 s" in run.all_told(3.0)
 
 
 def test_a_link_that_is_cut_and_restored_at_once_has_not_changed():
     run = Run("a", "b", "c")
     run.events += [Event(1.0, "cut", "a", "b"), Event(1.0, "cut", "a", "c"), Event(1.0, "join", "a", "b")]
-    assert "cut now: a → c\n" in run.told("it failed", 2.0)
+    assert "cut: a → c\n" in run.told("it failed", 2.0, REAL)
 
 
 def test_links_that_change_one_after_the_other_share_a_line():
     run = Run("pb-1", "pb-2", "pb-3")
     run.events += [Event(1.0, "cut", "pb-1", "pb-2"), Event(1.001, "cut", "pb-1", "pb-3")]
-    assert "cut now: pb-1 → pb-2,3" in run.told("it failed", 2.0)
+    assert "cut: pb-1 → pb-2,3" in run.told("it failed", 2.0, REAL)
 
 
 def test_without_shapes_the_layer_below_is_found_by_its_traffic():
@@ -299,10 +176,7 @@ def test_without_shapes_the_layer_below_is_found_by_its_traffic():
     run.message(1.1, "kv-1", "kv-2", "Agree", [2])
     run.message(1.2, "kv-1", "kv-2", "Pull", ["Pull", 7])
     run.message(1.3, "kv-1", "sm-1", "Ask", [])
-    told = run.told("it failed", 2.0)
-    assert "kv-1 → kv-2: Pull(7)" in told
-    assert "kv-1 → sm-1: Ask()" in told
-    assert "Agree" not in told
+    assert {event.method for event in named_run(run.events) if is_below(event)} == {"Agree"}
 
 
 TEXTS = st.sampled_from(["hex", "0x1f", "91a161", "93…", "…", "", "a", "new", "Config", "… (cut)"])
@@ -322,21 +196,15 @@ def test_any_message_can_be_told(request_body, reply_body):
     assert 'ck-2 gets ""' in run.told(STALE, 3.1)
 
 
-def test_the_story_does_not_repeat_a_panic():
+def test_a_crash_shows_the_last_message_and_does_not_repeat_the_panic():
     run = Run("pb-1")
     lines = ["view 1", "panic: no map", "goroutine 5 [running]:"]
     run.events += [Event(1.0 + at / 1000, "log", "pb-1", text=line) for at, line in enumerate(lines)]
     run.events.append(Event(1.1, "crash", "pb-1", text="exit status 2"))
+    run.message(0.9, "ck-1", "pb-1", "Write", [])
     told = run.told("pb-1 ended by itself", 1.2)
-    assert "view 1" in told
+    assert "ck-1 → pb-1: Write()" in told
     assert "goroutine" not in told
-
-
-def test_a_link_that_was_used_between_two_changes_has_both():
-    run = Run("a", "b")
-    run.events += [Event(1.0, "join", "a", "b"), Event(1.002, "cut", "a", "b")]
-    run.message(1.001, "a", "b", "Go", [])
-    assert "1.0020  cut now: a → b" in run.told("it failed", 2.0)
 
 
 @pytest.mark.parametrize(
@@ -384,7 +252,7 @@ def test_the_story_leaves_out_another_cluster():
         run.message(t, f"{group}-0", f"{group}-1", "Accept", ["x"])
         run.events += [Event(t + 0.5, "cut", f"{group}-0", f"{group}-1"), Event(t + 0.6, "kill", f"{group}-0")]
     told = run.told("it failed", 2.0, subject={"servers": ["px-1"], "values": ["x"]}, symptom="wrong")
-    assert told.count("px-0") == 3
+    assert told.count("px-0") == 2
     assert "py" not in told
 
 
@@ -421,13 +289,6 @@ def test_a_reply_after_its_caller_has_given_up_is_called_so(shows_timeouts, repl
     assert f"Done() after {words}" in told
 
 
-def test_a_line_says_if_its_request_was_sent_much_more_often():
-    run = lost_write(1.004)
-    for number in range(9):
-        run.message(1.1 + number / 100, "pb-1", "pb-2", "Forward", ["a", "new"], 1.9)
-    assert "1 of 10 such requests" in " ".join(run.told(STALE, 3.1).split())
-
-
 def test_a_slow_reply_is_not_shown_before_what_its_caller_did_without_it():
     run = Run("a", "b")
     run.message(1.0, "a", "b", "Vote", ["x"])
@@ -436,18 +297,6 @@ def test_a_slow_reply_is_not_shown_before_what_its_caller_did_without_it():
     rows = run.told('"x" is wrong', 2.0).splitlines()
     assert rows[0].endswith("the reply is delayed")
     assert rows[2].startswith("1.0300  a gets Done() from b for its Vote")
-
-
-def test_a_fault_of_links_has_the_time_at_which_it_began():
-    run = lost_write(1.004)
-    run.events += [Event(0.5, "tap", "pb-1", "pb-2", text="reply lost"), Event(0.9, "tap", "ck-1", "pb-1")]
-    assert "0.5000  faults now on pb-1 → pb-2: reply lost" in run.told(STALE, 3.1)
-
-
-def test_a_cut_that_was_lifted_for_a_while_does_not_look_continuous():
-    run = lost_write(None)
-    run.events += [Event(t, kind, "pb-1", "pb-2") for t, kind in ((0.5, "cut"), (1.2, "join"), (1.8, "cut"))]
-    assert "1.8000  cut now: pb-1 → pb-2, after other changes" in run.told(STALE, 3.1)
 
 
 def test_an_earlier_request_of_the_test_can_be_the_failing_one():
@@ -461,19 +310,7 @@ def test_an_earlier_request_of_the_test_can_be_the_failing_one():
 def test_the_note_at_the_end_of_a_cut_record_is_no_value_of_a_field():
     run = sharded()
     run.message(2.9, "pb-1", "pb-2", "Tell", [[2, "… (1 more)"]])
-    assert 'Config(num=2, "… (1 more)")' in run.told("it failed", 3.0)
-
-
-def test_a_disagreement_shows_the_proposal_of_each_value_and_its_first_phase():
-    run = Run("a", "b")
-    for ballot in range(1, 30):
-        run.message(ballot / 10, "a", "b", "Prepare", [{"Seq": 0, "N": ballot}])
-        if value := {7: "x", 27: "y"}.get(ballot):
-            run.message(ballot / 10 + 0.02, "a", "b", "Accept", [{"Seq": 0, "N": ballot, "V": value}])
-            for number in range(20):
-                run.message(ballot / 10 + 0.04, "a", "b", f"Tell{number}", [{"Seq": 0, "V": value}])
-    told = run.told("it failed", 4.0, subject={"instance": 0, "values": ["y", "x"]}, symptom="wrong")
-    assert all(text in told for text in ("Prepare(Seq=0, N=7)", 'N=7, V="x"', "Prepare(Seq=0, N=27)", 'N=27, V="y"'))
+    assert 'Config(num=2, "… (1 more)")' in run.all_told(3.0)
 
 
 def test_a_reply_that_is_on_its_way_at_the_failure_is_not_called_undelivered():
@@ -504,23 +341,14 @@ def test_a_trace_that_lacks_events_can_be_told(missing, symptom):
     story = telling.story_of(
         HEADER, [*events, Event(3.1, "verdict", text=STALE, body={"status": "failed", "symptom": symptom})]
     )
-    assert len(story.rows) <= telling.ROWS
-
-
-def test_held_requests_and_replies_are_faults():
-    run = lost_write(2.5)
-    note = Event(0.6, "note", text="the replies of pb-2 to pb-1 are held back")
-    run.events += [Event(0.5, "hold", "pb-1", "pb-2"), note, Event(2.4, "release", "pb-1", "pb-2")]
-    told = run.told(STALE, 3.1)
-    assert f"0.5000  requests are held back now: pb-1 → pb-2\n0.6000  {note.text}" in told
-    assert "2.4000  requests are no longer held back" in told
+    assert [line.kind for line in story.lines[-1:]] in ([], ["failure"])
 
 
 def test_the_steps_of_the_test_keep_their_order():
     run = Run("a", "b")
     for t, server, method in ((1.0, "a", "One"), (1.0005, "a", "Two"), (1.001, "b", "Two"), (1.0015, "b", "One")):
         run.message(t, HARNESS, server, method, ["x"], t + 0.0001)
-    rows = run.told("it failed", 2.0).splitlines()
+    rows = run.all_told(2.0).splitlines()
     assert [row.split(": ")[0].split(" → ")[1] + row.split(": ")[1][:3] for row in rows[:3]] == [
         "aOne",
         "a and bTwo",
@@ -540,24 +368,16 @@ def test_the_reply_of_a_clerk_to_the_test_is_not_that_of_a_server():
 
 def test_a_request_that_waits_through_a_quick_restart_arrives_after_it():
     run = lost_write(1.008)
-    fault, sound = (
-        Event(t, "disk fault", "pb-2", text=text) for t, text in ((0.5, "syncs fail"), (1.004, "no faults"))
-    )
+    fault = Event(0.5, "disk fault", "pb-2", text="syncs fail", subkind="faulty disk")
+    sound = Event(1.004, "disk fault", "pb-2", subkind="sound disk")
     run.events += [fault, Event(1.004, "kill", "pb-2"), sound, Event(1.004, "start", "pb-2", text="pbserver")]
-    assert run.told(STALE, 3.1).splitlines()[:6] == [
-        "0.5000  pb-2: disk: syncs fail",
+    assert run.told(STALE, 3.1).splitlines()[:5] == [
+        "0.5000  pb-2: faulty disk: syncs fail until 1.0040 s",
         '1.0010  ck-1 → pb-1: Write("a", "new") → Done()',
         '1.0030  pb-1 → pb-2: Forward("a", "new") → delayed',
         "1.0040  pb-2: killed and restarted",
-        "1.0040  pb-2: disk: no faults",
         "1.0080  pb-1's Forward of 1.0030 s arrives at pb-2 → Done()",
     ]
-
-
-def test_a_request_that_is_held_for_a_moment_has_its_time_of_arrival():
-    run = lost_write(1.009)
-    run.events += [Event(0.5, "hold", "pb-1", "pb-2"), Event(1.008, "release", "pb-1", "pb-2")]
-    assert "the request arrives at 1.0090 s" in " ".join(run.told(STALE, 3.1).split())
 
 
 def test_a_lost_request_counts_although_its_caller_still_waits():
@@ -566,14 +386,6 @@ def test_a_lost_request_counts_although_its_caller_still_waits():
         run.message(number, "a", "b", "Go", [], -1)
     run.events += [Event(number + 0.5, "fail", "a", "b", id=number, method="Go", text="lost") for number in (1, 2)]
     assert "Go(), 3 times until 3.0000 s → lost" in run.told("it failed", 3.2)
-
-
-def test_random_faults_inside_groups_are_not_said_to_be_on_all_links():
-    run = Run("a-0", "a-1", "b-0", "b-1", "c-0", "c-1")
-    for src, dst in (("a-0", "a-1"), ("b-0", "b-1"), ("c-0", "c-1")):
-        run.events.append(Event(0.5, "tap", src, dst, text="delay 0.01"))
-        run.message(1.0, src, dst, "Go", [])
-    assert "faults now on some links to a-1, b-1 and c-1: delay 0.01" in run.told("it failed", 2.0)
 
 
 def test_the_move_of_the_disputed_value_to_another_group_is_not_crowded_out():

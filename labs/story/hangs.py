@@ -1,0 +1,118 @@
+"""Evidence of a hang: the calls that still repeat or wait at the end, followed from the client that waits."""
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Final
+
+from labs.story.calls import LATE, Call, grouped, last_of_each
+from labs.story.inputs import last_changes, last_heard
+from labs.story.slicing import Slice
+from labs.story.topics import numbers_named
+from labs.traces.wording import content
+
+MIN_REPEATS: Final = 3
+"""A request repeats if it was sent at least this often."""
+
+
+def unfinished(run: Slice) -> list[Call]:
+    """Return the calls that repeat or wait. Leave out a clerk's lookup, such as GetView, if a server gets its reply."""
+    calls = list(_followed(run))
+    known = [call.reply.body for call in calls if call.reply and call.src in run.servers]
+    lookups = [call for call in calls if call.src not in run.servers and run.topic(call) == "neither"]
+    return [call for call in calls if not (call in lookups and call.reply and call.reply.body in known)]
+
+
+def _followed(run: Slice) -> Iterator[Call]:
+    """Yield the client's calls that repeat or wait, then those of the servers that it calls, and so on."""
+    party = run.groups.party
+    made = grouped((call for call in run.calls if not run.is_under_way(call)), lambda call: party(call.src))
+    queue = sorted(run.named) or sorted(run.servers)
+    if run.subject.instance is not None:  # any peer may be the proposer
+        queue += sorted(run.servers)
+    visited: set[str] = set()
+    waited_for = {party(name) for name in queue}
+    while queue:
+        name = queue.pop(0)
+        if party(name) in visited:
+            continue
+        visited.add(party(name))
+        calls = made.get(party(name), [])
+        if party(name) not in waited_for:  # the server answers, so its group still agrees
+            calls = [call for call in calls if not run.is_agreement(call) and party(call.dst) != party(name)]
+        for call in _going_on(run, calls):
+            yield call
+            if call.arrived_at and not run.is_agreement(call):
+                queue.append(call.dst)
+            if not call.returned_at or run.events[call.returned_at].t > call.request.t + LATE:
+                waited_for.add(party(call.dst))
+
+
+def last_news(run: Slice, ongoing: Sequence[Call]) -> list[Call]:
+    """Return the inputs of the server that owes the answer. It may lack a message that nobody sends again."""
+    tries = [] if run.focus.asked is None else run.tries(run.focus.asked)
+    reached = [call.dst for call in tries if call.arrived_at]
+    stuck = [name for name in (*reached[-1:], run.subject.asked, *run.subject.servers) if name in run.servers]
+    if not stuck or run.subject.view is not None:
+        return []
+    party = run.groups.party
+    repeated = {(party(call.src), call.method) for call in ongoing}
+    heard = last_heard(run, stuck[0], range(run.focus.end))
+    news = [call for call in heard if (party(call.src), call.method) not in repeated]
+    if not run.subject.key:
+        news += last_changes(run)
+    for call in last_of_each(
+        (each for each in ongoing if party(each.src) == party(stuck[0])), lambda each: each.method
+    ):
+        news += _earlier_step(run, call)
+    return news
+
+
+def _earlier_step(run: Slice, call: Call) -> list[Call]:
+    """Return the last request that a caller has got about the shard or the instance for which it keeps asking."""
+    name = "instance" if run.is_agreement(call) else "shard"
+    numbers = numbers_named(content(call.request), name)
+    if not numbers or run.is_lookup(call):
+        return []
+    party = run.groups.party
+    for other in reversed(run.between_servers):
+        is_incoming = party(other.dst) == party(call.src) != party(other.src) and other.method != call.method
+        if is_incoming and numbers & numbers_named(content(other.request), name):
+            return [other]
+    return []
+
+
+def _going_on(run: Slice, calls: Sequence[Call]) -> Iterator[Call]:
+    """Of the calls of one caller, yield one for each method and each reply that still repeats or waits at the end."""
+    for kind in grouped(calls, lambda call: (call.method, run.groups.group(call.dst))).values():
+        ongoing = []
+        for same in grouped(kind, lambda call: call.status).values():
+            ongoing += same if _repeats(run, same) else [call for call in same if call.is_open and _lives(run, call)]
+        answered = [call for call in ongoing if call.reply]
+        for same in grouped(answered or ongoing, lambda call: call.status).values():
+            on_subject = [call for call in same if run.topic(call) in ("subject", "data")]
+            same = on_subject if _repeats(run, on_subject) else same
+            chosen = _last_ended(same)
+            yield chosen
+            is_lookup = chosen.reply is not None and run.topic(chosen) == "neither"  # one master stands for all
+            for to_other in grouped(run.equal_to(chosen), lambda call: call.dst).values():
+                if to_other[0].dst != chosen.dst and _repeats(run, to_other) and not is_lookup:
+                    yield _last_ended(to_other)
+
+
+def _last_ended(calls: Sequence[Call]) -> Call:
+    """Return the last call with a result. A random loss is no result."""
+    return next((call for call in reversed(calls) if not call.lost and not call.is_open), calls[-1])
+
+
+def _lives(run: Slice, call: Call) -> bool:
+    """Whether the process that has made a call still runs at the end."""
+    return not any(event.src == call.src and event.kind in ("kill", "crash") for event in run.events[call.sent_at :])
+
+
+def _repeats(run: Slice, calls: Sequence[Call]) -> bool:
+    """Whether these calls go on until the end: the pause after the last one is at most twice the longest before it."""
+    times = [call.request.t for call in calls]
+    if len(times) < MIN_REPEATS:
+        return False
+    longest_pause = max(later - earlier for earlier, later in pairwise(times[len(times) // 2 :]))
+    return run.events[-1].t - times[-1] <= 2 * longest_pause + LATE

@@ -1,0 +1,112 @@
+"""The inputs of a server: the last message of each kind that it had got, or had failed to get, at some moment.
+
+A server can only know what it has heard. So these messages explain why it has a wrong value, or why it is stuck.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Final
+
+from labs.story.calls import Call, grouped, last_of_each
+from labs.story.slicing import Slice
+from labs.story.topics import configurations, has_empty_table, is_a_get, stored_value
+from labs.traces.events import HARNESS
+from labs.traces.wording import content
+
+MAX_CHANGES: Final = 3
+"""A story has at most this many of the test's earlier changes."""
+
+
+def last_changes(run: Slice) -> list[Call]:
+    """Return the test's last requests for a change, such as Joins. They have made the state of the servers."""
+    return [call for call in run.calls if call.is_a_change and run.topic(call) != "other"][-MAX_CHANGES:]
+
+
+def last_received(run: Slice, server: str) -> list[Call]:
+    """Return the call whose request or reply was the last message to reach this server, if there is one."""
+    for event in reversed(run.events):
+        has_reached = (event.kind, event.dst) == ("arrive", server) or (event.kind, event.src) == ("return", server)
+        if has_reached and event.id in run.by_id:
+            return [run.by_id[event.id]]
+    return []
+
+
+def last_heard(run: Slice, server: str, period: range) -> list[Call]:
+    """Return the last call of each method to this server and from it, in a period of the trace.
+
+    A group of replicas counts as one server. Calls about another key, shard or instance do not count.
+    """
+    party = run.groups.party
+    own = [call for call in run.between_servers if party(server) in (party(call.src), party(call.dst))]
+    own = [call for call in own if call.sent_at < period.stop]
+    heard = list(_changes_in_log(run, own, period))
+    lookups = [call for call in own if run.is_lookup(call) and party(call.src) == party(server)]
+    heard += _role(lookups, period, is_in_log=bool(heard) and not run.focus.is_hang)
+    calls = [call for call in own if party(call.src) != party(call.dst) and not run.is_lookup(call)]
+    calls = [call for call in calls if _counts(run, call)]
+    for kind in grouped(calls, lambda call: (call.method, party(call.dst) == party(server))).values():
+        if not _is_routine(run, kind, server):
+            with_key = [call for call in kind if run.topic(call) == "data"]  # a transfer may have many parts
+            last = [kind[-1], *with_key[-1:], *_reordered(kind, period)]
+            heard += [call for call in last if call.delivered_at >= period.start or not call.reply]
+    if not run.subject.key and not run.focus.compared:
+        from_test = [call for call in run.calls if (call.src, call.dst) == (HARNESS, server)]
+        earlier = [call for call in from_test if call.sent_at < (run.focus.asked or 0) and run.topic(call) != "other"]
+        heard += last_of_each((call for call in earlier if call.is_a_change or not heard), lambda call: call.method)
+    return heard
+
+
+def _counts(run: Slice, call: Call) -> bool:
+    """Whether a call can explain the failure. An agreement on a disputed value is already on that value's path."""
+    if run.is_agreement(call) and (run.subject.key or run.subject.values) and not run.focus.is_hang:
+        return run.topic(call) == "data"
+    is_a_read = run.subject.key and call.returned_at and is_a_get(call.request) and run.topic(call) == "subject"
+    return run.topic(call) != "other" and not is_a_read
+
+
+def _is_routine(run: Slice, kind: Sequence[Call], server: str) -> bool:
+    """Whether these calls of one method cannot have changed a key here: heartbeats, or copies sent to a backup."""
+    last = kind[-1]
+    if not run.subject.key or run.focus.is_hang or last.returned_at is None or any(map(run.is_late, kind)):
+        return False
+    if last.src == server and run.subject.shard is None and stored_value(last.request, run.subject.key) is not None:
+        return True
+    has_table = any(message.body and has_empty_table(content(message)) for message in last.messages)
+    return run.topic(last) == "neither" and not has_table and len(run.equal_to(last)) > 1
+
+
+def _reordered(calls: Sequence[Call], period: range) -> list[Call]:
+    """Return the last call that a later, different one of its caller has overtaken, and that later one."""
+    delivered = [call for call in calls if call.reply and call.delivered_at in period]
+    for first, second in reversed(list(pairwise(sorted(delivered, key=lambda call: call.delivered_at)))):
+        is_different = (first.identity, first.replies[0].body) != (second.identity, second.replies[0].body)
+        if second.sent_at < first.sent_at and (first.src, first.dst) == (second.src, second.dst) and is_different:
+            return [second, first]
+    return []
+
+
+def _role(lookups: Sequence[Call], period: range, is_in_log: bool) -> list[Call]:
+    """Return the lookup that has brought a server its present view or configuration, or else the last failed one."""
+    if not lookups or lookups[-1].returned_at is None:
+        return list(lookups[-1:])
+    if is_in_log:
+        return []
+    answered = [call for call in lookups if call.reply and call.returned_at]
+    answered = [call for call in answered if any(configurations(content(call.replies[0])))] or answered
+    newest = (call for call in answered if call.outcome == answered[-1].outcome)
+    return [next(newest, lookups[-1]), *_reordered(lookups, period)]
+
+
+def _changes_in_log(run: Slice, calls: Sequence[Call], period: range) -> Iterator[Call]:
+    """Yield the last configuration that a group has put into its log, and data that it put there after a write."""
+    if run.subject.shard is None:
+        return
+    entries = [call for call in calls if run.is_agreement(call) and call.reply]
+    for call in reversed(entries):
+        if any(configurations(content(call.request))):
+            yield call
+            break
+    entries = [call for call in entries if call.sent_at in period and not run.focus.is_hang]
+    write = next((call for call in entries if run.topic(call) == "subject" and run.values_in(call)), None)
+    if write:
+        yield from [call for call in entries if call.sent_at > write.sent_at and run.topic(call) == "data"][-1:]

@@ -1,0 +1,86 @@
+"""Follow a value through Paxos: the instances in which it was proposed, and the rounds that have decided one."""
+
+from collections.abc import Iterator, Sequence
+from itertools import takewhile
+
+from msgspec.structs import replace
+
+from labs.story.calls import Call, grouped, request_ids
+from labs.story.shortening import parts_of
+from labs.story.slicing import Slice
+from labs.story.topics import carried, numbers_named
+from labs.traces.bodies import is_cut
+from labs.traces.events import HARNESS
+from labs.traces.wording import content
+
+
+def _instance(run: Slice, call: Call) -> tuple[frozenset[str], frozenset[int]]:
+    """Return the group and the instance in which a call tries to reach agreement."""
+    return run.groups.group(call.src), frozenset(numbers_named(content(call.request), "instance"))
+
+
+def log_entries(run: Slice, calls: Sequence[Call]) -> list[Call]:
+    """Return the first of these calls in the first and in the last instance in which replicas have proposed them."""
+    calls = [call for call in calls if run.is_agreement(call) and run.topic(call) != "data"]
+    proposals = [call for call in calls if call.method == calls[0].method]
+    firsts = [each[0] for each in grouped(proposals, lambda call: _instance(run, call)).values()]
+    return firsts[:1] + firsts[-1:]
+
+
+def rival(run: Slice, proposal: Call, value: str) -> list[Call]:
+    """If the last proposal in this instance lacks the value, return it and the round that has prepared it."""
+    instance = _instance(run, proposal)
+    calls = [call for call in run.between_servers if call.src in instance[0] and run.is_agreement(call)]
+    calls = [call for call in calls if call.delivered_at > proposal.sent_at and _instance(run, call) == instance]
+    rivals = [call for call in calls if call.method == proposal.method and call.reply][-1:]
+    if not rivals or not instance[1] or value in run.values_in(rivals[0]) or is_cut(rivals[0].request.body):
+        return []
+    return [*rivals, *_preparation(run, rivals[0], calls)]
+
+
+def _preparation(run: Slice, proposal: Call, calls: Sequence[Call]) -> list[Call]:
+    """Return the proposer's previous request to its group, such as the Prepare before an Accept."""
+    own = [call for call in calls if call.src == proposal.src and call.sent_at < proposal.sent_at]
+    return [call for call in own if call.method != proposal.method and run.is_agreement(call)][-1:]
+
+
+def entries_of_retries(run: Slice) -> Iterator[Call]:
+    """If a compared request without a value, such as a Join, was sent twice, yield its places in the log."""
+    for began in run.focus.compared:
+        tries = [call for call in run.tries(began) if call.arrived_at]
+        if run.events[began].kind == "request" and sum(len(call.arrived_at) for call in tries) > 1:
+            ids = request_ids(tries[0])
+            later = [call for call in run.between_servers if call.sent_at > began and run.is_agreement(call)]
+            yield from log_entries(run, [call for call in later if ids and ids <= request_ids(call)])
+
+
+def deciding_rounds(run: Slice) -> Iterator[Call]:
+    """Yield the proposal of each value that came before its decision, and the first proposal to contradict one.
+
+    Solutions name their methods freely. The first method to carry a value is taken to propose it, like Accept. The
+    value counts as decided when another method carries it.
+    """
+    calls = [call for call in run.calls if run.topic(call) != "other"]
+    started = (parts_of(content(call.request)).get("value") for call in calls if call.src == HARNESS)
+    all_values = replace(run.subject, values=(*run.subject.values, *filter(None, started)))
+    calls = [call for call in calls if call.src in run.servers]
+    values = {call: found for call in calls if (found := carried(call.request, all_values))}
+    carriers = [call.method for call, found in values.items() if any(found)]  # "" may be just an unused field
+    method = carriers[0] if carriers else ""
+    proposals = [call for call in values if call.method == method]
+    deciding = []
+    for value in run.subject.values:
+        sent = [call for call in values if value in values[call] and (value or call.method == method)]
+        before_decision = list(takewhile(lambda call: call.method == method, sent))
+        deciding += [run.equal_to(call)[0] for call in before_decision if call.reply][-1:] or sent[:1]
+    deciding.sort(key=lambda call: call.sent_at)
+    yield from deciding
+    for first in deciding[:1]:
+        later = [call for call in proposals if run.equal_to(call)[0].sent_at > first.sent_at and call.reply]
+        contradicting = [call for call in later if values[call] != values[first]]
+        without_value = [call for call in calls if call.method not in carriers]
+        for proposal in (*deciding, *contradicting[:1]):
+            yield proposal
+            yield from _preparation(run, proposal, without_value if proposal.method == method else calls)
+    for server in sorted(run.named - {call.src for call in deciding}):  # how did it learn its value?
+        yield from [call for call in values if server in (call.src, call.dst) and call.arrived_at][-1:]

@@ -1,0 +1,207 @@
+"""Evidence of a wrong answer: how far the right value got, and where the wrong one first appeared."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any, Final
+
+from labs.story.calls import Call, attempts, grouped, last_of_each
+from labs.story.focus import written_by
+from labs.story.inputs import last_changes, last_heard, last_received
+from labs.story.lines import Line
+from labs.story.proposals import deciding_rounds, entries_of_retries, log_entries, rival
+from labs.story.shortening import shortened
+from labs.story.slicing import Slice
+from labs.story.topics import carried, has_empty_table, has_text, numbers_named, stored_value
+from labs.traces.bodies import is_cut
+from labs.traces.events import HARNESS
+from labs.traces.wording import content, scalars
+
+MAX_PINGS: Final = 6
+"""A story has at most this many Pings from before a wrong view, and as many from after it."""
+
+
+def followed(run: Slice) -> Iterator[Call]:
+    """Yield the calls that show what became of the values in dispute."""
+    subject = run.subject
+    if run.focus.halted:
+        yield from (*last_changes(run), *last_received(run, run.focus.halted))
+    elif subject.view is not None:
+        yield from _of_view(run)
+    elif subject.instance is not None and subject.values:
+        yield from deciding_rounds(run)
+    elif not run.focus.is_hang:
+        for value in subject.values:
+            yield from _path(run, value)
+        yield from entries_of_retries(run)
+        yield from _origin(run)
+    elif subject.shard is None:  # between groups, a hang is about the shard, and not about one value
+        for value in subject.values[-2:]:
+            yield from _path(run, value)
+
+
+# --- the value of a key, or an operation in a log --------------------------------------------------------------------
+
+
+def _path(run: Slice, value: str) -> Iterator[Call]:
+    """Yield the first and the last hop of a value between servers, and its places in the log of a group of replicas.
+
+    An outdated value is followed only after the last write, when it could do harm.
+    """
+    since = max(_writes(run), default=0) if _is_outdated(run, value) else 0
+    calls = [call for call in run.calls if call.delivered_at > since and run.topic(call) in ("data", "subject")]
+    calls = [call for call in calls if value in run.values_in(call)]
+    proposing = [call for call in calls if value in carried(call.request, run.subject)]
+    yield from [call for call in proposing if call.src == HARNESS][:1]
+    places = log_entries(run, proposing)
+    yield from places
+    for last in places[-1:]:
+        yield from rival(run, last, value)
+    if places and run.wrong_call and run.subject.shard is None:
+        yield from _arrival(run, calls, run.wrong_call.dst, value)
+    party = run.groups.party
+    calls = [call for call in calls if call.src in run.servers and not run.is_agreement(call)]
+    calls = [call for call in calls if party(call.src) != party(call.dst)]
+    hops = grouped(calls, lambda call: (party(call.src), party(call.dst), call.method, run.topic(call)))
+    operations = [hop for hop in hops.values() if run.topic(hop[0]) == "subject"]
+    for hop in operations[:1] + operations[-1:]:
+        yield from [*attempts(hop), *[call for call in hop if call.arrived_at][:1]]
+    yield from [hop[0] for hop in hops.values() if run.topic(hop[0]) == "data"][:1]
+
+
+def _arrival(run: Slice, calls: Sequence[Call], replica: str, value: str) -> list[Call]:
+    """Of the calls with a value, return the last that has told it to this replica, or has tried to."""
+    for call in reversed(calls):
+        messages = [call.request] if call.dst == replica else call.replies if call.src == replica else []
+        if call.src in run.servers and any(value in carried(message, run.subject) for message in messages):
+            return [call]
+    return []
+
+
+def _writes(run: Slice) -> dict[int, str]:
+    """Return the values that the compared operations have written, by the index of the operation."""
+    written = {at: written_by(run.events[at], run.subject.key) for at in run.focus.compared}
+    return {at: value for at, value in written.items() if value is not None}
+
+
+def _is_outdated(run: Slice, value: str) -> bool:
+    """Whether a value is that of an earlier Put, which the wrong answer still has or which a later Put has replaced."""
+    writes = _writes(run)
+    puts = [written for at, written in writes.items() if run.events[at].method == "put"]
+    if value not in puts or value == writes[max(writes)]:
+        return False
+    return value != puts[-1] or (bool(value) and value in str(run.events[-1].body))
+
+
+def _origin(run: Slice) -> Iterator[Call]:
+    """Yield what the server with the wrong answer had heard. If it got wrong data from another one, go on there."""
+    wrong = run.wrong_call
+    if wrong is None:
+        last_told = [call.dst for call in run.between_servers if run.topic(call) == "subject"][-1:]
+        for server in [name for name in (*run.subject.servers, *last_told) if name in run.servers][:1]:
+            yield from last_heard(run, server, range(run.focus.end))
+        return
+    server, before = wrong.dst, wrong.replied_at or run.focus.end
+    during = [call for call in run.between_servers if call.src == server and wrong.sent_at < call.sent_at < before]
+    party, since = run.groups.party, max(_writes(run), default=0)
+    heard = last_heard(run, server, range(since, before))
+    copies = []
+    while (copy := _wrong_copy(run, server, heard)) and _should_have_the_write(run, copy, server):
+        copies.append(copy)
+        server = copy.src if party(copy.dst) == party(server) else copy.dst
+        heard = last_heard(run, server, range(since, copy.sent_at))
+        heard = [call for call in heard if call.request.body != copy.request.body]  # as sent by another replica
+    yield from [*copies[:1], *copies[-1:], *heard]
+    if not copies and run.subject.shard is None:
+        yield from _for_the_answer(run, during)
+
+
+def _should_have_the_write(run: Slice, copy: Call, receiver: str) -> bool:
+    """Whether the sender of a copy is to blame if it lacks the write.
+
+    It is not if the copy is older, or if the receiver has executed the write itself and has passed no data on since.
+    """
+    party = run.groups.party
+    for write in run.tries(max(_writes(run)))[-1:]:
+        if copy.sent_at < write.sent_at:
+            return False
+        between = [call for call in run.between_servers if write.sent_at < call.sent_at < copy.sent_at]
+        back = [call for call in between if call.method == copy.method and party(call.src) != party(copy.src)]
+        return party(write.dst) != party(receiver) or any(run.topic(call) == "data" for call in back)
+    return False
+
+
+def _for_the_answer(run: Slice, calls: Sequence[Call]) -> list[Call]:
+    """Of a server's calls while it worked on the failing request, return the last that passes this request on."""
+    calls = [call for call in calls if not run.is_lookup(call) and run.topic(call) != "other"]
+    with_key = [call for call in calls if run.subject.key and has_text(call.request.body, run.subject.key, whole=True)]
+    return log_entries(run, with_key)[-1:] or with_key[-1:] or calls[-1:]
+
+
+def _wrong_copy(run: Slice, server: str, heard: Sequence[Call]) -> Call | None:
+    """Return the call that has last brought a server the key's data, if that data was already wrong."""
+    result = run.events[-1].body
+    if not isinstance(result, str) or not _writes(run):
+        return None
+    calls = [call for call in heard if call.reply and not run.is_lookup(call) and not run.is_agreement(call)]
+    for call in sorted(calls, key=lambda call: (run.topic(call) != "data", -call.sent_at)):
+        is_pushed = run.groups.party(call.dst) == run.groups.party(server)
+        message = call.request if is_pushed else call.replies[0]
+        stored = stored_value(message, run.subject.key)
+        if stored is not None or (message.body and has_empty_table(content(message))):
+            is_wrong = all((stored or "").count(value) == result.count(value) for value in run.subject.values)
+            return call if is_wrong else None
+    return None
+
+
+# --- a view ----------------------------------------------------------------------------------------------------------
+
+
+def _of_view(run: Slice) -> Iterator[Call]:
+    """Yield each server's last Ping before the wrong view first appeared, and its different Pings since then."""
+    calls = [call for call in run.calls if call.dst == run.subject.asked and not run.is_under_way(call)]
+    with_view = (
+        call for call in calls if call.reply and run.subject.view in numbers_named(content(call.reply), "view")
+    )
+    appeared = next((call.sent_at for call in with_view), run.focus.end)
+    pings = [call for call in calls if call.src in run.servers or call.speaker != call.src]
+    yield from last_of_each((call for call in pings if call.sent_at < appeared), lambda call: call.speaker)[-MAX_PINGS:]
+    yield from last_of_each((call for call in pings if call.sent_at >= appeared), lambda call: call.identity)[
+        -MAX_PINGS:
+    ]
+
+
+# --- a value that never came -----------------------------------------------------------------------------------------
+
+
+def never_reached(run: Slice) -> Iterator[Line]:
+    """Say which answered writes have never reached the server that gave the wrong answer."""
+    key = run.subject.key
+    if run.wrong_call is None or not run.has_all_messages or not key:
+        return
+    server = run.wrong_call.dst
+    received = [call.request for call in run.calls if call.dst == server and call.arrived_at]
+    received += [reply for call in run.calls if call.src == server and call.returned_at for reply in call.replies]
+    if any(is_cut(message.body) for message in received):  # the part that was cut may have the value
+        return
+    names = {event.src for event in run.events if event.kind == "start"}
+    answered = [run.events[at] for at in run.focus.compared if run.events[at].id in run.answered_at]
+    for value in dict.fromkeys(written_by(operation, key) for operation in answered):
+        if value and not any(_may_have(content(message), value, key, names) for message in received):
+            text = f"until now, no message with {shortened(value, 0)} has reached {server}"
+            yield Line(run.events[-1].t, text, event=run.focus.end, dst=(server,))
+
+
+def _may_have(body: Any, value: str, key: str, names: set[str]) -> bool:
+    """Whether the body of a message may contain this value, which was written to `key`.
+
+    The value may be in encoded data, in the name of a field, or in a text. It does not count if it is only a part of
+    the key, or of one of the `names` of servers and clerks.
+    """
+    texts = [(field, text) for field, text in scalars(body) if isinstance(text, str)]
+    if any(value.encode().hex() in text for field, text in texts if field == "hex"):
+        return True
+    if value != key and any(field == value for field, _ in scalars(body)):
+        return True
+    fields = [field for field, text in texts if text == value or (value in text and text not in (*names, key))]
+    if value == key:  # the text must then occur twice, or be stored under the key
+        return len(fields) >= 2 or key in fields
+    return bool(fields)

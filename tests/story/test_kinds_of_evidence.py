@@ -1,0 +1,188 @@
+"""A story has the four kinds of evidence, however much else has happened, and little else."""
+
+import pytest
+
+from labs.traces.events import HARNESS, Event, EventData
+from tests.story.runs import REAL, STALE, Run, lost_write
+
+LOST = {"time": 1.003, "text": "Forward from pb-1 to pb-2 is lost", "call": 2}
+REFUSAL = {"OK": False}
+
+
+def with_view_service(run):
+    run.events.append(Event(0.0, "start", "vs", text="viewserver"))
+    return run
+
+
+def restart(run, t, name, role="pbserver"):
+    run.events += [Event(t, "kill", name), Event(t, "start", name, text=role)]
+
+
+def hang(run):
+    run.events += [Event(0.0, "start", "ck-1", text="clerk"), Event(1.0, "call", "ck-1", "", 1, "get", {"key": "a"})]
+    return run.told("no answer", 11.0, subject={"asked": "ck-1", "key": "a"}, symptom="hang")
+
+
+# --- faults ----------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("was_tried", [True, False])
+def test_the_test_is_said_to_pass_without_a_fault_only_if_that_was_tried(was_tried):
+    told = lost_write(-1).told(STALE, 3.1, faults=[LOST | {"is_needed": was_tried}])
+    assert (f"→ lost\n        ^ The test passes without this: {LOST['text']}." in told) == was_tried
+
+
+def test_a_needed_fault_is_shown_whatever_its_message_is_about():
+    run = lost_write(1.004)
+    run.message(1.5, "pb-1", "pb-2", "Forward", [{"Key": "other"}], -1)
+    assert "other" not in run.told(STALE, 3.1)
+    assert 'Forward(Key="other") → lost' in run.told(STALE, 3.1, faults=[LOST | {"call": 4, "is_needed": True}])
+
+
+def test_a_needed_fault_of_a_storm_gets_a_line():
+    fault = {"time": 1.5, "text": "pb-1 is cut off", "is_needed": True}
+    assert "1.5000  pb-1 is cut off\n        ^ The test passes without this.\n" in lost_write(None).told(
+        STALE, 3.1, faults=[fault]
+    )
+
+
+def test_an_episode_shows_the_stopped_message_and_what_the_test_did_meanwhile():
+    run = lost_write(2.5)
+    run.events.append(Event(1.003, "note", subkind="stop message", data=EventData(call=2)))
+    run.operation(3, 1.5, "ck-3", "put", "b", "x", None)
+    run.events += [Event(1.6, "cut", "pb-2", "pb-1"), Event(2.4, "note", subkind="release messages")]
+    assert run.told(STALE, 3.1).splitlines()[1:4] == [
+        '1.0030  pb-1 → pb-2: Forward("a", "new") → held back by the episode',
+        '1.5000  meanwhile, the test asks for Put("b", "x")',
+        "1.6000  cut: pb-2 → pb-1",
+    ]
+
+
+def test_a_call_on_a_cut_link_dates_the_cut():
+    run = lost_write(-1)
+    run.events = [each for each in run.events if each.kind != "lose request"]
+    failure = Event(1.004, "fail", "pb-1", "pb-2", 2, "Forward", data=EventData(reason="no link"))
+    run.events += [Event(0.5, "cut", "pb-1", "pb-2"), failure]
+    assert 'Forward("a", "new") → no link since 0.5000 s' in run.told(STALE, 3.1)
+
+
+def test_real_processes_show_the_cuts_because_the_calls_leave_no_events():
+    run = lost_write(None)
+    changes = (0.1, "cut"), (0.2, "join"), (0.5, "cut"), (1.2, "join")
+    run.events += [Event(t, kind, "pb-1", "pb-2") for t, kind in changes]
+    assert run.told(STALE, 3.1, REAL).startswith("0.5000  cut until 1.2000 s: pb-1 → pb-2\n")
+
+
+def test_a_restart_comes_before_its_ping_even_if_a_clerk_restarts_just_afterwards():
+    run = with_view_service(lost_write(1.004))
+    restart(run, 2.5, "pb-2")
+    run.message(2.501, "pb-2", "vs", "Ping", ["pb-2", 0])
+    restart(run, 2.502, "ck-2", "clerk")
+    assert "2.5000  pb-2: killed and restarted\n2.5010  pb-2 → vs: Ping(" in run.told(STALE, 3.1)
+
+
+# --- answers and values ----------------------------------------------------------------------------------------------
+
+
+def test_a_lost_put_of_the_empty_string_is_followed_and_other_keys_are_not():
+    run = Run("pb-1", "pb-2")
+    for number, (key, value) in enumerate([("a", "old"), ("a", ""), ("", "old"), ("long", "")], 1):
+        run.operation(number, number, "ck-1", "put", key, value, None)
+        run.message(number + 0.001, "ck-1", "pb-1", "Write", [{"Key": key, "Value": value}])
+        run.message(number + 0.003, "pb-1", "pb-2", "Forward", [{"Key": key, "Value": value}])
+    run.operation(5, 5.0, "ck-1", "get", "a", None, "old")
+    run.message(5.001, "ck-1", "pb-2", "Read", ["a"], reply=["old"])
+    assert run.told("it failed", 6.0, subject={"operations": [5, 1, 2]}, symptom="wrong").splitlines() == [
+        '1.0010  ck-1 → pb-1: Write(Key="a", Value="old") → Done()',
+        '2.0010  ck-1 → pb-1: Write(Key="a", Value="") → Done()',
+        '2.0030  pb-1 → pb-2: Forward(Key="a", Value="") → Done()',
+        '5.0100  ck-1 gets "old" from pb-2 for Get("a")',
+    ]
+
+
+def test_a_wrong_computation_shows_only_its_input_and_output():
+    run = Run("sm-0", "sm-1")
+    for t, method in ((1.0, "Before"), (2.0, "Change"), (3.0, "After")):
+        run.message(t, HARNESS, "sm-0", method, [])
+        run.message(t, "sm-0", "sm-1", "Accept", [], -1)
+    restart(run, 2.5, "sm-0")
+    told = run.told("uneven", 4.0, subject={"requests": [5, 1, 3], "is_computation": True}, symptom="wrong")
+    assert all(method in row for method, row in zip(("Before", "Change", "After"), told.splitlines(), strict=True))
+
+
+def test_wrong_data_is_followed_back_to_the_transfer_that_was_lost():
+    run = lost_write(None)
+    run.events.append(Event(0.0, "start", "pb-3", text="pbserver"))
+    run.message(1.5, "pb-1", "pb-3", "Transfer", [2, {"a": "new"}], -1)
+    run.message(1.6, "pb-1", "pb-3", "Finish", [2])
+    run.message(2.5, "pb-3", "pb-2", "Transfer", [3, {}])
+    told = run.told(STALE, 3.1)
+    assert all(text in told for text in ('Transfer(2, {"a":"new"}) → lost', "Finish(2)", "Transfer(3, {})"))
+
+
+def test_a_disagreement_shows_the_first_ballot_that_contradicts_the_decision():
+    run = Run("px-0", "px-1", "px-2")
+    for ballot in range(1, 30):
+        for peer in ("px-1", "px-2"):
+            run.message(ballot, "px-0", peer, "Prepare", [{"Seq": 0, "N": ballot}])
+            if value := {7: "x", 9: "y", 15: "y", 19: "y"}.get(ballot):
+                run.message(ballot + 0.5, "px-0", peer, "Accept", [{"Seq": 0, "N": ballot, "V": value}])
+    told = run.told("it failed", 40.0, subject={"instance": 0, "values": ["y", "x"]}, symptom="wrong")
+    assert all(f"{method}(Seq=0, N={ballot}" in told for method in ("Prepare", "Accept") for ballot in (7, 9, 19))
+    assert len(told.splitlines()) == 7
+
+
+# --- hangs -----------------------------------------------------------------------------------------------------------
+
+
+def test_a_hang_follows_the_calls_from_the_clerk_whatever_key_they_name():
+    run = with_view_service(Run("pb-1", "pb-2", "pb-3"))
+    restart(run, 0.5, "pb-2")
+    run.message(0.6, "pb-2", "vs", "Ping", ["pb-2", 0])
+    for number in range(99):
+        run.message(1.1 + number / 10, "ck-1", "pb-1", "Read", ["a"], reply=REFUSAL)
+        run.message(1.1 + number / 10, "pb-1", "pb-2", "Forward", [{"Key": "b"}], reply=REFUSAL)
+        run.message(1.1 + number / 10, "pb-3", "vs", "Ping", ["pb-3", 2])
+    told = hang(run)
+    assert 'pb-1 → pb-2: Forward(Key="b"), 99 times until 10.9000 s → {"OK":false}' in told
+    assert 'Ping(me="pb-2", viewnum=0)' in told
+    assert "pb-3" not in told
+
+
+def test_a_repeated_request_is_counted_until_the_end_despite_delays_losses_and_other_requests():
+    run = Run("kv-1", "kv-2")
+    for number in range(99):
+        t = 1.1 + number / 10
+        run.message(t, "ck-1", "kv-1", "Read", ["a"], reply=REFUSAL)
+        run.message(t, "kv-1", "kv-2", "Has", [9], reply=REFUSAL)
+        run.message(t, "kv-1", "kv-2", "Has", [8], {5: t + 0.3, 50: -1}.get(number), REFUSAL)
+    told = hang(run)
+    assert "1.1000  kv-1 → kv-2: Has(8), 98 times until 10.9000 s" in told
+    assert told.count("Has(") == 1
+
+
+def test_a_count_across_a_gap_in_the_trace_is_a_lower_bound():
+    run = Run("kv-1")
+    run.events.append(Event(5.0, "note", text="events are missing", subkind="gap"))
+    for number in range(1, 10):
+        run.message(1.5 + number, "ck-1", "kv-1", "Read", ["a"], reply=REFUSAL)
+    assert "at least 9 times" in hang(run)
+
+
+def test_a_hang_shows_the_message_that_was_lost_and_never_sent_again():
+    run = Run("pb-1", "pb-2")
+    run.message(0.5, "pb-1", "pb-2", "Transfer", [2, {}], -1)
+    run.message(1.1, "ck-1", "pb-2", "Read", ["a"], reply=REFUSAL)
+    assert "Transfer(2, {}) → lost" in hang(run)
+
+
+def test_an_endless_loop_shows_the_requests_up_to_the_unanswered_one():
+    run = Run("sm-0")
+    for gid in (1, 2):
+        run.message(gid, HARNESS, "sm-0", "Leave", [gid])
+    del run.events[-2:]
+    assert run.told("a loop", 2.001, subject={"servers": ["sm-0"], "is_busy": True}, symptom="hang").splitlines() == [
+        "1.0000  the test → sm-0: Leave(gid=1) → Done()",
+        "2.0000  the test → sm-0: Leave(gid=2) → no reply",
+        "2.0010  the test fails; sm-0 is still busy",
+    ]
