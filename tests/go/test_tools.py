@@ -54,7 +54,10 @@ def test_a_race_is_found_shrunk_replayed_and_debugged(tmp_path):
         return flat(lab(*words, "--submission", RESTLESS, folder=tmp_path, status=status, typed=typed).stdout)
 
     found = run("test", COUNTER, "--world", "sim", "--for", "2m", "--out", "run", status=1)
-    assert re.search(rf"What happened.* vs {LATE}.* vs {LATE}\. If it comes on time, the test passes", found)
+    assert re.search(rf"What happened.* vs {LATE}", found)
+    (simplest,) = tmp_path.glob("run/**/simplest/*/trace.jsonl")
+    faults = json.loads(simplest.read_text().splitlines()[-1])["body"]["faults"]
+    assert any(re.fullmatch(f"vs {LATE}", fault["text"]) and fault.get("is_needed") for fault in faults)
     (trace, *_) = (tmp_path / "run").rglob("trace.jsonl")
     assert json.loads(trace.read_text().partition("\n")[0])["go"].startswith("go1.")
 
