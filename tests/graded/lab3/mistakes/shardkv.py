@@ -289,7 +289,7 @@ CONFIGURATIONS = [
                 """
                 route = ELSEWHERE
                 while (config := await self._masters.get(-1)) is None:
-                    await self._rest(LAST_PAUSE)
+                    await self.host.sleep(LAST_PAUSE)
                 self._config = config
                 """,
             ),
