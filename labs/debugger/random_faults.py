@@ -38,7 +38,7 @@ def random_faults(choices: Sequence[Choice], needed: Sequence[Choice], trace: Se
             fault = RandomFault(choice.time, _clause(choice))
         if fault is not None:
             time = round(fault.time, TIME_DIGITS)
-            faults.append(replace(fault, time=time, call=choice.call, is_needed=is_needed, is_delay=is_delay))
+            faults.append(replace(fault, time=time, call=choice.call, is_needed=is_needed))
     return sorted(faults, key=lambda fault: fault.time)
 
 

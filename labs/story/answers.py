@@ -12,6 +12,8 @@ from labs.traces.events import HARNESS, Event
 from labs.traces.wording import NamedMessage, content, format_value
 
 LONGEST_RESULT: Final = 100
+LONGEST_REPLY: Final = 200
+"""The result of an operation, and a reply to the test, are shortened to about this many characters."""
 
 
 def compared_calls(run: Slice) -> Iterator[Call]:
@@ -84,11 +86,11 @@ def last_line(run: Slice) -> Line:
     if focus.asked is None:
         return line
     asked = events[focus.asked]
-    operation = operation_text(asked)
+    operation, wanted = operation_text(asked), wanted_texts(run.subject, run.subject.values)
     if end.kind == "verdict":
         calls = (asked.id,) if asked.kind == "request" else ()
-        return line._replace(text=_waiting(events, focus.asked, operation), calls=calls, dst=(client,))
-    result = _result(events, focus.asked, focus.end, wanted_texts(run.subject, run.subject.values))
+        return line._replace(text=_waiting(events, focus.asked, operation, wanted), calls=calls, dst=(client,))
+    result = _result(events, focus.asked, focus.end, wanted)
     if asked.kind == "call" and server:
         text = f"{client} gets {result} from {server} for {operation}"
         return line._replace(text=text, src=server, dst=(client,), label=f"{operation} gives {result}")
@@ -98,7 +100,7 @@ def last_line(run: Slice) -> Line:
     return line._replace(text=text, calls=(asked.id,), src=client, dst=(HARNESS,), label=f"{operation} gives {result}")
 
 
-def _waiting(events: Sequence[Event], index: int, operation: str) -> str:
+def _waiting(events: Sequence[Event], index: int, operation: str, wanted: Sequence[str]) -> str:
     """Return the last line's text if the verdict ends the story. The failing operation begins at `index`."""
     asked = events[index]
     if asked.kind == "call":
@@ -106,7 +108,8 @@ def _waiting(events: Sequence[Event], index: int, operation: str) -> str:
             return f"the test fails; the last operation of {asked.src} was {operation}"
         return f"the test fails; {asked.src} has waited for {operation} since {asked.t:.4f} s"
     if any((each.kind, each.id) == ("reply", asked.id) for each in events[index:]):
-        return f"the test fails; {asked.dst} had answered {operation} with {_result(events, index, len(events) - 1)}"
+        result = _result(events, index, len(events) - 1, wanted)
+        return f"the test fails; {asked.dst} had answered {operation} with {result}"
     return f"the test fails; {asked.dst} has not answered its {operation} of {asked.t:.4f} s"
 
 
@@ -119,7 +122,7 @@ def _result(events: Sequence[Event], asked: int, end: int, wanted: Sequence[str]
     reply = next(replies, None)
     if reply is None:
         return "a reply"
-    return f"a refusal: {reply.text}" if reply.text else shortened(content(reply), LONGEST_RESULT, wanted)
+    return f"a refusal: {reply.text}" if reply.text else shortened(content(reply), LONGEST_REPLY, wanted)
 
 
 def operation_text(asked: Event) -> str:

@@ -11,23 +11,14 @@ from labs.story.calls import TOGETHER, Call
 from labs.story.groups import listed, listed_links
 from labs.story.lines import Line
 from labs.story.slicing import Slice
-from labs.traces.events import RandomFault, RunVerdict
+from labs.traces.events import RandomFault
 from labs.traces.states import StateSpan, spans
 from labs.traces.wording import verb
 
-MAX_DELAYS: Final = 2
-"""If a failure needs more ordinary delays than this, they only shift its timing, and are left out."""
 MAX_STEPS: Final = 3
 """The line about an episode names this many steps of the test, and counts the rest."""
 
 # --- by experiment ---------------------------------------------------------------------------------------------------
-
-
-def needed_faults(run: Slice, verdict: RunVerdict) -> list[RandomFault]:
-    """Return the faults without which the test has passed. Ordinary delays count only if no real fault is needed."""
-    needed = [fault for fault in verdict.faults if fault.is_needed and fault.time <= run.events[-1].t]
-    real = [fault for fault in needed if not fault.is_delay]
-    return real if real or len(needed) > MAX_DELAYS else needed
 
 
 def marked(run: Slice, lines: Sequence[Line], needed: Sequence[RandomFault]) -> list[Line]:
@@ -88,12 +79,12 @@ def server_faults(run: Slice, servers: Collection[str], calls: Collection[Call])
     incidents = [at for at, event in enumerate(run.events) if event.exact_kind == "disk fault"]
     faults = [*lasting, *(StateSpan("", run.events[at].target, at, ended_by=(), end=at) for at in incidents)]
     during = episode(run)
+    with_replicas = {*servers, *(run.groups.group(run.wrong_call.dst) if run.wrong_call else ())}
     last = {}
     for span in faults:
-        has_hit = (
-            span.end is None or span.state in ("dead", "faulty disk", "") or any(_hits(span, call) for call in calls)
-        )
-        if has_hit and span.target[0] in servers:
+        (server,) = span.target
+        has_hit = span.state in ("dead", "faulty disk", "") or any(_hits(span, call) for call in calls)
+        if (has_hit and server in servers) or (span.end is None and server in with_replicas):
             last[span.target, span.state] = span
     of_episode = [span for span in lasting if span.begin in during and span.target[0] in run.servers]
     return sorted((span for span in faults if span in (*last.values(), *of_episode)), key=lambda span: span.begin)

@@ -26,11 +26,11 @@ def _followed(run: Slice) -> Iterator[Call]:
     """Yield the client's calls that repeat or wait, then those of the servers that it calls, and so on."""
     party = run.groups.party
     made = grouped((call for call in run.calls if not run.is_under_way(call)), lambda call: party(call.src))
-    queue = sorted(run.named) or sorted(run.servers)
+    queue = [run.subject.asked] if run.waits_since else sorted(run.named or run.servers)
     if run.subject.instance is not None:  # any peer may be the proposer
         queue += sorted(run.servers)
     visited: set[str] = set()
-    waited_for = {party(name) for name in queue}
+    waited_for = {party(name) for name in queue if party(name) == name or run.waits_since}
     while queue:
         name = queue.pop(0)
         if party(name) in visited:
@@ -47,22 +47,28 @@ def _followed(run: Slice) -> Iterator[Call]:
                 waited_for.add(party(call.dst))
 
 
+def answered_too_late(run: Slice) -> list[Call]:
+    """Return the last try of the waiting client that a server has answered only after the next try had begun."""
+    tries = [] if run.focus.asked is None else run.tries(run.focus.asked)
+    overdue = [call for call, following in pairwise(tries) if (call.replied_at or 0) > following.sent_at]
+    return [call for call in overdue if call.replies[0].t > call.request.t + LATE][-1:]
+
+
 def last_news(run: Slice, ongoing: Sequence[Call]) -> list[Call]:
     """Return the inputs of the server that owes the answer. It may lack a message that nobody sends again."""
     tries = [] if run.focus.asked is None else run.tries(run.focus.asked)
     reached = [call.dst for call in tries if call.arrived_at]
     stuck = [name for name in (*reached[-1:], run.subject.asked, *run.subject.servers) if name in run.servers]
-    if not stuck or run.subject.view is not None:
+    if run.subject.view is not None:
         return []
     party = run.groups.party
     repeated = {(party(call.src), call.method) for call in ongoing}
-    heard = last_heard(run, stuck[0], range(run.focus.end))
-    news = [call for call in heard if (party(call.src), call.method) not in repeated]
-    if not run.subject.key:
+    heard = last_heard(run, stuck[0], range(run.focus.end)) if stuck else []
+    news = [call for call in (*tries[-1:], *heard) if (party(call.src), call.method) not in repeated]
+    if not run.subject.key and (run.subject.instance is not None or not run.focus.compared):
         news += last_changes(run)
-    for call in last_of_each(
-        (each for each in ongoing if party(each.src) == party(stuck[0])), lambda each: each.method
-    ):
+    own = [call for call in ongoing if stuck and party(call.src) == party(stuck[0])]
+    for call in last_of_each(own, lambda each: each.method):
         news += _earlier_step(run, call)
     return news
 
@@ -111,7 +117,7 @@ def _lives(run: Slice, call: Call) -> bool:
 
 def _repeats(run: Slice, calls: Sequence[Call]) -> bool:
     """Whether these calls go on until the end: the pause after the last one is at most twice the longest before it."""
-    times = [call.request.t for call in calls]
+    times = [call.request.t for call in calls if call.sent_at > run.waits_since]
     if len(times) < MIN_REPEATS:
         return False
     longest_pause = max(later - earlier for earlier, later in pairwise(times[len(times) // 2 :]))

@@ -9,7 +9,7 @@ from typing import Final
 
 from labs.story.calls import Call, grouped, last_of_each
 from labs.story.slicing import Slice
-from labs.story.topics import configurations, has_empty_table, is_a_get, stored_value
+from labs.story.topics import configurations, has_empty_table, has_text, is_a_get
 from labs.traces.events import HARNESS
 from labs.traces.wording import content
 
@@ -47,13 +47,17 @@ def last_heard(run: Slice, server: str, period: range) -> list[Call]:
     for kind in grouped(calls, lambda call: (call.method, party(call.dst) == party(server))).values():
         if not _is_routine(run, kind, server):
             with_key = [call for call in kind if run.topic(call) == "data"]  # a transfer may have many parts
-            last = [kind[-1], *with_key[-1:], *_reordered(kind, period)]
+            last = [kind[-1], *with_key[-1:], *([] if run.is_agreement(kind[-1]) else _reordered(kind, period))]
             heard += [call for call in last if call.delivered_at >= period.start or not call.reply]
-    if not run.subject.key and not run.focus.compared:
-        from_test = [call for call in run.calls if (call.src, call.dst) == (HARNESS, server)]
-        earlier = [call for call in from_test if call.sent_at < (run.focus.asked or 0) and run.topic(call) != "other"]
-        heard += last_of_each((call for call in earlier if call.is_a_change or not heard), lambda call: call.method)
-    return heard
+    return heard if run.subject.key else heard + _from_the_test(run, server, only_changes=bool(heard))
+
+
+def _from_the_test(run: Slice, server: str, only_changes: bool) -> list[Call]:
+    """Return the test's last request of each method to a server, before the failing one."""
+    calls = [call for call in run.calls if (call.src, call.dst) == (HARNESS, server) and run.topic(call) != "other"]
+    calls = [call for call in calls if call.sent_at < (run.focus.asked or 0)]
+    only_changes = only_changes or bool(run.focus.compared) or run.focus.is_hang
+    return last_of_each((call for call in calls if call.is_a_change or not only_changes), lambda call: call.method)
 
 
 def _counts(run: Slice, call: Call) -> bool:
@@ -65,12 +69,14 @@ def _counts(run: Slice, call: Call) -> bool:
 
 
 def _is_routine(run: Slice, kind: Sequence[Call], server: str) -> bool:
-    """Whether these calls of one method cannot have changed a key here: heartbeats, or copies sent to a backup."""
+    """Whether these calls of one method cannot have changed a key here: heartbeats, or data sent to a backup."""
     last = kind[-1]
-    if not run.subject.key or run.focus.is_hang or last.returned_at is None or any(map(run.is_late, kind)):
+    if not run.subject.key or run.focus.is_hang or last.returned_at is None:
         return False
-    if last.src == server and run.subject.shard is None and stored_value(last.request, run.subject.key) is not None:
+    if last.src == server and run.subject.shard is None and has_text(last.request.body, run.subject.key, whole=True):
         return True
+    if any(map(run.is_late, kind)):
+        return False
     has_table = any(message.body and has_empty_table(content(message)) for message in last.messages)
     return run.topic(last) == "neither" and not has_table and len(run.equal_to(last)) > 1
 

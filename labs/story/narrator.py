@@ -16,7 +16,7 @@ MAX_REQUEST: Final = 160
 MAX_REPLY: Final = 100
 """A request and a reply are shortened to about this many characters. Different replies in one line share their room."""
 MAX_DATA: Final = 200
-"""A message with a copy of the data gets more room, because its table of executed requests matters, too."""
+"""A message with a copy of the data gets more room, and so does the input of a wrong computation."""
 
 Series = Sequence[Call]
 """A call and its repeats."""
@@ -74,6 +74,7 @@ class Narrator:
             if calls and call.dst not in {each.dst for each in calls}:
                 is_next = calls is broadcasts[-1] and not any(calls[0].sent_at < at < call.sent_at for at in told)
                 is_soon = call.request.t <= calls[0].request.t + LATE and call.src in (HARNESS, *self._run.servers)
+                is_soon = is_soon and not any(self._slow_deliveries(call))  # its arrival would name another time
                 all_repeat = all(len(self._series[each]) > 1 for each in (call, *calls))
                 if (is_next and is_soon) or all_repeat or call.request.t == calls[0].request.t:
                     calls.append(call)
@@ -222,7 +223,7 @@ class Narrator:
     def _brief(self, call: Call, message: Event, room: int) -> str:
         """Return a short text for a request or reply. Keep disputed values, and differences from similar messages."""
         value, is_request = self._content(message), message.kind == "request"
-        if self._run.topic(call) == "data":
+        if self._run.topic(call) == "data" or self._run.subject.is_computation:
             room = MAX_DATA
         if is_request:
             similar = [other.request for other in self._calls if other.method == call.method]

@@ -1,5 +1,6 @@
 """Follow a value through Paxos: the instances in which it was proposed, and the rounds that have decided one."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
@@ -11,7 +12,7 @@ from labs.story.slicing import Slice
 from labs.story.topics import carried, numbers_named
 from labs.traces.bodies import is_cut
 from labs.traces.events import HARNESS
-from labs.traces.wording import content
+from labs.traces.wording import content, scalars
 
 
 def _instance(run: Slice, call: Call) -> tuple[frozenset[str], frozenset[int]]:
@@ -51,7 +52,8 @@ def entries_of_retries(run: Slice) -> Iterator[Call]:
         if run.events[began].kind == "request" and sum(len(call.arrived_at) for call in tries) > 1:
             ids = request_ids(tries[0])
             later = [call for call in run.between_servers if call.sent_at > began and run.is_agreement(call)]
-            yield from log_entries(run, [call for call in later if ids and ids <= request_ids(call)])
+            contents = {call: Counter(value for _, value in scalars(content(call.request))) for call in later}
+            yield from log_entries(run, [call for call in later if ids and ids <= contents[call]])
 
 
 def deciding_rounds(run: Slice) -> Iterator[Call]:

@@ -81,7 +81,7 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
 
 def _evidence(run: Slice, verdict: RunVerdict, roles: Sequence[Role], last: Line) -> list[Line]:
     """Return the lines that come before the `last` one, in any order."""
-    needed = faults.needed_faults(run, verdict)
+    needed = [fault for fault in verdict.faults if fault.is_needed and fault.time <= last.time]
     hit_ids = {verdict.turning, *(fault.call for fault in needed)}
     hit = [call for call in run.calls if call.stopped or call.request.id in hit_ids]
     exact = [*hit, *answers.compared_calls(run)]
@@ -92,6 +92,7 @@ def _evidence(run: Slice, verdict: RunVerdict, roles: Sequence[Role], last: Line
     if run.focus.is_hang:
         repeated = {(call.src, call.method) for call in ongoing if run.subject.view is None}
         followed = [call for call in followed if (call.src, call.method) not in repeated]
+        exact += hangs.answered_too_late(run)
         followed += hangs.last_news(run, ongoing)
     calls = [*exact, *(each for call in (*hit, *followed, *ongoing) for each in run.round_of(call))]
 

@@ -79,8 +79,6 @@ class RandomFault(msgspec.Struct, frozen=True, omit_defaults=True):
     """The id of the call that the fault has hit. 0 if it is no fault of a message."""
     is_needed: bool = False
     """Whether the test was run with all other choices but without this one, and has passed."""
-    is_delay: bool = False
-    """Whether this is an ordinary variation of timing, as on a network without faults."""
 
 
 class RunVerdict(msgspec.Struct, omit_defaults=True):

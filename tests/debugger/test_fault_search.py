@@ -93,7 +93,7 @@ def test_a_reply_is_lost_when_it_is_sent_and_only_if_it_is_sent():
 def test_steps_impossible_faults_and_many_untested_delays_are_not_described():
     choices = [*DELAYS, Choice("ck-1", 0, 1.0, ["get"], []), Choice("attack", 0, 1.0, ["kill", 0.1, "a"], [])]
     (fault,) = random_faults(choices, [DELAYS[5]], [])
-    assert (fault.time, fault.is_needed, fault.is_delay) == (0.05, True, True)
+    assert (fault.time, fault.is_needed) == (0.05, True)
 
 
 @pytest.mark.parametrize(

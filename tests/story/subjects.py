@@ -25,7 +25,7 @@ def check_story(header, trace):
         return
     if subject.asked:
         assert subject.asked in story.lines[-1].text
-        assert (subject.request or quoted_key(subject)) in story.lines[-1].text
+        assert subject.requests or (subject.request or quoted_key(subject)) in story.lines[-1].text
     if re.match(r'(\w+ \w+: )?(Get|Put|Append)\("', trace[-1].text):
         assert subject.asked
         assert subject.key

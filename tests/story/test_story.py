@@ -271,9 +271,9 @@ def test_a_server_is_not_said_to_have_given_an_answer_that_its_reply_lacks():
 @pytest.mark.parametrize(
     ("shows_timeouts", "replied", "words"),
     [
-        (True, 17.0, "16 s, but ck-1 gave up after 2 s"),
-        (False, 17.0, "16 s, but ck-1 asked again after 2 s"),
-        (True, 3.001, "2 s, just after ck-1 gave up"),
+        (True, 17.0, " after 16 s, but ck-1 gave up after 2 s"),
+        (False, 17.0, ", back at 17.0000 s"),
+        (True, 3.0001, " after 2 s, just after ck-1 gave up"),
     ],
 )
 def test_a_reply_after_its_caller_has_given_up_is_called_so(shows_timeouts, replied, words):
@@ -286,7 +286,7 @@ def test_a_reply_after_its_caller_has_given_up_is_called_so(shows_timeouts, repl
     run.message(3.0, "ck-1", "kv-2", "Op", ["a"], -1)
     header = Header(world="sim" if shows_timeouts else "process", package="lab1_pbservice")
     told = " ".join(run.told("no answer", 30.0, header, subject={"asked": "ck-1", "key": "a"}, symptom="hang").split())
-    assert f"Done() after {words}" in told
+    assert f"Done(){words}" in told
 
 
 def test_a_slow_reply_is_not_shown_before_what_its_caller_did_without_it():
