@@ -23,12 +23,14 @@ def last_changes(run: Slice) -> list[Call]:
 
 
 def last_received(run: Slice, server: str) -> list[Call]:
-    """Return the call whose request or reply was the last message to reach this server, if there is one."""
+    """Return the last request that this server has not answered, and the last message that has reached it."""
+    unanswered = [call for call in run.calls if call.dst == server and call.arrived_at and call.reply is None]
+    handled = [call for call in unanswered if call.is_open][-1:]
     for event in reversed(run.events):
         has_reached = (event.kind, event.dst) == ("arrive", server) or (event.kind, event.src) == ("return", server)
         if has_reached and event.id in run.by_id:
-            return [run.by_id[event.id]]
-    return []
+            return [*handled, run.by_id[event.id]]
+    return handled
 
 
 def last_heard(run: Slice, server: str, period: range) -> list[Call]:

@@ -202,7 +202,7 @@ class Narrator:
         name = f"{call.method} of {call.request.t:.4f} s"
         line = Line(self._time(index), "", _ids(calls), "message", index, fate="late")
         if what == "reply":
-            text = f"{_caller(call)} gets {self._result(call)} from {call.dst} for its {name}"
+            text = f"{call.dst}'s reply to the {name} arrives at {_caller(call)}: {self._result(call)}"
             label = f"the reply to the {name} arrives: {self._result(call)}"
             return line._replace(text=text, src=call.dst, dst=(call.src,), label=label)
         if what == "copy":

@@ -135,6 +135,9 @@ def _instead_of_messages(run: Slice) -> Iterator[Line]:
         if event.subkind == "gap":
             yield Line(event.t, event.text, event=index)
         elif event.kind == "log" and event.src in run.servers and event.text.strip():
-            last_logs[event.src] = Line(event.t, f"{event.src} writes: {event.text}", event=index, dst=(event.src,))
-    if not run.header.complete and run.events[-1].kind != "crash":  # the message of a crash has the log
-        yield from last_logs.values()
+            last_logs[event.src] = index
+    if run.header.complete or run.focus.halted:  # the message of a crash has the log
+        return
+    for index in {run.events[at].text: at for at in sorted(last_logs.values())}.values():  # replicas log the same
+        event = run.events[index]
+        yield Line(event.t, f"{event.src} writes: {event.text}", event=index, dst=(event.src,))

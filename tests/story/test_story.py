@@ -154,7 +154,7 @@ def test_a_late_reply_is_told_when_it_arrives():
     run.message(1.0, "a", "b", "Elect", [1])
     run.events[-1].t = 2.5
     run.message(2.0, "a", "b", "Elect", [2])
-    assert "2.5000  a gets Done() from b for its Elect of 1.0000 s" in run.all_told(3.0)
+    assert "2.5000  b's reply to the Elect of 1.0000 s arrives at a: Done()" in run.all_told(3.0)
 
 
 def test_a_link_that_is_cut_and_restored_at_once_has_not_changed():
@@ -296,7 +296,7 @@ def test_a_slow_reply_is_not_shown_before_what_its_caller_did_without_it():
     run.message(1.01, "a", "b", "Announce", ["x"])
     rows = run.told('"x" is wrong', 2.0).splitlines()
     assert rows[0].endswith("the reply is delayed")
-    assert rows[2].startswith("1.0300  a gets Done() from b for its Vote")
+    assert rows[2].startswith("1.0300  b's reply to the Vote")
 
 
 def test_an_earlier_request_of_the_test_can_be_the_failing_one():
