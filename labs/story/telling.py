@@ -94,7 +94,7 @@ def _evidence(run: Slice, verdict: RunVerdict, roles: Sequence[Role], last: Line
         followed = [call for call in followed if (call.src, call.method) not in repeated]
         exact += hangs.answered_too_late(run)
         followed += hangs.last_news(run, ongoing)
-    calls = [*exact, *(each for call in (*hit, *followed, *ongoing) for each in run.round_of(call))]
+    calls = [*exact, *_with_their_rounds(run, [*hit, *followed, *ongoing])]
 
     servers = {*run.named, last.src, *(name for call in calls for name in (call.src, call.dst))}
     of_servers = faults.server_faults(run, servers if run.has_all_messages else servers | run.servers, calls)
@@ -111,6 +111,15 @@ def _evidence(run: Slice, verdict: RunVerdict, roles: Sequence[Role], last: Line
     lines += Narrator(run, _with_repeats(run, calls, exact, ongoing), [*lines, last], ongoing).lines()
     lines += faults.cut_lines(run, [*lines, last])
     return faults.marked(run, lines, needed)
+
+
+def _with_their_rounds(run: Slice, calls: Sequence[Call]) -> list[Call]:
+    """Add the other calls of each broadcast. If a broadcast was repeated, show each further replica only once."""
+    others: dict[object, Call] = {}
+    for call in sorted(calls, key=lambda call: call.sent_at):
+        for other in run.round_of(call):
+            others.setdefault((other.identity, other.dst), other)
+    return [*calls, *others.values()]
 
 
 def _with_repeats(

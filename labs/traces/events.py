@@ -91,12 +91,9 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     proof: list[int] = []
     """The ids of the operations that prove that the history is not linearizable."""
     parting: str = ""
-    """A text for the user about the turning point: the random delay or fault without which the run passes.
-
-    Empty if there is no turning point, or if none was looked for. The next field, `turning`, is about the same point.
-    """
+    """Earlier releases wrote no `faults`, but this sentence about a fault without which the run passes."""
     turning: int = 0
-    """The id of the call whose message was delayed or hit by a fault at the turning point. 0 if there is none."""
+    """The id of the call that `parting` is about, or 0."""
     answers: list[LastAnswer] = []
     """The servers' replies to the state table's questions, which are asked after the test."""
     subject: Subject = Subject()
