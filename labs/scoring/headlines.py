@@ -10,6 +10,8 @@ from labs.traces.findings import UnwrittenCode
 _TRACEBACK: Final = "Traceback (most recent call last):"
 _PANIC: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
 _QUOTED: Final = re.compile(r'"([^"]*)"')
+_MAX_ITEMS: Final = 3
+"""A first line that ends in a colon is followed by this many of the lines that it announces."""
 _VALUE_ENDS: Final = 20
 """A long value keeps this many characters at each end."""
 
@@ -21,7 +23,7 @@ def headline(message: str) -> str:
     _, _, text = message.rpartition(_TRACEBACK)  # without a traceback, this is the whole message
     lines = text.strip("\n").splitlines() or [""]
     first, *rest = [line for line in lines if line[:1].strip()] or lines
-    line = f"{first} {rest[0]}" if first.endswith(":") and rest else first
+    line = f"{first} {'; '.join(rest[:_MAX_ITEMS])}" if first.endswith(":") and rest else first
     return _QUOTED.sub(_short_value, line)
 
 

@@ -11,12 +11,16 @@ from labs.story.shortening import is_status, parts_of
 from labs.story.topics import enclosed_name
 from labs.traces.bodies import is_cut
 from labs.traces.events import HARNESS, Event
+from labs.traces.states import StateSpan, spans
 from labs.traces.wording import NamedMessage, content, scalars
 
 LATE: Final = 0.05
 """A request or a reply that takes more seconds than this is late."""
 TOGETHER: Final = 0.003
 """Events within this many seconds count as simultaneous, such as the requests of a broadcast."""
+
+Period = tuple[float, float | None]
+"""When a fault began and when it ended. None means that it lasts until the failure."""
 
 
 @dataclass(eq=False)
@@ -27,8 +31,8 @@ class Call:
     sent_at: int
     lives: tuple[int, int]
     """How often the caller and the called server were started before the request."""
-    cut_since: float | None
-    """If the link was cut when the request was sent, the time of the cut."""
+    cut: Period | None
+    """The cut of the link into which the request was sent, if any."""
     is_held: bool
     """Whether the link was holding requests back when this one was sent."""
     arrived_at: list[int] = field(default_factory=list)
@@ -92,7 +96,7 @@ class Call:
         if self.reply:
             return repr(self.reply.body), self.reply.text, self.lost, self.returned_at is None, self.lives
         reason = self.failure.data.reason if self.failure else "timeout"  # a call that still waits is like these
-        return bool(self.arrived_at), self.cut_since, self.is_held, reason, self.lives
+        return bool(self.arrived_at), self.cut, self.is_held, reason, self.lives
 
     @cached_property
     def status(self) -> str:
@@ -118,23 +122,30 @@ def calls_of(events: Sequence[Event]) -> dict[int, Call]:
     """Return the calls of a run by their ids, in the order in which they were sent."""
     calls: dict[int, Call] = {}
     starts: Counter[str] = Counter()
-    latest: dict[tuple[str, str], dict[str, float]] = {}  # for each link, when each of its lasting faults began
+    faults: dict[tuple[str, ...], list[StateSpan]] = {}
+    for span in spans(events):
+        faults.setdefault(span.target, []).append(span)
     for index, event in enumerate(events):
-        faults = latest.setdefault((event.src, event.dst), {})
         if event.kind == "start":
             starts[event.src] += 1
-        elif event.kind in ("cut", "hold"):
-            faults[event.kind] = event.t
-        elif event.kind in ("join", "release"):
-            faults.pop("cut" if event.kind == "join" else "hold", None)
         elif event.kind == "request":
             lives = starts[event.src], starts[event.dst]
-            calls[event.id] = Call(event, index, lives, faults.get("cut"), "hold" in faults)
+            periods = _in_force(events, faults.get((event.src, event.dst), ()), index)
+            calls[event.id] = Call(event, index, lives, periods.get("cut"), "requests held" in periods)
         elif event.subkind == "stop message" and event.data.call in calls:
             calls[event.data.call].stopped = "reply" if event.data.is_reply else "request"
         elif event.id in calls and event.dst:
             _add_event(calls[event.id], event, index)
     return calls
+
+
+def _in_force(events: Sequence[Event], faults: Iterable[StateSpan], index: int) -> dict[str, Period]:
+    """Return the periods of the faults that last at this index, by their state."""
+    return {
+        span.state: (events[span.begin].t, None if span.end is None else events[span.end].t)
+        for span in faults
+        if span.begin < index and (span.end is None or index < span.end)
+    }
 
 
 def _add_event(call: Call, event: Event, index: int) -> None:

@@ -21,6 +21,14 @@ MAX_STEPS: Final = 3
 # --- by experiment ---------------------------------------------------------------------------------------------------
 
 
+def retries(run: Slice, hit: Sequence[Call]) -> Iterator[Call]:
+    """If a fault has hit a clerk's call for a change, such as a Join, yield the try that has completed this change."""
+    for call in hit:
+        earlier = [each for each in run.calls if each.dst == call.src and each.sent_at < call.sent_at]
+        if earlier and earlier[-1].is_a_change:
+            yield from run.tries(earlier[-1].sent_at)[-1:]
+
+
 def marked(run: Slice, lines: Sequence[Line], needed: Sequence[RandomFault]) -> list[Line]:
     """Mark the line of each needed fault. If a fault has no line yet, add one."""
     result = list(lines)

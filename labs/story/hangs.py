@@ -6,9 +6,10 @@ from typing import Final
 
 from labs.story.calls import LATE, Call, grouped, last_of_each
 from labs.story.inputs import last_changes, last_heard
+from labs.story.shortening import is_count
 from labs.story.slicing import Slice
 from labs.story.topics import numbers_named
-from labs.traces.wording import content
+from labs.traces.wording import content, scalars
 
 MIN_REPEATS: Final = 3
 """A request repeats if it was sent at least this often."""
@@ -67,9 +68,9 @@ def last_news(run: Slice, ongoing: Sequence[Call]) -> list[Call]:
     news = [call for call in (*tries[-1:], *heard) if (party(call.src), call.method) not in repeated]
     if not run.subject.key and (run.subject.instance is not None or not run.focus.compared):
         news += last_changes(run)
-    own = [call for call in ongoing if stuck and party(call.src) == party(stuck[0])]
-    for call in last_of_each(own, lambda each: each.method):
-        news += _earlier_step(run, call)
+    asking = [call for call in ongoing if call.src in stuck[:1] or not run.is_agreement(call)]
+    for call in last_of_each(asking, lambda each: (party(each.src), each.method)):
+        news += [each for each in _earlier_step(run, call) if not _repeats(run, run.equal_to(each))]
     return news
 
 
@@ -82,9 +83,15 @@ def _earlier_step(run: Slice, call: Call) -> list[Call]:
     party = run.groups.party
     for other in reversed(run.between_servers):
         is_incoming = party(other.dst) == party(call.src) != party(other.src) and other.method != call.method
-        if is_incoming and numbers & numbers_named(content(other.request), name):
-            return [other]
+        if not is_incoming or not numbers & numbers_named(content(other.request), name):
+            continue
+        if name == "instance" or _numbers(other) <= _numbers(call) or _numbers(call) <= _numbers(other):
+            return [other]  # and not one about another move of the same shard
     return []
+
+
+def _numbers(call: Call) -> set[int]:
+    return {value for _, value in scalars(content(call.request)) if is_count(value)}
 
 
 def _going_on(run: Slice, calls: Sequence[Call]) -> Iterator[Call]:

@@ -17,6 +17,8 @@ MAX_REPLY: Final = 100
 """A request and a reply are shortened to about this many characters. Different replies in one line share their room."""
 MAX_DATA: Final = 200
 """A message with a copy of the data gets more room, and so does the input of a wrong computation."""
+MAX_COPIES: Final = 3
+"""If a request arrives again and again, the story has this many of its last arrivals."""
 
 Series = Sequence[Call]
 """A call and its repeats."""
@@ -92,11 +94,11 @@ class Narrator:
             yield _Delivery(call.arrived_at[0], "request", call)
         elif call.reply and call.returned_at and self._time(call.returned_at) > call.reply.t + TOGETHER:
             yield _Delivery(call.returned_at, "reply", call)
-        if len(call.arrived_at) > 1:
-            yield _Delivery(call.arrived_at[-1], "copy", call)
+        for event in call.arrived_at[1:][-MAX_COPIES:]:
+            yield _Delivery(event, "copy", call)
 
     def _are_alike(self, first: _Delivery, other: _Delivery) -> bool:
-        is_same = self._arriving([first]).label == self._arriving([other]).label
+        is_same = self._arriving([first]).label == self._arriving([other]).label and first.call is not other.call
         return is_same and first.what != "reply" and self._time(other.event) <= self._time(first.event) + TOGETHER
 
     def _told_apart(self, call: Call) -> set[str]:
@@ -206,7 +208,7 @@ class Narrator:
             label = f"the reply to the {name} arrives: {self._result(call)}"
             return line._replace(text=text, src=call.dst, dst=(call.src,), label=label)
         if what == "copy":
-            ending = f" again{self._second_reply(call)}"
+            ending = f" again{self._second_reply(call)}" if index == call.arrived_at[-1] else " again"
         else:
             ending = f" → {self._result(call)}{self._back(call)}" if call.reply else ""
         text = f"{_caller(call)}'s {name} arrives at {_callees(calls)}{ending}"
@@ -293,8 +295,9 @@ def _without_reply(call: Call) -> str:
         return "stopped by the episode"
     if call.lost == "request":
         return "lost"
-    if call.cut_since is not None and not call.arrived_at:
-        return f"no link since {call.cut_since:.4f} s"
+    if call.cut is not None and not call.arrived_at:
+        began, ended = call.cut
+        return f"no link since {began:.4f} s" if ended is None else f"no link from {began:.4f} s to {ended:.4f} s"
     if reason == "no link":
         return "no link"
     if reason == "not listening":

@@ -80,9 +80,19 @@ def deciding_rounds(run: Slice) -> Iterator[Call]:
     for first in deciding[:1]:
         later = [call for call in proposals if run.equal_to(call)[0].sent_at > first.sent_at and call.reply]
         contradicting = [call for call in later if values[call] != values[first]]
+        for rival_proposal in contradicting[:1]:
+            yield from _last_report(run, calls, first, rival_proposal)
         without_value = [call for call in calls if call.method not in carriers]
         for proposal in (*deciding, *contradicting[:1]):
             yield proposal
             yield from _preparation(run, proposal, without_value if proposal.method == method else calls)
     for server in sorted(run.named - {call.src for call in deciding}):  # how did it learn its value?
         yield from [call for call in values if server in (call.src, call.dst) and call.arrived_at][-1:]
+
+
+def _last_report(run: Slice, calls: Sequence[Call], first: Call, rival_proposal: Call) -> list[Call]:
+    """Return the last call between two proposals whose reply has reported the value of the first one."""
+    right = set(carried(first.request, run.subject)) - {""}
+    between = [call for call in calls if first.sent_at < call.sent_at < rival_proposal.sent_at]
+    between = [call for call in between if call.method != first.method and not carried(call.request, run.subject)]
+    return [call for call in between if right & run.values_in(call)][-1:]

@@ -99,7 +99,7 @@ def _needed(value: Any, wanted: Sequence[str], others: Sequence[Any]) -> dict[An
     is_record = isinstance(value, NamedMessage)
     needed: dict[Any, list[Any]] = {}
     if is_record or all(_is_field_of_go(str(key)) for key in parts):
-        needed = {key: [] for key, part in parts.items() if is_status(part)}
+        needed = {key: [] for key, part in parts.items() if is_status(part) or isinstance(part, NamedMessage)}
     for key in _keys_with(wanted, parts)[:FEW]:
         needed[key] = []
     first = next(iter(parts))

@@ -84,7 +84,7 @@ def _evidence(run: Slice, verdict: RunVerdict, roles: Sequence[Role], last: Line
     needed = [fault for fault in verdict.faults if fault.is_needed and fault.time <= last.time]
     hit_ids = {verdict.turning, *(fault.call for fault in needed)}
     hit = [call for call in run.calls if call.stopped or call.request.id in hit_ids]
-    exact = [*hit, *answers.compared_calls(run)]
+    exact = [*hit, *faults.retries(run, hit), *answers.compared_calls(run)]
     followed = list(values.followed(run))
     ongoing = []
     if run.focus.is_hang or not (exact or run.wrong_call or run.subject.values or run.focus.halted):

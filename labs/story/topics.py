@@ -37,7 +37,7 @@ Topic = Literal["subject", "data", "neither", "other"]
 """How a call is related to the subject. It has:
 
 - subject: an operation on the key, a value in dispute, the shard or the instance.
-- data: a table with the key, or a message so large that the trace has left it out.
+- data: a table with the key, an empty table of its shard, or a message so large that the trace has left it out.
 - neither: nothing of these kinds.
 - other: only another key, shard or instance.
 """
@@ -62,6 +62,8 @@ def topic_of(messages: list[Event], subject: Subject) -> Topic:
         return "other"
     if subject.key and any(_has_key(message, subject.key) for message in messages):
         return "subject"
+    if by_number == "subject" and subject.key and any(has_empty_table(content(each)) for each in messages if each.body):
+        return "data"
     return "data" if any(is_cut(message.body, large=True) for message in messages) else by_number
 
 

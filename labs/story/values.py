@@ -29,10 +29,10 @@ def followed(run: Slice) -> Iterator[Call]:
     elif subject.instance is not None and subject.values:
         yield from deciding_rounds(run)
     elif not run.focus.is_hang:
+        origin = list(_origin(run))
         for value in subject.values:
-            yield from _path(run, value)
-        yield from entries_of_retries(run)
-        yield from _origin(run)
+            yield from (call for call in _path(run, value) if not _is_twin(run, call, origin))
+        yield from (*entries_of_retries(run), *origin)
     elif subject.shard is None:  # between groups, a hang is about the shard, and not about one value
         for value in subject.values[-2:]:
             yield from _path(run, value)
@@ -65,6 +65,13 @@ def _path(run: Slice, value: str) -> Iterator[Call]:
     for hop in operations[:1] + operations[-1:]:
         yield from [*attempts(hop), *[call for call in hop if call.arrived_at][:1]]
     yield from [hop[0] for hop in hops.values() if run.topic(hop[0]) == "data"][:1]
+
+
+def _is_twin(run: Slice, call: Call, others: Sequence[Call]) -> bool:
+    """Whether another replica of the caller's group has made the same call, with the same result."""
+    party = run.groups.party
+    twins = [other for other in others if other.src != call.src and party(other.src) == party(call.src)]
+    return any((other.request.body, other.outcome) == (call.request.body, call.outcome) for other in twins)
 
 
 def _arrival(run: Slice, calls: Sequence[Call], replica: str, value: str) -> list[Call]:

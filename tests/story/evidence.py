@@ -77,12 +77,13 @@ def _message(line, event, events, calls):
         assert not re.search(claim, words) or kind in kinds, line
     stopped = [each.data for each in events if each.subkind == "stop message" and each.data.call in line.calls]
     assert "episode" not in words or stopped[0].is_reply == bool(re.search(r"episode \w+ the reply", words)), line
-    cuts = [each for each in events if each.kind == "cut" and each.src in callers and each.dst in callees]
+    of_links = [each for each in events if each.src in callers and each.dst in callees]
     moments = {
         "arrives (?:again )?at": times_of(own, "arrive"),
         "back at": times_of(own, "return"),
         "of": times_of(own, "request"),
-        "no link since": times_of(cuts, "cut"),
+        "no link (?:since|from)": times_of(of_links, "cut"),
+        "s to": times_of(of_links, "join"),
     }
     for claim, times in moments.items():
         assert {*re.findall(f" {claim} {TIME}", words)} <= times, line

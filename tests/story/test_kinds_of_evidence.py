@@ -100,6 +100,12 @@ def test_a_lost_put_of_the_empty_string_is_followed_and_other_keys_are_not():
     ]
 
 
+def test_each_late_copy_is_told_because_the_last_may_be_harmless():
+    run = lost_write(1.004)
+    run.events += [Event(t, "arrive", "pb-1", "pb-2", 2, "Forward") for t in (2.2, 2.4)]
+    assert run.told(STALE, 3.1).count("arrives at pb-2 again") == 2
+
+
 def test_a_wrong_computation_shows_only_its_input_and_output():
     run = Run("sm-0", "sm-1")
     for t, method in ((1.0, "Before"), (2.0, "Change"), (3.0, "After")):
@@ -186,3 +192,23 @@ def test_an_endless_loop_shows_the_requests_up_to_the_unanswered_one():
         "2.0000  the test → sm-0: Leave(gid=2) → no reply",
         "2.0010  the test fails; sm-0 is still busy",
     ]
+
+
+def test_a_call_on_a_cut_link_says_when_the_link_returned():
+    run = Run("pb-1", "pb-2")
+    run.events += [Event(0.2, "cut", "pb-1", "pb-2"), Event(0.7, "join", "pb-1", "pb-2")]
+    run.message(0.5, "pb-1", "pb-2", "Transfer", [2], -1)
+    run.events[-1].kind = "fail"
+    run.message(1.1, "ck-1", "pb-2", "Read", ["a"], reply=REFUSAL)
+    assert "Transfer(2) → no link from 0.2000 s to 0.7000 s" in hang(run)
+
+
+def test_a_hang_shows_the_earlier_step_of_the_move_at_the_end_of_the_chain():
+    run = Run("kv-100-0", "kv-101-0", "kv-102-0")
+    for t, number in ((0.5, 9), (0.6, 11)):
+        run.message(t, "kv-102-0", "kv-101-0", "Has", [{"Shard": 2, "Num": number}])
+    for number in range(1, 10):
+        run.message(1.5 + number, "ck-1", "kv-100-0", "Read", ["a"], reply=REFUSAL)
+        run.message(1.5 + number, "kv-100-0", "kv-101-0", "Fetch", [{"Shard": 5, "Num": 10}], reply=REFUSAL)
+        run.message(1.5 + number, "kv-101-0", "kv-102-0", "Fetch", [{"Shard": 2, "Num": 9}], reply=REFUSAL)
+    assert "Has(Shard=2, Num=9) → Done()" in hang(run)
