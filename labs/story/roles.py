@@ -3,12 +3,13 @@
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
+from labs.course import Course
 from labs.story.calls import Call
 from labs.story.lines import Line
 from labs.story.slicing import Slice
 from labs.story.topics import configurations
 from labs.traces.events import Event
-from labs.traces.tables import Role
+from labs.traces.tables import Role, follow
 from labs.traces.wording import content
 
 
@@ -21,14 +22,15 @@ class _Handover(NamedTuple):
     new: int
 
 
-def role_lines(run: Slice, roles: Sequence[Role], calls: Collection[Call]) -> list[Line]:
-    """Return the lines about roles for a story with these calls. `roles` come from the lab's state table."""
+def role_lines(run: Slice, course: Course | None, calls: Collection[Call]) -> list[Line]:
+    """Return the lines about roles for a story with these calls. Leaders come from the lab's state table."""
     if run.subject.view is not None:  # the replies in the story show the views
         return []
     if run.subject.shard is not None:
         began = min([*run.focus.compared, *(call.sent_at for call in calls)], default=0)
         return list(_owner_lines(run.events, run.subject.shard, began))
-    roles = [role for role in roles if role.text and role.server in run.servers]
+    table = follow(run.header, run.events, course)
+    roles = [role for role in table.roles if role.text and role.server in run.servers] if table else []
     of_single_servers = [role for role in roles if len(run.groups.group(role.server)) == 1]  # such as a view service
     for role in of_single_servers[-1:]:
         if any(call.dst == role.server and (call.replied_at or 0) >= role.event for call in calls):

@@ -15,7 +15,6 @@ from labs.support.garbage import no_collection
 from labs.support.text import shown, visible
 from labs.traces.events import HARNESS, Event, Header, RunVerdict, Subject
 from labs.traces.naming import named_run
-from labs.traces.tables import Role, follow
 
 LONGEST_KEY: Final = 40
 """A heading shows at most this many characters of a key."""
@@ -66,20 +65,19 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
         return Story(events[-1].t if events else 0.0)
     events = named_run(events, course)
     focus = focus_of(events)
-    table = follow(header, events[: focus.end + 1], course)
     run = Slice(header, events, focus)
     last = answers.last_line(run)
     if focus.subject.is_computation:
         lines = list(Narrator(run, [[call] for call in answers.compared_calls(run)], [last]).lines())
     else:
-        lines = _evidence(run, verdict_in(events[-1]), table.roles if table else (), last)
+        lines = _evidence(run, verdict_in(events[-1]), course, last)
     lines.sort(key=lambda line: (line.event, line.time))
     if lines or focus.asked is not None:
         lines.append(last)
     return Story(events[focus.end].t, lines, focus.subject, header.complete)
 
 
-def _evidence(run: Slice, verdict: RunVerdict, roles: Sequence[Role], last: Line) -> list[Line]:
+def _evidence(run: Slice, verdict: RunVerdict, course: Course | None, last: Line) -> list[Line]:
     """Return the lines that come before the `last` one, in any order."""
     needed = [fault for fault in verdict.faults if fault.is_needed and fault.time <= last.time]
     hit_ids = {verdict.turning, *(fault.call for fault in needed)}
@@ -104,7 +102,7 @@ def _evidence(run: Slice, verdict: RunVerdict, roles: Sequence[Role], last: Line
         *faults.meanwhile(run),
         *answers.compared_operations(run),
         *values.never_reached(run),
-        *role_lines(run, roles, calls),
+        *role_lines(run, course, calls),
         *_instead_of_messages(run),
     ]
     calls = [call for call in calls if call.request.id not in last.calls]
