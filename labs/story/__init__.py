@@ -3,7 +3,7 @@
 These lines are the *story*. Every line repeats recorded events. Nothing here guesses the faulty line of the solution.
 The *subject* is what the failure is about: a key, a shard, an instance or a view, and the values in dispute.
 
-A story has four kinds of evidence. All that is found is shown, and nothing is added to fill the screen.
+A story has four kinds of evidence. They do not compete for room, and nothing is added to fill the screen.
 
 * `faults`: The faults that the failure needs, and those that have hit the story's servers.
 * `answers`: The answers that the check has compared.
@@ -13,7 +13,7 @@ A story has four kinds of evidence. All that is found is shown, and nothing is a
 The last two lead to a server. `inputs` finds what this server had last heard, and `roles` adds who was in charge.
 
 To read the trace, `focus` finds the failing operation, with `guessing` for a test that states no subject. `calls` finds
-what became of each request, `topics` what it is about, and `groups` which servers belong together. A `Slice`
+what became of each request, `topics` what it is about, and `groups` which servers belong together. `slicing`
 offers all this to the evidence.
 
 To write the story, `telling` collects the evidence, and `narrator` turns calls into `lines`, with `shortening` for long

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
 from labs.story.answers import operation_text
-from labs.story.calls import TOGETHER, Call
+from labs.story.calls import LATE, TOGETHER, Call
 from labs.story.groups import listed, listed_links
 from labs.story.lines import Line
 from labs.story.slicing import Slice
@@ -15,6 +15,8 @@ from labs.traces.events import RandomFault
 from labs.traces.states import StateSpan, spans
 from labs.traces.wording import verb
 
+MAX_CUTS: Final = 3
+"""A story has lines for at most this many changes of the links, the last ones. A storm may have dozens."""
 MAX_STEPS: Final = 3
 """The line about an episode names this many steps of the test, and counts the rest."""
 
@@ -102,12 +104,20 @@ def _hits(span: StateSpan, call: Call) -> bool:
     return span.target[0] in (call.src, call.dst) and span.begin < call.delivered_at and call.sent_at < (span.end or 0)
 
 
-def first_calls(run: Slice, faults: Sequence[StateSpan]) -> Iterator[Call]:
-    """Yield the call with which each restarted server has asked a coordinator, such as a view service, for its role."""
+def first_calls(run: Slice, faults: Sequence[StateSpan], calls: Collection[Call]) -> list[Call]:
+    """Return the call with which each restarted server has asked a coordinator, such as a view service, for its role.
+
+    After a long death, the coordinator has noticed anyway. Then the call counts only if the server takes part again.
+    """
+    first = []
     for span in faults:
-        if span.state == "dead" and span.end is not None:
+        if span.state != "dead" or span.end is None:
+            continue
+        is_quick = run.events[span.end].t <= run.events[span.begin].t + LATE
+        if is_quick or any(call.sent_at > span.end and span.target[0] in (call.src, call.dst) for call in calls):
             own = [call for call in run.between_servers if call.src in span.target and call.sent_at > span.end]
-            yield from [call for call in own if call.reply and len(run.groups.group(call.dst)) == 1][:1]
+            first += [call for call in own if call.reply and len(run.groups.group(call.dst)) == 1][:1]
+    return first
 
 
 def server_lines(run: Slice, faults: Sequence[StateSpan], calls: Collection[Call]) -> list[Line]:
@@ -153,7 +163,7 @@ def cut_lines(run: Slice, lines: Sequence[Line]) -> Iterator[Line]:
                 together.append([span])
             else:
                 same.append(span)
-    for cuts in together[-MAX_STEPS:]:
+    for cuts in together[-MAX_CUTS:]:
         links = [(span.target[0], span.target[1]) for span in cuts]
         last = cuts[-1]
         text = f"cut{_end_of(run, last)}: {listed_links(links)}"

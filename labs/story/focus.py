@@ -46,10 +46,9 @@ def focus_of(events: Sequence[Event]) -> Focus:
         subject = replace(subject, values=verdict.subject.values or subject.values)
     crash = _crash(events, subject) if verdict.symptom in ("stop", "") else None
     if crash is not None:
-        waiting = tuple(_still_waiting(events[:crash]))
-        return Focus(Subject(servers=(events[crash].src,)), crash, compared=waiting[-1:], halted=events[crash].src)
+        return _halted(events, events[crash].src, crash)
     if subject.is_busy:
-        return Focus(subject, last, compared=tuple(_still_waiting(events))[-1:], halted=subject.servers[0])
+        return _halted(events, subject.servers[0], last)
     stated = _stated(events, verdict)
     asked = stated[0] if stated else _operation(events, verdict, subject)
     answer = None if asked is None else _answers(events).get((events[asked].kind, events[asked].id))
@@ -67,6 +66,13 @@ def focus_of(events: Sequence[Event]) -> Focus:
         end = last
     compared = {*stated, *_writes_of(events[: end + 1], subject, stated)}
     return Focus(subject, end, asked, is_hang, tuple(sorted(at for at in compared if at != asked)))
+
+
+def _halted(events: Sequence[Event], server: str, end: int) -> Focus:
+    """Return the focus of a crash or a loop. If several operations wait, it is not known which one has led there."""
+    waiting = tuple(_still_waiting(events[:end]))
+    own = tuple(at for at in waiting if events[at].src == server)  # the "server" may be a clerk
+    return Focus(Subject(servers=(server,)), end, compared=waiting if len(waiting) == 1 else own, halted=server)
 
 
 def _stated(events: Sequence[Event], verdict: RunVerdict) -> list[int]:

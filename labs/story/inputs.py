@@ -46,12 +46,19 @@ def last_heard(run: Slice, server: str, period: range) -> list[Call]:
     heard += _role(lookups, period, is_in_log=bool(heard) and not run.focus.is_hang)
     calls = [call for call in own if party(call.src) != party(call.dst) and not run.is_lookup(call)]
     calls = [call for call in calls if _counts(run, call)]
-    for kind in grouped(calls, lambda call: (call.method, party(call.dst) == party(server))).values():
+    for kind in grouped(calls, lambda call: (_kind(run, call), party(call.dst) == party(server))).values():
         if not _is_routine(run, kind, server):
             with_key = [call for call in kind if run.topic(call) == "data"]  # a transfer may have many parts
             last = [kind[-1], *with_key[-1:], *([] if run.is_agreement(kind[-1]) else _reordered(kind, period))]
             heard += [call for call in last if call.delivered_at >= period.start or not call.reply]
     return heard if run.subject.key else heard + _from_the_test(run, server, only_changes=bool(heard))
+
+
+def _kind(run: Slice, call: Call) -> tuple[str, bool]:
+    """Return a call's method. Unless the subject is an instance, agreements differ only in whether they arrived."""
+    if run.is_agreement(call) and run.subject.instance is None:
+        return "", bool(call.arrived_at)
+    return call.method, True
 
 
 def _from_the_test(run: Slice, server: str, only_changes: bool) -> list[Call]:
@@ -106,7 +113,7 @@ def _role(lookups: Sequence[Call], period: range, is_in_log: bool) -> list[Call]
 
 
 def _changes_in_log(run: Slice, calls: Sequence[Call], period: range) -> Iterator[Call]:
-    """Yield the last configuration that a group has put into its log, and data that it put there after a write."""
+    """Yield the last configuration that a group has put into its log, and data in the log that may undo a write."""
     if run.subject.shard is None:
         return
     entries = [call for call in calls if run.is_agreement(call) and call.reply]
@@ -115,6 +122,6 @@ def _changes_in_log(run: Slice, calls: Sequence[Call], period: range) -> Iterato
             yield call
             break
     entries = [call for call in entries if call.sent_at in period and not run.focus.is_hang]
-    write = next((call for call in entries if run.topic(call) == "subject" and run.values_in(call)), None)
-    if write:
-        yield from [call for call in entries if call.sent_at > write.sent_at and run.topic(call) == "data"][-1:]
+    for write in [call for call in entries if run.topic(call) == "subject" and run.values_in(call)][-1:]:
+        copies = [call for call in entries if call.sent_at > write.sent_at and run.topic(call) == "data"]
+        yield from [call for call in copies if not run.values_in(write) <= run.values_in(call)][-1:]

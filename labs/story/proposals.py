@@ -86,8 +86,19 @@ def deciding_rounds(run: Slice) -> Iterator[Call]:
         for proposal in (*deciding, *contradicting[:1]):
             yield proposal
             yield from _preparation(run, proposal, without_value if proposal.method == method else calls)
-    for server in sorted(run.named - {call.src for call in deciding}):  # how did it learn its value?
-        yield from [call for call in values if server in (call.src, call.dst) and call.arrived_at][-1:]
+    for server, value in zip((run.subject.asked, *run.subject.servers), run.subject.values, strict=False):
+        if not any(call.src == server and value in values[call] for call in deciding):
+            yield from last_telling(run, [call for call in calls if call.arrived_at], server, value)
+
+
+def last_telling(run: Slice, calls: Sequence[Call], replica: str, value: str) -> list[Call]:
+    """Return the last of these calls in which a server sends a value to this replica, in a request or in a reply."""
+    for call in reversed(calls):
+        if call.src in run.servers and replica in (call.src, call.dst):
+            messages = [call.request] if call.dst == replica else call.replies
+            if any(value in carried(message, run.subject) for message in messages):
+                return [call]
+    return []
 
 
 def _last_report(run: Slice, calls: Sequence[Call], first: Call, rival_proposal: Call) -> list[Call]:

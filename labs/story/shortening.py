@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from labs.support.text import first_difference
+from labs.traces.bodies import is_cut
 from labs.traces.wording import NamedMessage, format_value
 
 LONGEST_TEXT: Final = 44
@@ -144,6 +145,8 @@ def _excerpt(text: str, others: Sequence[str], wanted: Sequence[str]) -> str:
         if 1 < len(value) <= half and (place := text.rfind(value)) >= half:
             rest = text[place - half // 2 :]
             return f'"…{rest}' if len(rest) <= LONGEST_TEXT else f'"…{rest[:LONGEST_TEXT]}…"'
+    if is_cut(text.strip('"')):  # the trace has only the beginning, and then the length
+        return text[: min(LONGEST_TEXT, text.rindex("…"))] + text[text.rindex("…") :]
     common_length = max((first_difference(text, other) for other in others if other != text), default=0)
     if half <= common_length < len(text) - half:
         return f"{text[:half]}…{text[common_length : common_length + half]}…{text[-1]}"

@@ -5,8 +5,11 @@ from functools import cached_property
 from itertools import pairwise
 from typing import Final
 
+from msgspec.structs import replace
+
+from common.protocol import DoneUpTo, Min
 from labs.story.calls import LATE, TOGETHER, Call, calls_of, grouped
-from labs.story.focus import Focus
+from labs.story.focus import Focus, written_by
 from labs.story.groups import Groups, stem
 from labs.story.shortening import parts_of
 from labs.story.topics import Topic, carried, has_text, topic_of
@@ -25,6 +28,9 @@ class Slice:
         self.header = header
         self.focus = focus
         self.subject = focus.subject
+        methods = {self.subject.request, *(trace[at].method for at in focus.compared)}
+        if methods & {Min.__name__, DoneUpTo.__name__}:  # Done values travel with the messages of all instances
+            self.subject = replace(self.subject, instance=None)
         self.events = trace[: focus.end + 1]
         self.groups = Groups(trace)
         self.has_all_messages = header.complete and not any(event.subkind == "gap" for event in self.events)
@@ -43,6 +49,12 @@ class Slice:
     def answered_at(self) -> dict[int, int]:
         """The index of each operation's answer, by the operation's id."""
         return {event.id: index for index, event in enumerate(self.events) if event.kind == "answer"}
+
+    @cached_property
+    def writes(self) -> dict[int, str]:
+        """The values that the compared operations have written, by the index of the operation."""
+        written = {at: written_by(self.events[at], self.subject.key) for at in self.focus.compared}
+        return {at: value for at, value in written.items() if value is not None}
 
     def tries(self, began: int) -> list[Call]:
         """Return the calls that a clerk has made for the operation, or the request of the test, at index `began`.

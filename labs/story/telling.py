@@ -16,6 +16,8 @@ from labs.support.text import shown, visible
 from labs.traces.events import HARNESS, Event, Header, RunVerdict, Subject
 from labs.traces.naming import named_run
 
+MANY_FAULTS: Final = 7
+"""The heading warns if a run has this many faults besides the marked ones. A mark says little in such a run."""
 LONGEST_KEY: Final = 40
 """A heading shows at most this many characters of a key."""
 
@@ -29,6 +31,8 @@ class Story(NamedTuple):
     subject: Subject = Subject()
     is_complete: bool = True
     """Whether the trace has all messages between servers."""
+    unmarked_faults: int = 0
+    """How many random faults the search has neither left out nor shown to be needed."""
 
     @property
     def servers(self) -> frozenset[str]:
@@ -43,6 +47,8 @@ class Story(NamedTuple):
         """The words above the story. They name its subject."""
         subject = name_of_subject(self.subject)
         heading = f"What happened to {subject}" if subject else "What happened"
+        if self.unmarked_faults >= MANY_FAULTS:
+            return f"{heading}, in a run with many other faults"
         return heading if self.is_complete else f"{heading}, as far as messages were recorded"
 
 
@@ -66,37 +72,25 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
     events = named_run(events, course)
     focus = focus_of(events)
     run = Slice(header, events, focus)
-    last = answers.last_line(run)
+    last, verdict = answers.last_line(run), verdict_in(events[-1])
     if focus.subject.is_computation:
         lines = list(Narrator(run, [[call] for call in answers.compared_calls(run)], [last]).lines())
     else:
-        lines = _evidence(run, verdict_in(events[-1]), course, last)
+        lines = _evidence(run, verdict, course, last)
     lines.sort(key=lambda line: (line.event, line.time))
     if lines or focus.asked is not None:
         lines.append(last)
-    return Story(events[focus.end].t, lines, focus.subject, header.complete)
+    unmarked = sum(not fault.is_needed for fault in verdict.faults)
+    return Story(last.time, lines, focus.subject, header.complete, unmarked)
 
 
 def _evidence(run: Slice, verdict: RunVerdict, course: Course | None, last: Line) -> list[Line]:
     """Return the lines that come before the `last` one, in any order."""
     needed = [fault for fault in verdict.faults if fault.is_needed and fault.time <= last.time]
-    hit_ids = {verdict.turning, *(fault.call for fault in needed)}
-    hit = [call for call in run.calls if call.stopped or call.request.id in hit_ids]
-    exact = [*hit, *faults.retries(run, hit), *answers.compared_calls(run)]
-    followed = list(values.followed(run))
-    ongoing = []
-    if run.focus.is_hang or not (exact or run.wrong_call or run.subject.values or run.focus.halted):
-        ongoing = hangs.unfinished(run)  # without any answer to compare, the check may have counted these calls
-    if run.focus.is_hang:
-        repeated = {(call.src, call.method) for call in ongoing if run.subject.view is None}
-        followed = [call for call in followed if (call.src, call.method) not in repeated]
-        exact += hangs.answered_too_late(run)
-        followed += hangs.last_news(run, ongoing)
-    calls = [*exact, *_with_their_rounds(run, [*hit, *followed, *ongoing])]
-
+    calls, exact, ongoing = _chosen_calls(run, {verdict.turning, *(fault.call for fault in needed)})
     servers = {*run.named, last.src, *(name for call in calls for name in (call.src, call.dst))}
     of_servers = faults.server_faults(run, servers if run.has_all_messages else servers | run.servers, calls)
-    calls += faults.first_calls(run, of_servers)
+    calls += faults.first_calls(run, of_servers, calls)
     lines = [
         *faults.server_lines(run, of_servers, calls),
         *faults.meanwhile(run),
@@ -109,6 +103,32 @@ def _evidence(run: Slice, verdict: RunVerdict, course: Course | None, last: Line
     lines += Narrator(run, _with_repeats(run, calls, exact, ongoing), [*lines, last], ongoing).lines()
     lines += faults.cut_lines(run, [*lines, last])
     return faults.marked(run, lines, needed)
+
+
+class _ChosenCalls(NamedTuple):
+    """The calls of a story."""
+
+    all: list[Call]
+    exact: list[Call]
+    """Those that matter as single events, because a fault has hit them or the check has compared them."""
+    ongoing: list[Call]
+    """Those that still repeat or wait at the end."""
+
+
+def _chosen_calls(run: Slice, hit_ids: Collection[int]) -> _ChosenCalls:
+    """Collect the calls of all four kinds of evidence. `hit_ids` are those of the needed faults."""
+    hit = [call for call in run.calls if call.stopped or call.request.id in hit_ids]
+    exact = [*hit, *faults.retries(run, hit), *answers.compared_calls(run)]
+    followed = list(values.followed(run))
+    ongoing = []
+    if run.focus.is_hang or not (exact or run.wrong_call or run.subject.values or run.focus.halted):
+        ongoing = hangs.unfinished(run)  # without any answer to compare, the check may have counted these calls
+    if run.focus.is_hang:
+        repeated = {(call.src, call.method) for call in ongoing if run.subject.view is None}
+        followed = [call for call in followed if (call.src, call.method) not in repeated]
+        exact += hangs.answered_too_late(run)
+        followed += hangs.last_news(run, ongoing)
+    return _ChosenCalls([*exact, *_with_their_rounds(run, [*hit, *followed, *ongoing])], exact, ongoing)
 
 
 def _with_their_rounds(run: Slice, calls: Sequence[Call]) -> list[Call]:

@@ -7,7 +7,7 @@ from labs.story.calls import Call, attempts, grouped, last_of_each
 from labs.story.focus import written_by
 from labs.story.inputs import last_changes, last_heard, last_received
 from labs.story.lines import Line
-from labs.story.proposals import deciding_rounds, entries_of_retries, log_entries, rival
+from labs.story.proposals import deciding_rounds, entries_of_retries, last_telling, log_entries, rival
 from labs.story.shortening import shortened
 from labs.story.slicing import Slice
 from labs.story.topics import carried, has_empty_table, has_text, numbers_named, stored_value
@@ -46,7 +46,7 @@ def _path(run: Slice, value: str) -> Iterator[Call]:
 
     An outdated value is followed only after the last write, when it could do harm.
     """
-    since = max(_writes(run), default=0) if _is_outdated(run, value) else 0
+    since = max(run.writes, default=0) if _is_outdated(run, value) else 0
     calls = [call for call in run.calls if call.delivered_at > since and run.topic(call) in ("data", "subject")]
     calls = [call for call in calls if value in run.values_in(call)]
     proposing = [call for call in calls if value in carried(call.request, run.subject)]
@@ -56,7 +56,7 @@ def _path(run: Slice, value: str) -> Iterator[Call]:
     for last in places[-1:]:
         yield from rival(run, last, value)
     if places and run.wrong_call and run.subject.shard is None:
-        yield from _arrival(run, calls, run.wrong_call.dst, value)
+        yield from last_telling(run, calls, run.wrong_call.dst, value)
     party = run.groups.party
     calls = [call for call in calls if call.src in run.servers and not run.is_agreement(call)]
     calls = [call for call in calls if party(call.src) != party(call.dst)]
@@ -68,30 +68,17 @@ def _path(run: Slice, value: str) -> Iterator[Call]:
 
 
 def _is_twin(run: Slice, call: Call, others: Sequence[Call]) -> bool:
-    """Whether another replica of the caller's group has made the same call, with the same result."""
+    """Whether another replica of the caller's group has made the same call, with no write in between."""
     party = run.groups.party
     twins = [other for other in others if other.src != call.src and party(other.src) == party(call.src)]
+    writes = [each.sent_at for at in run.writes for each in run.tries(at)[-1:]]
+    twins = [other for other in twins if not any(call.sent_at < at < other.sent_at for at in writes)]
     return any((other.request.body, other.outcome) == (call.request.body, call.outcome) for other in twins)
-
-
-def _arrival(run: Slice, calls: Sequence[Call], replica: str, value: str) -> list[Call]:
-    """Of the calls with a value, return the last that has told it to this replica, or has tried to."""
-    for call in reversed(calls):
-        messages = [call.request] if call.dst == replica else call.replies if call.src == replica else []
-        if call.src in run.servers and any(value in carried(message, run.subject) for message in messages):
-            return [call]
-    return []
-
-
-def _writes(run: Slice) -> dict[int, str]:
-    """Return the values that the compared operations have written, by the index of the operation."""
-    written = {at: written_by(run.events[at], run.subject.key) for at in run.focus.compared}
-    return {at: value for at, value in written.items() if value is not None}
 
 
 def _is_outdated(run: Slice, value: str) -> bool:
     """Whether a value is that of an earlier Put, which the wrong answer still has or which a later Put has replaced."""
-    writes = _writes(run)
+    writes = run.writes
     puts = [written for at, written in writes.items() if run.events[at].method == "put"]
     if value not in puts or value == writes[max(writes)]:
         return False
@@ -108,7 +95,7 @@ def _origin(run: Slice) -> Iterator[Call]:
         return
     server, before = wrong.dst, wrong.replied_at or run.focus.end
     during = [call for call in run.between_servers if call.src == server and wrong.sent_at < call.sent_at < before]
-    party, since = run.groups.party, max(_writes(run), default=0)
+    party, since = run.groups.party, max(run.writes, default=0)
     heard = last_heard(run, server, range(since, before))
     copies = []
     while (copy := _wrong_copy(run, server, heard)) and _should_have_the_write(run, copy, server):
@@ -127,7 +114,7 @@ def _should_have_the_write(run: Slice, copy: Call, receiver: str) -> bool:
     It is not if the copy is older, or if the receiver has executed the write itself and has passed no data on since.
     """
     party = run.groups.party
-    for write in run.tries(max(_writes(run)))[-1:]:
+    for write in run.tries(max(run.writes))[-1:]:
         if copy.sent_at < write.sent_at:
             return False
         between = [call for call in run.between_servers if write.sent_at < call.sent_at < copy.sent_at]
@@ -146,7 +133,7 @@ def _for_the_answer(run: Slice, calls: Sequence[Call]) -> list[Call]:
 def _wrong_copy(run: Slice, server: str, heard: Sequence[Call]) -> Call | None:
     """Return the call that has last brought a server the key's data, if that data was already wrong."""
     result = run.events[-1].body
-    if not isinstance(result, str) or not _writes(run):
+    if not isinstance(result, str) or not run.writes:
         return None
     calls = [call for call in heard if call.reply and not run.is_lookup(call) and not run.is_agreement(call)]
     for call in sorted(calls, key=lambda call: (run.topic(call) != "data", -call.sent_at)):
@@ -165,15 +152,13 @@ def _wrong_copy(run: Slice, server: str, heard: Sequence[Call]) -> Call | None:
 def _of_view(run: Slice) -> Iterator[Call]:
     """Yield each server's last Ping before the wrong view first appeared, and its different Pings since then."""
     calls = [call for call in run.calls if call.dst == run.subject.asked and not run.is_under_way(call)]
-    with_view = (
-        call for call in calls if call.reply and run.subject.view in numbers_named(content(call.reply), "view")
-    )
+    answered = (call for call in calls if call.reply)
+    with_view = (call for call in answered if run.subject.view in numbers_named(content(call.replies[0]), "view"))
     appeared = next((call.sent_at for call in with_view), run.focus.end)
     pings = [call for call in calls if call.src in run.servers or call.speaker != call.src]
-    yield from last_of_each((call for call in pings if call.sent_at < appeared), lambda call: call.speaker)[-MAX_PINGS:]
-    yield from last_of_each((call for call in pings if call.sent_at >= appeared), lambda call: call.identity)[
-        -MAX_PINGS:
-    ]
+    before = last_of_each((call for call in pings if call.sent_at < appeared), lambda call: call.speaker)
+    since = last_of_each((call for call in pings if call.sent_at >= appeared), lambda call: call.identity)
+    yield from before[-MAX_PINGS:] + since[-MAX_PINGS:]
 
 
 # --- a value that never came -----------------------------------------------------------------------------------------

@@ -39,6 +39,12 @@ def test_a_needed_fault_is_shown_whatever_its_message_is_about():
     assert 'Forward(Key="other") → lost' in run.told(STALE, 3.1, faults=[LOST | {"call": 4, "is_needed": True}])
 
 
+def test_the_heading_warns_if_the_search_has_left_many_faults():
+    run = lost_write(-1)
+    run.told(STALE, 3.1, faults=[LOST] * 39)
+    assert run.heading == 'What happened to key "a", in a run with many other faults'
+
+
 def test_a_needed_fault_of_a_storm_gets_a_line():
     fault = {"time": 1.5, "text": "pb-1 is cut off", "is_needed": True}
     assert "1.5000  pb-1 is cut off\n        ^ The test passes without this.\n" in lost_write(None).told(
@@ -136,6 +142,34 @@ def test_a_disagreement_shows_the_first_ballot_that_contradicts_the_decision():
     told = run.told("it failed", 40.0, subject={"instance": 0, "values": ["y", "x"]}, symptom="wrong")
     assert all(f"{method}(Seq=0, N={ballot}" in told for method in ("Prepare", "Accept") for ballot in (7, 9, 19))
     assert len(told.splitlines()) == 7
+
+
+def test_a_wrong_min_shows_the_latest_done_values_whatever_their_instance():
+    run = Run("px-0", "px-1")
+    for seq in (1, 8):
+        run.message(seq, "px-1", "px-0", "Decide", [{"Seq": seq, "Done": seq - 2}])
+    run.message(9, HARNESS, "px-0", "Min", [], reply=["Number", 7])
+    told = run.told("it failed", 10, subject={"instance": 1, "requests": [3]}, symptom="wrong")
+    assert told.startswith("8.0000  px-1 → px-0: Decide(Seq=8, Done=6)")
+
+
+def test_a_proposer_that_reports_the_other_value_is_shown_to_get_it():
+    run = Run("px-0", "px-1")
+    run.message(1, "px-0", "px-1", "Accept", [{"Seq": 0, "V": "x"}])
+    run.message(2, "px-1", "px-0", "Accept", [{"Seq": 0, "V": "y"}])
+    run.message(3, "px-0", "px-1", "Decide", [{"Seq": 0, "V": "x"}])
+    subject = {"asked": "px-1", "instance": 0, "values": ["x", "y"]}
+    assert 'Decide(Seq=0, V="x")' in run.told("it failed", 4, subject=subject, symptom="wrong")
+
+
+def test_a_crash_shows_no_operation_that_merely_waits_at_the_same_time():
+    run = Run("pb-1", "pb-2")
+    for number, value in enumerate(("fatal", "harmless"), 1):
+        run.events.append(Event(1.0, "call", f"ck-{number}", "", number, "put", {"key": "a", "value": value}))
+    run.message(1.1, "pb-1", "pb-2", "Forward", ["a", "fatal"])
+    run.events.append(Event(1.2, "crash", "pb-2", text="KeyError"))
+    told = run.told("it failed", 1.2, subject={"servers": ["pb-2"]}, symptom="stop")
+    assert ("fatal" in told, "harmless" in told) == (True, False)
 
 
 # --- hangs -----------------------------------------------------------------------------------------------------------
