@@ -34,12 +34,11 @@ def compared_calls(run: Slice) -> Iterator[Call]:
 def _tries(run: Slice, began: int) -> list[Call]:
     event, tries = run.events[began], run.tries(began)
     if event.kind == "call":
-        refused = [call for call in tries if call.returned_at and call.status != tries[-1].status]
-        return [
-            *[call for call in refused if _was_passed_on(run, call)][:1],
-            *attempts(tries),
-            *_same_id(run, event, tries),
-        ]
+        chosen = attempts(tries)
+        if len(set(chosen)) == 1:  # a server may have executed a try that it has refused
+            refused = [call for call in tries if call.returned_at and call.status != tries[-1].status]
+            chosen += [call for call in refused if _was_passed_on(run, call)][:1]
+        return chosen + _same_id(run, event, tries)
     chosen = attempts(tries)
     return chosen if len(set(chosen)) > 1 or any(map(run.is_late, chosen)) or began == run.focus.asked else []
 

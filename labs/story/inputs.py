@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from labs.story.calls import Call, grouped, last_of_each
+from labs.story.calls import Call, attempts, grouped, last_of_each
 from labs.story.slicing import Slice
-from labs.story.topics import configurations, has_empty_table, has_text, is_a_get
+from labs.story.topics import configurations, has_empty_table, has_table_of_clients, has_text, is_a_get
 from labs.traces.events import HARNESS
 from labs.traces.wording import content
 
@@ -52,6 +52,27 @@ def last_heard(run: Slice, server: str, period: range) -> list[Call]:
             last = [kind[-1], *with_key[-1:], *([] if run.is_agreement(kind[-1]) else _reordered(kind, period))]
             heard += [call for call in last if call.delivered_at >= period.start or not call.reply]
     return heard if run.subject.key else heard + _from_the_test(run, server, only_changes=bool(heard))
+
+
+def between_retries(run: Slice) -> Iterator[Call]:
+    """If a group got a write twice, yield the last data of any shard that it got in between.
+
+    That data comes with a table of executed requests, which may have replaced the group's own.
+    """
+    party = run.groups.party
+    for began in run.writes:
+        tries = attempts(run.tries(began))
+        if run.subject.shard is None or len(set(tries)) < 2 or party(tries[0].dst) != party(tries[1].dst):
+            continue
+        first, retry = tries
+        moves = []
+        for call in run.between_servers:
+            is_move = call.reply and party(call.src) != party(call.dst) and not run.is_lookup(call)
+            if is_move and first.sent_at < call.delivered_at < retry.delivered_at:
+                received = {party(call.dst): call.request, party(call.src): call.replies[0]}.get(party(retry.dst))
+                if received and has_table_of_clients(content(received)):
+                    moves.append(call)
+        yield from moves[-1:]
 
 
 def _kind(run: Slice, call: Call) -> tuple[str, bool]:

@@ -73,7 +73,7 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
     focus = focus_of(events)
     run = Slice(header, events, focus)
     last, verdict = answers.last_line(run), verdict_in(events[-1])
-    if focus.subject.is_computation:
+    if focus.subject.is_computation and focus.asked is not None:
         lines = list(Narrator(run, [[call] for call in answers.compared_calls(run)], [last]).lines())
     else:
         lines = _evidence(run, verdict, course, last)

@@ -214,6 +214,13 @@ def has_empty_table(body: Any) -> bool:
     return body == {} or any(map(has_empty_table, parts_of(body).values()))
 
 
+def has_table_of_clients(body: Any) -> bool:
+    """Whether a message has a table whose keys, if there are any, are all numbers, such as the ids of clients."""
+    if isinstance(body, dict) and all(str(key).lstrip("-").isdecimal() for key in body):
+        return True
+    return any(map(has_table_of_clients, parts_of(body).values()))
+
+
 def wanted_texts(subject: Subject, values: Sequence[str]) -> list[str]:
     """Return the texts that a shortened message with these disputed values should keep, the most important first."""
     wanted = [format_value(text) for text in (*values[-2:], subject.key) if text]

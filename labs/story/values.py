@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from labs.story.calls import Call, attempts, grouped, last_of_each
 from labs.story.focus import written_by
-from labs.story.inputs import last_changes, last_heard, last_received
+from labs.story.inputs import between_retries, last_changes, last_heard, last_received
 from labs.story.lines import Line
 from labs.story.proposals import deciding_rounds, entries_of_retries, last_telling, log_entries, rival
 from labs.story.shortening import shortened
@@ -32,7 +32,7 @@ def followed(run: Slice) -> Iterator[Call]:
         origin = list(_origin(run))
         for value in subject.values:
             yield from (call for call in _path(run, value) if not _is_twin(run, call, origin))
-        yield from (*entries_of_retries(run), *origin)
+        yield from (*entries_of_retries(run), *between_retries(run), *origin)
     elif subject.shard is None:  # between groups, a hang is about the shard, and not about one value
         for value in subject.values[-2:]:
             yield from _path(run, value)
@@ -64,7 +64,8 @@ def _path(run: Slice, value: str) -> Iterator[Call]:
     operations = [hop for hop in hops.values() if run.topic(hop[0]) == "subject"]
     for hop in operations[:1] + operations[-1:]:
         yield from [*attempts(hop), *[call for call in hop if call.arrived_at][:1]]
-    yield from [hop[0] for hop in hops.values() if run.topic(hop[0]) == "data"][:1]
+    for hop in [hop for hop in hops.values() if run.topic(hop[0]) == "data"][:1]:
+        yield next(call for call in hop if call.status == hop[-1].status)
 
 
 def _is_twin(run: Slice, call: Call, others: Sequence[Call]) -> bool:

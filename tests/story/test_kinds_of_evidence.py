@@ -106,6 +106,18 @@ def test_a_lost_put_of_the_empty_string_is_followed_and_other_keys_are_not():
     ]
 
 
+def test_a_shard_that_arrives_between_two_tries_is_shown_because_of_its_table_of_clients():
+    run = Run("kv-100-0", "kv-101-0")
+    run.operation(1, 1.0, "ck-1", "append", "a", "D", None)
+    run.events[-1].t = 2.1
+    run.message(1.001, "ck-1", "kv-100-0", "Write", ["a", "D"])
+    run.events[-1].kind = "lose reply"
+    run.message(1.5, "kv-101-0", "kv-100-0", "Give", [{"Shard": 3, "Seen": {"17": 4}}])
+    run.message(2.0, "ck-1", "kv-100-0", "Write", ["a", "D"])
+    run.operation(2, 3.0, "ck-1", "get", "a", None, "DD")
+    assert "Give(Shard=3" in run.told("it failed", 4.0, subject={"operations": [2, 1], "shard": 7}, symptom="wrong")
+
+
 def test_each_late_copy_is_told_because_the_last_may_be_harmless():
     run = lost_write(1.004)
     run.events += [Event(t, "arrive", "pb-1", "pb-2", 2, "Forward") for t in (2.2, 2.4)]
