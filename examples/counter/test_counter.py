@@ -1,10 +1,11 @@
 """The tutorial's tests, one for each step of README.md. All run in real processes and in the simulation."""
 
+from itertools import pairwise
 from typing import Final
 
 from common.protocol import Count, GetCount, Increment
 from common.wire import Request
-from labs.testing import Cluster, Faults, NotInTime, expect_equal, graded
+from labs.testing import Cluster, Faults, NotInTime, about, expect_equal, graded
 
 SUITE = "counter"
 
@@ -23,18 +24,27 @@ async def start(cluster: Cluster, *clerks: str) -> None:
         await cluster.start("clerk", name, server="counter")
 
 
-async def count(cluster: Cluster, name: str) -> int:
-    """Ask the server or a clerk for the value of the counter."""
-    return await answer(cluster, name, GetCount())
+async def check_count(cluster: Cluster, name: str, what: str, expected: int, hint: str = "") -> None:
+    """Ask the server or a clerk for the value of the counter, and check it."""
+    reply = await answer(cluster, name, GetCount())
+    with about(answers=[reply]):  # the story of a failure ends with this answer
+        expect_equal(what, reply.value, expected, hint)
 
 
-async def increment(cluster: Cluster, clerk: str) -> int:
-    """Let a clerk add one, and return the new value."""
+def check_values(what: str, replies: list[Count], expected: list[int], hint: str = "") -> None:
+    """Check the values in these replies."""
+    wrong = [reply for reply, value in zip(replies, expected, strict=True) if reply.value != value]
+    with about(answers=wrong[:1]):
+        expect_equal(what, [reply.value for reply in replies], expected, hint)
+
+
+async def increment(cluster: Cluster, clerk: str) -> Count:
+    """Let a clerk add one, and return its reply with the new value."""
     return await answer(cluster, clerk, Increment())
 
 
-async def answer(cluster: Cluster, name: str, request: Request[Count]) -> int:
-    """Send a request and return the value in the reply. Raises `NotInTime` if no reply comes within `WITHIN` seconds.
+async def answer(cluster: Cluster, name: str, request: Request[Count]) -> Count:
+    """Send a request and return the reply. Raises `NotInTime` if no reply comes within `WITHIN` seconds.
 
     On a slow machine, the limit is longer.
     """
@@ -42,10 +52,10 @@ async def answer(cluster: Cluster, name: str, request: Request[Count]) -> int:
     if not await cluster.finishes(task, WITHIN * cluster.patience):
         task.cancel()
         raise NotInTime(f"{type(request).__name__} by {name} was not answered within {WITHIN * cluster.patience:g} s")
-    return task.result().value
+    return task.result()
 
 
-async def increments(cluster: Cluster, clerk: str, times: int) -> list[int]:
+async def increments(cluster: Cluster, clerk: str, times: int) -> list[Count]:
     """Let a clerk increment the counter this many times, and return its answers."""
     return [await increment(cluster, clerk) for _ in range(times)]
 
@@ -54,21 +64,23 @@ async def side_by_side(cluster: Cluster, clerks: list[str], times: int, hint: st
     """Let clerks add at the same time. Check that each increment counts once, and returns the new value."""
     told = await cluster.gather(*(increments(cluster, clerk, times) for clerk in clerks))
     total = len(clerks) * times
-    expect_equal(f"GetCount by {clerks[0]}, after {total} increments,", await count(cluster, clerks[0]), total, hint)
+    await check_count(cluster, clerks[0], f"GetCount by {clerks[0]}, after {total} increments,", total, hint)
     for clerk, answers in zip(clerks, told, strict=True):
-        expect_equal(f"the increments by {clerk}", answers, sorted(answers), "a counter never goes back")
-    every = sorted(value for answers in told for value in answers)
-    twice = sorted({value for value in every if every.count(value) > 1})
-    if twice:
-        raise AssertionError(f"two increments both returned {twice[0]}: each must return a different value")
-    expect_equal("all increments together", every, list(range(1, total + 1)))
+        rising = sorted(reply.value for reply in answers)
+        check_values(f"the increments by {clerk}", answers, rising, "a counter never goes back")
+    every = sorted((reply for answers in told for reply in answers), key=lambda reply: reply.value)
+    for one, other in pairwise(every):
+        if one.value == other.value:
+            with about(answers=[other, one]):
+                raise AssertionError(f"two increments both returned {one.value}: each must return a different value")
+    check_values("all increments together", every, list(range(1, total + 1)))
 
 
 @graded(part="1", points=10, within=20.0)
 async def test_the_server_answers(cluster: Cluster) -> None:
     """The server answers GetCount."""
     await start(cluster)
-    expect_equal("GetCount by the server", await count(cluster, "counter"), 0, "nobody has added anything yet")
+    await check_count(cluster, "counter", "GetCount by the server", 0, "nobody has added anything yet")
 
 
 @graded(part="2", points=10, within=20.0)
@@ -76,7 +88,7 @@ async def test_a_clerk_asks_the_server(cluster: Cluster) -> None:
     """A clerk asks the server."""
     await start(cluster, "ck")
     cluster.tap("counter")
-    expect_equal("GetCount by ck", await count(cluster, "ck"), 0, "nobody has added anything yet")
+    await check_count(cluster, "ck", "GetCount by ck", 0, "nobody has added anything yet")
     assert cluster.calls("counter"), "expected the clerk to call the server: it cannot know the answer by itself"
 
 
@@ -84,9 +96,9 @@ async def test_a_clerk_asks_the_server(cluster: Cluster) -> None:
 async def test_an_increment_counts(cluster: Cluster) -> None:
     """An increment counts."""
     await start(cluster, "ck")
-    expect_equal("five increments by ck", await increments(cluster, "ck", 5), [1, 2, 3, 4, 5])
-    expect_equal("GetCount by ck", await count(cluster, "ck"), 5)
-    expect_equal("GetCount by the server", await count(cluster, "counter"), 5, "where does your clerk add?")
+    check_values("five increments by ck", await increments(cluster, "ck", 5), [1, 2, 3, 4, 5])
+    await check_count(cluster, "ck", "GetCount by ck", 5)
+    await check_count(cluster, "counter", "GetCount by the server", 5, "where does your clerk add?")
 
 
 @graded(part="4", points=15, within=30.0)
@@ -104,9 +116,13 @@ async def test_a_clerk_tries_again(cluster: Cluster) -> None:
     cluster.cut("ck", "counter")
     task = cluster.spawn(increment(cluster, "ck"))
     if await cluster.finishes(task, A_WHILE):
-        raise AssertionError(f"ck answered Increment with {task.result()}, although it could not reach the server")
+        reply = task.result()
+        with about(answers=[reply]):
+            raise AssertionError(f"ck answered Increment with {reply.value}, although it could not reach the server")
     cluster.join("ck", "counter")
-    expect_equal("Increment by ck", await task, 1, "the server could not be reached before")
+    reply = await task
+    with about(answers=[reply]):
+        expect_equal("Increment by ck", reply.value, 1, "the server could not be reached before")
 
 
 @graded(part="6", points=15, within=60.0)
@@ -128,4 +144,4 @@ async def test_a_late_copy_counts_once(cluster: Cluster) -> None:
     hint = "the network made copies, and a copy may come after the client's next request"
     await side_by_side(cluster, clerks, 20, hint)
     await cluster.sleep(0.2)
-    expect_equal("GetCount by ck-1, a moment later,", await count(cluster, "ck-1"), 40, hint)
+    await check_count(cluster, "ck-1", "GetCount by ck-1, a moment later,", 40, hint)

@@ -1,7 +1,8 @@
 """Remember the test's own requests, so that a failed check can point to them in the trace."""
 
-from collections import deque
-from collections.abc import Iterable
+from collections import defaultdict, deque
+from collections.abc import Iterable, Sequence
+from enum import Enum
 from typing import Final, NamedTuple
 
 from labs.traces.events import Subject
@@ -12,6 +13,8 @@ MAX_BYTES: Final = 16 * 1024**2
 """When the large messages or the others take more memory than this, the oldest of them are forgotten."""
 OVERHEAD: Final = 300
 """About this many bytes are needed for an entry, apart from its message."""
+_SHARED_TYPES: Final = (type(None), int, float, str, bytes, tuple, frozenset, Enum)
+"""Python may use one object for equal values of these types, wherever they come from."""
 
 
 class LoggedMessage(NamedTuple):
@@ -55,9 +58,21 @@ class RequestLog:
         return sorted([*self._small.entries, *self._large.entries], key=lambda entry: entry.call)
 
     def ids_of(self, messages: Iterable[object]) -> tuple[int, ...]:
-        """Return the ids of the calls that have sent or returned these very objects. Skip all other objects."""
-        calls = {id(entry.message): entry.call for entry in self._entries() if entry.message is not None}
-        return tuple(dict.fromkeys(calls[id(each)] for each in messages if id(each) in calls))
+        """Return the ids of the calls that have sent or returned these very objects.
+
+        Skip each object that does not identify exactly one call.
+        """
+        calls: defaultdict[int, set[int]] = defaultdict(set)
+        for entry in self._entries():
+            if not isinstance(entry.message, _SHARED_TYPES):
+                calls[id(entry.message)].add(entry.call)
+        found = [calls[id(each)] for each in messages]
+        return tuple(dict.fromkeys(min(ids) for ids in found if len(ids) == 1))
+
+    def compared(self, answers: Sequence[object], subject: Subject) -> tuple[int, ...]:
+        """Return the ids of the calls with these answers, the wrong one first. Return none if that one is unknown."""
+        wrong = self.ids_of(answers[:1]) or self.named_by(subject)
+        return tuple(dict.fromkeys((*wrong, *self.ids_of(answers[1:])))) if wrong else ()
 
     def named_by(self, subject: Subject) -> tuple[int, ...]:
         """Return the id of the request that the fields `asked`, `request` and `sent` describe, if there is one."""

@@ -46,9 +46,13 @@ def about(
     in dispute. If blocks are nested, the inner one wins for each field.
 
     `answers` are the few replies of `cluster.call` that the check compares, the wrong one first. The story shows these
-    calls. Pass the objects themselves, and no copies. The request of a call will do in place of its reply. For a wrong
-    Get, the harness finds the writes that it contradicts. Set `is_computation` if `answers` are the input and output
-    of a wrong computation, such as a Query, a Join and a Query with uneven shares. The story then shows nothing else.
+    calls. Pass the objects themselves, and no copies. The request of a call will do in place of its reply. Pass the
+    request if the reply is a plain value, such as a number, a bool or a string. Such values are skipped, and so is a
+    request object that was sent more than once. If the first answer is skipped, `asked` and `request` name its call.
+
+    For a wrong Get, the harness finds the writes that it contradicts. Set `is_computation` if `answers` are the input
+    and output of a wrong computation, such as a Query, a Join and a Query with uneven shares. The story then shows
+    nothing else.
 
     A check that watches many tests names the `rules` whose breach it shows, as in "A11 A12". The failure then names
     these rules instead of the test's. If the test is about none of them, its "Catches" is left out, too.

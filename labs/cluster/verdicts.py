@@ -107,7 +107,7 @@ def _with_answers(error: Exception, cluster: Cluster) -> Subject:
     if _symptom(error) not in ("wrong", "hang"):
         return replace(subject, is_computation=False)
     if not subject.operations and not subject.requests:  # otherwise an answer is missing, and no check was reached
-        subject = replace(subject, requests=log.ids_of(compared_in(error).answers) or log.named_by(subject))
+        subject = replace(subject, requests=log.compared(compared_in(error).answers, subject))
     checked = _checked_operation(subject, cluster)
     if checked is None:
         waiting = [each for each in cluster.history.in_flight() if each.client in subject.servers]

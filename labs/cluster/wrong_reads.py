@@ -15,6 +15,8 @@ from labs.traces.history import History, Operation
 
 STEP_LIMIT: Final = 10_000
 """The search for a contradiction may take this many steps. The test has failed already, so giving up does no harm."""
+DIGITS: Final = 4
+"""Times have as many decimal places as in the story."""
 
 
 class Dispute(NamedTuple):
@@ -67,10 +69,10 @@ def _at_first_difference(read: Operation, expected: str, writes: Sequence[Operat
         common.append(parts.pop(0))
     missing = parts[0] if parts else None
     if missing is not None and (missing.value or "") not in rest:
-        return _instead(None, missing)
+        return _lacking(missing, common)
     repeated = _append_of(rest, common[::-1])
     if repeated is not None and _times_written(repeated, writes) == 1:
-        return Dispute((repeated,), f"The result repeats the value of {describe(repeated)}.")
+        return Dispute((repeated,), f"The result repeats {_value_of(repeated)}.")
     found = _append_of(rest, [*parts, *reversed(writes)])
     if found is None and missing is None:  # nobody has appended the rest
         return Dispute(tuple(common[-1:]))
@@ -78,15 +80,26 @@ def _at_first_difference(read: Operation, expected: str, writes: Sequence[Operat
 
 
 def _instead(found: Operation | None, missing: Operation | None) -> Dispute:
-    """Describe a result that has the value of one write in the place of another."""
+    """Describe a result that has the value of one write where another's was expected, which may still come later."""
     if found and missing:
-        return Dispute(
-            (missing, found), f"The result has the value of {describe(found)} in place of {describe(missing)}."
-        )
-    if missing:
-        return Dispute((missing,), f"The first difference is at the value of {describe(missing)}.")
-    assert found
-    return Dispute((found,), f"The first difference is at the value of {describe(found)}.")
+        sentence = f"Where {_value_of(missing)} was expected, the result has {_value_of(found)}."
+        return Dispute((missing, found), sentence)
+    write = missing or found
+    assert write
+    return Dispute((write,), f"The first difference is at {_value_of(write)}.")
+
+
+def _lacking(missing: Operation, common: Sequence[Operation]) -> Dispute:
+    """Describe a result that lacks a write. If one of the `common` writes has the same value, either may be lost."""
+    twin = next((each for each in reversed(common) if each.value == missing.value), None)
+    if twin is None:
+        return _instead(None, missing)
+    both = f"{describe(twin, DIGITS)} and {describe(missing, DIGITS)}"
+    return Dispute((missing, twin), f"{both} have the same value, and the result has too few copies of it.")
+
+
+def _value_of(write: Operation) -> str:
+    return f"the value of {describe(write, DIGITS)}"
 
 
 def _parts(value: str, writes: Sequence[Operation]) -> list[Operation] | None:

@@ -13,15 +13,17 @@ CLIENT_SHOWN: Final = 60
 NIL: Final = marked(Name("nil"))
 
 
-def describe(operation: Operation) -> str:
-    """Describe an operation in words, with its real times."""
+def describe(operation: Operation, digits: int | None = None) -> str:
+    """Describe an operation in words, with its real times. By default, they have as many `digits` as they need."""
     call = f"{operation.op.capitalize()}({_arguments(operation)})"
     client = operation.client
     if len(client) > CLIENT_SHOWN:
         client = client[:CLIENT_SHOWN] + "…"
     begin, finish = original(operation).call, original(operation).return_
     if operation.return_ is None or finish is None:
-        return f"{call} by {client} ({time_text(begin)} to no answer yet)"
+        return f"{call} by {client} ({time_text(begin, digits or 3)} to no answer yet)"
+    if digits is not None:
+        return f"{call} by {client} ({time_text(begin, digits)} to {time_text(finish, digits)})"
     begin_text, finish_text = times_text(begin, finish)
     return f"{call} by {client} ({begin_text} to {finish_text})"
 

@@ -135,7 +135,7 @@ def test_appends_of_several_clients_can_be_mixed() -> None:
 @pytest.mark.parametrize(
     ("value", "message"),
     [
-        (token(0, 0) + token(1, 0), '"x 0 1 y" is missing (1 of 3 answered Appends are)'),
+        (token(0, 0) + token(1, 0), '"x 0 1 y" is missing (the value lacks 1 of 3 answered Appends)'),
         (token(0, 0) + token(0, 1) + token(1, 0) + token(0, 0), '"x 0 0 y" appears 2 times'),
         (token(0, 1) + token(1, 0) + token(0, 0), '"x 0 0 y" comes after "x 0 1 y"'),
         (token(0, 0) + token(0, 1) + token(1, 0) + token(2, 0), '"x 2 0 y" was never appended'),

@@ -7,6 +7,8 @@ from shardmaster_answers import check_answers
 from shardmaster_helpers import NEWEST, Asked
 
 from common.protocol import Config, Join, Leave, Move
+from labs.cluster.subjects import compared_in
+from labs.scoring.headlines import headline
 
 
 def asked(request, start, end=None):
@@ -57,3 +59,11 @@ def test_possible_answers_pass(requests):
 def test_impossible_answers_fail(requests, message):
     with pytest.raises(AssertionError, match=message):
         check_answers(requests)
+
+
+def test_a_change_whose_effect_is_back_is_among_the_answers_and_the_headline_has_the_whole_proof():
+    with pytest.raises(AssertionError) as raised:
+        check_answers([join(1, 0, 5), query(1, 1, 1), asked(Leave(1), 2), query(6, 3, 1)])
+    assert Join(1, ["kv"]) in compared_in(raised.value).answers
+    message = str(raised.value)
+    assert all(line in headline(message) for line in message.splitlines())

@@ -52,6 +52,7 @@ def change_replies(cluster, change):
         ("a b c", "abca", "abc", ["a"]),
         ("a b c d", "acbd", "abcd", ["b", "c"]),
         ("1 2 3 12", "1312", "12312", ["2", "3"]),
+        ("z z z", "z", "zzz", ["z", "z"]),
         ("=old =", "old", "", ["", "old"]),
         ("a", "a?", "a", ["a"]),
         ("a", "a", "never written", []),
@@ -128,3 +129,24 @@ def test_long_lists_and_sets_of_groups_show_where_they_differ():
     assert contrast([*numbers, "a"], [*numbers, "b"])[0] == '101 items with "a" at index 100'
     assert contrast(numbers[:70], numbers) == ("only 70 items", "100 items with 70 at index 70")
     assert "but not group 99," in shardmaster_helpers.contrast_groups(numbers[:99], numbers)
+
+
+def test_an_ambiguous_answer_names_no_call_and_the_next_answer_does_not_take_its_place():
+    log, twice, once = RequestLog(), Join(1, []), Decided("a")
+    for number, message in enumerate([once, twice, twice, 1, False, ""]):
+        log.add(LoggedMessage(number, 0.0, "server", message, 10))
+    for first in twice, 1, False, "", Decided("forgotten"):
+        assert log.compared([first, once], events.Subject()) == ()
+        assert log.compared([first, once], events.Subject("server", "Join")) == (2, 0)
+
+
+def test_a_value_that_comes_later_is_not_called_replaced_and_all_times_have_the_same_digits():
+    history = History()
+    history.end(history.begin("ck", "put", "k", "x", 0.4318), None, 0.4324)
+    history.end(history.begin("ck", "append", "k", "y", 0.5), None, 0.6)
+    read = history.begin("ck", "get", "k", None, 1.0)
+    history.end(read, "yx", 2.0)
+    assert dispute_of(read, history, "xy", ()).sentence == (
+        'Where the value of Put("k", "x") by ck (0.4318 s to 0.4324 s) was expected, '
+        'the result has the value of Append("k", "y") by ck (0.5000 s to 0.6000 s).'
+    )

@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Coroutine, Iterable, Sequence
 from contextlib import AbstractContextManager
 from contextvars import ContextVar
+from copy import copy
 from functools import partial
 from itertools import chain, product
 from typing import Any, Final, Self, TypeVar
@@ -201,6 +202,7 @@ class Service(Asking):
 
         Send all changes of a test in this way, because `config` compares the newest configuration with them.
         """
+        change = copy(change)  # a test may send one object twice, but `about` must know which call is meant
         self._in_effect = [each for each in self._in_effect if not _may_undo(change, each)]
         overlapping = [*self._unanswered]
         self._unanswered.append(change)

@@ -45,10 +45,17 @@ def check_answers(asked: Sequence[Asked]) -> None:
         lines += [_in_words(requests[id(each)], each) for each in sorted(others, key=lambda each: each.call)]
         rules = "A4 A5 A9" if wrong.key.startswith("shard") else "A5 A9 A10"
         shards = [one.request.shard for one in proof if isinstance(one.request, Move)]
-        with query.about(*proof), about(rules=rules, shard=min(shards, default=None)):
+        with query.about(*proof, *_source_of(wrong, accesses)), about(rules=rules, shard=min(shards, default=None)):
             raise AssertionError("\n".join(lines))
     for earlier, later in combinations(answers, 2):
         _check_numbers(earlier, later)
+
+
+def _source_of(read: Operation, accesses: Sequence[tuple[Asked, Operation]]) -> list[Asked]:
+    """Return the latest change whose effect a read shows, if there is one. It may have been executed twice."""
+    wanted = "put", read.key, read.result
+    changes = [one for one, each in accesses if (each.op, each.key, each.value) == wanted]
+    return [one for one in changes if read.return_ is None or one.start < read.return_][-1:]
 
 
 def _accesses_to_groups(asked: Sequence[Asked], answers: Sequence[Answer]) -> Iterator[tuple[Asked, Operation]]:

@@ -317,7 +317,7 @@ class Asked:
 
         `others` are the requests that it contradicts, or only the names of their clerks.
         """
-        clerks = [each if isinstance(each, str) else each.by for each in others]
+        clerks = dict.fromkeys(each if isinstance(each, str) else each.by for each in others)
         answers = [each.request for each in (self, *others) if isinstance(each, Asked)]
         shard = self.request.shard if isinstance(self.request, Move) else None
         sent = self.start - 1e-9  # a stamp may be slightly later than the request in the trace
