@@ -48,8 +48,8 @@ where the coroutine is thrown away. This is nearly always the line where it was 
 """
 
 BLOCKED: Final = (
-    "this blocks the whole server. If it is a loop that should end by itself, check why its condition stays true."
-    " Otherwise wait with `await` (host.sleep, asyncio.Lock, asyncio.Queue), and do long computations in small steps"
+    "This code blocks the whole server. If it is a loop that should end by itself, check why its condition stays true."
+    " Otherwise wait with `await` (host.sleep, asyncio.Lock, asyncio.Queue), and do long computations in small steps."
 )
 USE_SLEEP: Final = "time.sleep blocks the whole server: use await host.sleep(seconds)"
 USE_SPAWN: Final = "a server has no threads: use host.spawn(coroutine)"

@@ -36,7 +36,7 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
     """Return the failure of the simplest run that was found, with its files in a new folder.
 
     `test` is the id of the test. Return None if the failure cannot be repeated, or if its run is too long for a search.
-    `progress` gets a text for each step.
+    Also return None if only the original run has a whole trace. `progress` gets a text for each step.
     """
     course = options.course
     try:
@@ -70,6 +70,8 @@ def _save(search: FaultSearch, worker: SimWorker, job: SimJob, item: GradedItem,
     outcome = run(worker, job, search.best.choices, folder.parent)
     if outcome.digest != search.best.digest or not (folder / events.FILE).exists():
         return None
+    if _has_gap(folder) and not _has_gap(Path(failure.folder)):
+        return None  # without delays, a loop of retries sends more messages, and the gap may hide the cause
     simplest = failure_of(item, outcome, failure.replay, str(folder))
     simplest.debug = failure.debug
     faults = []
@@ -79,3 +81,12 @@ def _save(search: FaultSearch, worker: SimWorker, job: SimJob, item: GradedItem,
     keep(outcome, folder, simplest, faults)
     Schedule.of(item, job.patience, simplest.message, outcome).write(folder / SCHEDULE)
     return simplest
+
+
+def _has_gap(folder: Path) -> bool:
+    """Whether the trace in this folder leaves out the middle of its run, or is missing."""
+    file = folder / events.FILE
+    if not file.exists():
+        return True
+    _, trace = events.read(file)
+    return any(event.subkind == "gap" for event in trace)

@@ -27,7 +27,7 @@ from labs.runner import failure_text, output, summary
 from labs.runner.early_notice import Hung
 from labs.runner.graded_item import GradedItem
 from labs.runner.in_simulation import SeedsLeft
-from labs.runner.last_screen import FinishedRun, LastScreen, Simplify
+from labs.runner.last_screen import FinishedRun, LastScreen, Simplify, gets_ctrl_c
 from labs.runner.options import TestOptions
 from labs.runner.pytest_plugin import RUN
 from labs.runner.summary import COLOURS
@@ -282,7 +282,8 @@ class Reporter:
         first = self._first_failure()
         if first and (self._is_settled(first) or not self._unwritten(first)):
             hint = Text("Ctrl-C skips the other tests, and explains this one.", "dim")
-            return Group(failure_text.notice(first, "First failure so far"), hint, head, bar, lines)
+            hints = [hint] if gets_ctrl_c(self.console) else []
+            return Group(failure_text.notice(first, "First failure so far"), *hints, head, bar, lines)
         return Group(head, bar, lines)
 
     def _progress_of(self, nodeid: str, elapsed: float) -> str:

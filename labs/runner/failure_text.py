@@ -13,6 +13,7 @@ from labs.scoring.results import CATCHES, Attempt, Failure
 from labs.support.paths import root, short
 
 INDENT: Final = "  "
+HANGING_INDENT: Final = 4
 MAX_OTHERS: Final = 8
 """At most this many other failures are listed."""
 ROWS_OF_OTHERS: Final = 3
@@ -105,5 +106,17 @@ def _rows(console: Console, text: str, style: str = "") -> list[Text]:
     if not text:
         return []
     text = text.replace(f'File "{Path.cwd()}/', 'File "')
-    rows = Text(text).wrap(console, console.width - len(INDENT))
-    return [Text(f"{INDENT}{row.plain}".rstrip(), style) for row in rows]
+    rows = [row for line in text.split("\n") for row in _wrapped(console, line.expandtabs())]
+    return [Text(f"{INDENT}{row}".rstrip(), style) for row in rows]
+
+
+def _wrapped(console: Console, line: str) -> list[str]:
+    """Wrap a line. If it is indented, as in a stack, its further rows are indented more."""
+    width = console.width - len(INDENT)
+    first, *rest = (row.plain for row in Text(line).wrap(console, width))
+    depth = len(line) - len(line.lstrip(" "))
+    if not rest or not depth:
+        return [first, *rest]
+    hanging = " " * min(depth + HANGING_INDENT, width // 2)
+    rows = Text(line[len(first) :].lstrip()).wrap(console, width - len(hanging))
+    return [first, *(hanging + row.plain for row in rows)]

@@ -37,6 +37,14 @@ ROWS_BELOW: Final = 2
 """The rows that stay free for the shell's prompt, or for the line of `--watch`."""
 
 
+def gets_ctrl_c(console: Console) -> bool:
+    """Whether Ctrl-C goes to this process. Under `--watch` it goes to the watch, and ends it."""
+    try:
+        return os.tcgetpgrp(console.file.fileno()) == os.getpgrp()
+    except OSError:
+        return False
+
+
 @dataclass(frozen=True, slots=True)
 class FinishedRun:
     """What the last screen shows."""
@@ -77,10 +85,12 @@ class LastScreen:
         try:
             if simplify and self.can_simplify:
                 test = self._item(attempt).id
-                simpler = simplify(test, failure, lambda step: progress(f"{step} (Ctrl-C skips this)"))
+                hint = " (Ctrl-C skips this)" if gets_ctrl_c(self._console) else ""
+                simpler = simplify(test, failure, lambda step: progress(step + hint))
                 self._is_simplified = simpler is not None and simpler.message != failure.message
                 attempt.failure = failure = simpler or failure
         finally:
+            progress("explaining the failure")
             self._remember(attempt, failure)
             width = max(NARROWEST_STORY, self._console.width - len(failure_text.INDENT))
             attempt.failure = explain(failure, self._options.course, width)

@@ -23,7 +23,9 @@ def headline(message: str) -> str:
     _, _, text = message.rpartition(_TRACEBACK)  # without a traceback, this is the whole message
     lines = text.strip("\n").splitlines() or [""]
     first, *rest = [line for line in lines if line[:1].strip()] or lines
-    line = f"{first} {'; '.join(rest[:_MAX_ITEMS])}" if first.endswith(":") and rest else first
+    if len(rest) > _MAX_ITEMS:
+        rest[_MAX_ITEMS:] = ["…"]
+    line = f"{first} {'; '.join(rest)}" if first.endswith(":") and rest else first
     return _QUOTED.sub(_short_value, line)
 
 

@@ -49,8 +49,16 @@ def test_the_message_comes_before_the_search_and_an_interruption_shows_the_origi
     change = "from labs.debugger.fault_search import FaultSearch; "
     change += "signal.signal(signal.SIGINT, signal.default_int_handler); "
     change += "FaultSearch._find_needed = lambda self: (print('searching'), signal.raise_signal(signal.SIGINT))"
+    change += "; from rich.status import Status; Status.update = lambda self, text: print(text)"
     output = run_after(change, words, tmp_path)
-    assert re.search("(?s)First failure.*searching.*What happened", output)
+    assert re.search("(?s)First failure.*searching.*explaining the failure.*What happened", output)
+    assert "Ctrl-C" not in output, "no terminal sends it to this process"
+    assert not list(tmp_path.rglob("simplest"))
+
+
+def test_a_run_with_a_gap_in_its_trace_does_not_replace_one_without(words, tmp_path):
+    change = "from labs.debugger import cause; cause._has_gap = lambda folder: cause.FOLDER in folder.parts"
+    assert "What happened" in run_after(change, words, tmp_path)
     assert not list(tmp_path.rglob("simplest"))
 
 

@@ -115,3 +115,13 @@ def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):
     assert "Next: Test b" in done.stdout
     assert re.search(r"│ Test b .* failed \(seed 2\)", done.stdout)
     assert "--seed 2" in (tmp_path / "run/test_b/2/trace.jsonl").read_text().partition("\n")[0]
+
+
+def test_a_wrapped_line_of_a_stack_has_a_hanging_indent():
+    failure = Failure("it waits\n  at a.py:3 in f: await self.lock.acquire()", 1, "", "")
+    rows = [row.plain for row in failure_text.whole(Console(width=30), failure, is_simplified=False)]
+    assert rows[:3] == ["  it waits", "    at a.py:3 in f: await", "        self.lock.acquire()"]
+
+
+def test_a_headline_shows_that_its_list_goes_on():
+    assert headline("these:\na\nb\nc\nd") == "these: a; b; c; …"
