@@ -213,6 +213,12 @@ def test_code_that_works_in_real_processes_works_here(run, trick):
     assert outcome.virtual_seconds < 0.25
 
 
+@pytest.mark.parametrize("trick", ["many in turn", "many at once"])
+def test_a_loop_that_ends_may_start_many_goroutines(run, trick):
+    outcome = run(doing(trick))
+    assert outcome.status == "passed", outcome.message
+
+
 @pytest.mark.parametrize(("is_killed", "status"), [(False, "passed"), (True, "failed")])
 def test_a_server_can_dial_the_running_ones_while_it_starts(run, is_killed, status):
     async def scenario(cluster):
@@ -261,13 +267,15 @@ def test_wrong_code_is_explained_with_its_line(run, program, trick, status, said
     assert not Path(program.folder, "notes.txt").exists()
 
 
-@pytest.mark.parametrize("trick", ["compute", "endless", "print forever", "nested", "flood"])
+@pytest.mark.parametrize(
+    "trick", ["compute", "endless", "print forever", "nested", "beside others", "flood", "flood of loops"]
+)
 def test_the_watchdog_stops_a_server_that_never_rests(run, monkeypatch, trick):
     async def scenario(cluster):
         await cluster.start("viewserver", "vs")
         await cluster.call("vs", Ping(trick, 0), timeout=None)
 
-    if trick != "flood":  # the kit itself stops that
+    if "flood" not in trick:  # the kit itself stops that
         monkeypatch.setattr(go_child, "MOST_BUSY", 0.3)
     outcome = run(scenario, limit=1e6)
     assert outcome.runaway

@@ -72,6 +72,9 @@ var labVictims uint32
 //go:linkname LabRand
 func LabRand() uint64 { return labNextRandom(&labOfSolution) }
 
+// LabGoroutine returns the id of the running goroutine.
+func LabGoroutine() uint64 { return uint64(getg().goid) }
+
 // LabPid replaces os.Getpid.
 func LabPid() int { return int(labSeed>>32%4_000_000) + 2 }
 

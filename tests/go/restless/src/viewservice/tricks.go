@@ -70,6 +70,16 @@ func (vs *ViewServer) trick(name string) {
 		if _, err := rpc.Dial("unix", "vs"); err != nil {
 			panic(err)
 		}
+	case "many in turn":
+		done := make(chan bool)
+		for i := 0; i < 200_000; i++ {
+			go func() { done <- true }()
+			<-done
+		}
+	case "many at once":
+		for i := 0; i < 40_000; i++ {
+			go fibonacci(1)
+		}
 	case "threads":
 		runtime.GOMAXPROCS(4)
 		runtime.LockOSThread()
@@ -116,6 +126,24 @@ func (vs *ViewServer) trick(name string) {
 			for i := 0; i < 100; i++ {
 				fibonacci(1)
 			}
+		}
+	case "beside others":
+		for { // beside others
+			done := make(chan bool)
+			go func() {
+				for i := 0; i < 100; i++ {
+				}
+				done <- true
+			}()
+			<-done
+		}
+	case "flood of loops":
+		for { // flood of loops
+			go func() {
+				for i := 0; i < 8; i++ {
+					go time.Sleep(time.Hour)
+				}
+			}()
 		}
 	case "flood":
 		for { // flood

@@ -50,7 +50,7 @@ const (
 
 var (
 	// The garbage collector can interrupt a goroutine anywhere, so even one thread needs a mutex.
-	mu       sync.Mutex // guards all variables of this package, except work, hasLocked and search
+	mu       sync.Mutex // guards all variables of this package, except the numbers and flags that each hook reads
 	in       *bufio.Reader
 	out      int
 	unsent   []byte
@@ -94,7 +94,9 @@ func drive() {
 			add(busy, next, nil)
 		} else {
 			add(idle, next, nil)
+			idleGoroutines = runtime.NumGoroutine()
 		}
+		newlyBlocked = runtime.NumGoroutine() - idleGoroutines
 		flush()
 		beginStep()
 		mu.Unlock()
