@@ -18,7 +18,7 @@ from labs.traces.kinds import STATE_SIGNS
 HISTORY: Final = ".up-history"
 """The file with the lines that the user has typed earlier, for the arrow keys."""
 COLOURS: Final = {"running": "ansigreen", "dead": "ansired"}
-"""The sign for each state of a server, for users who cannot tell the colours apart."""
+"""The colours of the signs of servers. All other states are yellow."""
 
 
 async def ask(session: CommandSession, needs_quit: bool) -> int:

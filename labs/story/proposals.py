@@ -50,10 +50,10 @@ def entries_of_retries(run: Slice) -> Iterator[Call]:
     for began in run.focus.compared:
         tries = [call for call in run.tries(began) if call.arrived_at]
         if run.events[began].kind == "request" and sum(len(call.arrived_at) for call in tries) > 1:
-            ids = request_ids(tries[0])
+            ids = [each for each in map(request_ids, (tries[0], tries[-1])) if each]  # a faulty clerk changes them
             later = [call for call in run.between_servers if call.sent_at > began and run.is_agreement(call)]
             contents = {call: Counter(value for _, value in scalars(content(call.request))) for call in later}
-            yield from log_entries(run, [call for call in later if ids and ids <= contents[call]])
+            yield from log_entries(run, [call for call in later if any(each <= contents[call] for each in ids)])
 
 
 def deciding_rounds(run: Slice) -> Iterator[Call]:
