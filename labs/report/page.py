@@ -179,7 +179,12 @@ def pack(header: Header, recorded: list[Event], story: Story, course: Course | N
     data = {
         "header": header,
         "columns": columns(recorded) | meanings(recorded),
-        "story": {"end": story.end, "lines": lines, "crash": _final_crash(recorded, story)},
+        "story": {
+            "end": story.end,
+            "lines": lines,
+            "crash": _final_crash(recorded, story),
+            "values": story.subject.values,
+        },
         "table": history.for_page(story.servers) if history else None,
     }
     compressed = gzip.compress(msgspec.json.encode(data), COMPRESSION, mtime=0)

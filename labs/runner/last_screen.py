@@ -20,7 +20,7 @@ from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import are_whole_labs, select, whole_original_labs
 from labs.runner.shown_failure import ShownFailure
-from labs.scoring.headlines import unwritten
+from labs.scoring.headlines import headline, unwritten
 from labs.scoring.results import SEARCH, Attempt, Failure, by_test, failures_in_order, remarks, summarise
 from labs.story.explaining import explain
 from labs.support.paths import command, short
@@ -87,7 +87,7 @@ class LastScreen:
                 test = self._item(attempt).id
                 hint = " (Ctrl-C skips this)" if gets_ctrl_c(self._console) else ""
                 simpler = simplify(test, failure, lambda step: progress(step + hint))
-                self._is_simplified = simpler is not None and simpler.message != failure.message
+                self._is_simplified = simpler is not None and headline(simpler.message) != headline(failure.message)
                 attempt.failure = failure = simpler or failure
         finally:
             progress("explaining the failure")

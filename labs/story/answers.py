@@ -20,10 +20,10 @@ def compared_calls(run: Slice) -> Iterator[Call]:
     """Yield the calls that have brought the compared answers, and earlier tries that may have been executed, too."""
     for began in run.focus.compared:
         event = run.events[began]
-        if event.kind == "request":
+        tries = [] if run.subject.is_computation else _tries(run, began)
+        yield from tries
+        if event.kind == "request" and not (tries and run.by_id[event.id].is_a_change and run.has_all_messages):
             yield run.by_id[event.id]
-        if not run.subject.is_computation:
-            yield from _tries(run, began)
     if run.focus.asked is not None and not run.focus.is_hang and not run.subject.is_computation:
         tries = _tries(run, run.focus.asked)
         is_a_read = run.events[-1].kind == "answer" and run.events[-1].body is not None
@@ -32,20 +32,30 @@ def compared_calls(run: Slice) -> Iterator[Call]:
 
 
 def _tries(run: Slice, began: int) -> list[Call]:
+    """Return the tries that may have executed an operation or a request of the test."""
     event, tries = run.events[began], run.tries(began)
-    if event.kind == "call":
-        chosen = attempts(tries)
-        if len(set(chosen)) == 1:  # a server may have executed a try that it has refused
-            refused = [call for call in tries if call.returned_at and call.status != tries[-1].status]
-            chosen += [call for call in refused if _was_passed_on(run, call)][:1]
-        return chosen + _same_id(run, event, tries)
     chosen = attempts(tries)
-    return chosen if len(set(chosen)) > 1 or any(map(run.is_late, chosen)) or began == run.focus.asked else []
+    is_retried = len(set(chosen)) > 1
+    if run.is_a_change(began):
+        return [*chosen, *([] if is_retried else _refused(run, tries)), *_same_id(run, tries)]
+    is_notable = is_retried or any(map(run.is_late, chosen)) or began == run.focus.asked
+    return chosen if is_notable or event.kind == "call" else []
 
 
-def _same_id(run: Slice, operation: Event, tries: Sequence[Call]) -> list[Call]:
+def _refused(run: Slice, tries: Sequence[Call]) -> list[Call]:
+    """Return a try that a server may have executed although it has refused it.
+
+    Either the server has passed this try on, or it has answered the last try without passing that on, as if it knew it.
+    """
+    refused = [call for call in tries if call.returned_at and call.status != tries[-1].status]
+    passed_on = [call for call in refused if _was_passed_on(run, call)]
+    at_same_server = [call for call in refused if call.dst == tries[-1].dst and not _was_passed_on(run, tries[-1])]
+    return passed_on[:1] or at_same_server[-1:]
+
+
+def _same_id(run: Slice, tries: Sequence[Call]) -> list[Call]:
     """Return the last request of an earlier operation that a server could take for the same one, because of its ids."""
-    if not tries or "value" not in operation.body or not (ids := request_ids(tries[-1])):
+    if not tries or not (ids := request_ids(tries[-1])):
         return []
     earlier = [call for call in run.calls if call.sent_at < tries[0].sent_at and call.src not in run.servers]
     return [call for call in earlier if call.reply and call.src != HARNESS and request_ids(call) == ids][-1:]

@@ -189,6 +189,6 @@ def request_ids(call: Call) -> Counter[int | str]:
     """Return the numbers and names by which a server may recognise a request, such as a client's id and its counter."""
     ids: Counter[int | str] = Counter()
     for name, value in scalars(content(call.request)):
-        if name and name.lower() not in ("key", "value", "shard") and value and not is_status(value):
+        if name and name.lower() not in ("key", "value", "shard", "gid", "servers") and value and not is_status(value):
             ids[value] += 1
     return ids

@@ -61,19 +61,11 @@ def episode(run: Slice) -> range:
 
 def meanwhile(run: Slice) -> Iterator[Line]:
     """Yield one line for the changes that the test has asked for during the episode, unless they have their own."""
-    steps = [at for at in episode(run) if _is_a_change(run, at) and at not in (run.focus.asked, *run.focus.compared)]
+    steps = [at for at in episode(run) if run.is_a_change(at) and at not in (run.focus.asked, *run.focus.compared)]
     if steps:
         text = ", ".join(operation_text(run.events[at]) for at in steps[:MAX_STEPS])
         more = f" and {len(steps) - MAX_STEPS} more" if len(steps) > MAX_STEPS else ""
         yield Line(run.events[steps[0]].t, f"meanwhile, the test asks for {text}{more}", event=steps[0])
-
-
-def _is_a_change(run: Slice, index: int) -> bool:
-    """Whether an event begins a write, or a request of the test whose reply has no data, such as Join."""
-    event = run.events[index]
-    if event.kind == "request":
-        return run.by_id[event.id].is_a_change
-    return event.kind == "call" and event.method != "get"
 
 
 # --- faults of servers and links -------------------------------------------------------------------------------------

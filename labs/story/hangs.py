@@ -71,7 +71,18 @@ def last_news(run: Slice, ongoing: Sequence[Call]) -> list[Call]:
     asking = [call for call in ongoing if call.src in stuck[:1] or not run.is_agreement(call)]
     for call in last_of_each(asking, lambda each: (party(each.src), each.method)):
         news += [each for each in _earlier_step(run, call) if not _repeats(run, run.equal_to(each))]
-    return news
+    return news + _abandoned(run, ongoing)
+
+
+def _abandoned(run: Slice, ongoing: Sequence[Call]) -> list[Call]:
+    """For each server that is still being asked, return the last request to it that was lost and never sent again."""
+    party = run.groups.party
+    asked = {party(call.dst) for call in ongoing if call.reply and not run.is_lookup(call)}
+    calls = [call for call in run.between_servers if party(call.dst) in asked - {party(call.src)}]
+    calls = [call for call in calls if not run.is_agreement(call) and not run.is_lookup(call)]
+    copies = grouped(calls, lambda call: (party(call.dst), call.method, repr(call.request.body))).values()
+    lost = [same[-1] for same in copies if all(call.lost == "request" for call in same)]
+    return last_of_each(lost, lambda call: party(call.dst))
 
 
 def _earlier_step(run: Slice, call: Call) -> list[Call]:

@@ -7,7 +7,7 @@ from itertools import takewhile
 from msgspec.structs import replace
 
 from labs.story.calls import Call, grouped, request_ids
-from labs.story.shortening import parts_of
+from labs.story.shortening import is_status, parts_of
 from labs.story.slicing import Slice
 from labs.story.topics import carried, numbers_named
 from labs.traces.bodies import is_cut
@@ -50,10 +50,15 @@ def entries_of_retries(run: Slice) -> Iterator[Call]:
     for began in run.focus.compared:
         tries = [call for call in run.tries(began) if call.arrived_at]
         if run.events[began].kind == "request" and sum(len(call.arrived_at) for call in tries) > 1:
-            ids = [each for each in map(request_ids, (tries[0], tries[-1])) if each]  # a faulty clerk changes them
+            # A faulty clerk gives its retry another number.
+            versions = [_contents(call) for call in (tries[0], tries[-1]) if request_ids(call)]
             later = [call for call in run.between_servers if call.sent_at > began and run.is_agreement(call)]
-            contents = {call: Counter(value for _, value in scalars(content(call.request))) for call in later}
-            yield from log_entries(run, [call for call in later if any(each <= contents[call] for each in ids)])
+            yield from log_entries(run, [call for call in later if any(each <= _contents(call) for each in versions)])
+
+
+def _contents(call: Call) -> Counter[object]:
+    """Count the numbers and names in a request."""
+    return Counter(value for _, value in scalars(content(call.request)) if value and not is_status(value))
 
 
 def deciding_rounds(run: Slice) -> Iterator[Call]:

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
+from common.protocol import Query
 from labs.course import Course
 from labs.story.calls import Call
 from labs.story.lines import Line
@@ -24,7 +25,7 @@ class _Handover(NamedTuple):
 
 def role_lines(run: Slice, course: Course | None, calls: Collection[Call]) -> list[Line]:
     """Return the lines about roles for a story with these calls. Leaders come from the lab's state table."""
-    if run.subject.view is not None:  # the replies in the story show the views
+    if run.subject.view is not None or run.subject.request == Query.__name__:  # the compared answers show the roles
         return []
     if run.subject.shard is not None:
         began = min([*run.focus.compared, *(call.sent_at for call in calls)], default=0)

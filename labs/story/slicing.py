@@ -56,6 +56,13 @@ class Slice:
         written = {at: written_by(self.events[at], self.subject.key) for at in self.focus.compared}
         return {at: value for at, value in written.items() if value is not None}
 
+    def is_a_change(self, index: int) -> bool:
+        """Whether an event begins a write, or a request of the test such as Join."""
+        event = self.events[index]
+        if event.kind == "request":
+            return self.by_id[event.id].is_a_change
+        return event.kind == "call" and event.method != "get"
+
     def tries(self, began: int) -> list[Call]:
         """Return the calls that a clerk has made for the operation, or the request of the test, at index `began`.
 

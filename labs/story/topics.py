@@ -189,6 +189,9 @@ def carried(message: Event, subject: Subject) -> list[str]:
         return [value for value in subject.values if _count(texts, value, may_be_part=False)]
     if not _count(texts, subject.key, may_be_part=False):
         return []
+    keys = _keys(content(message)) - {""}
+    if keys and subject.key not in keys and stored_value(message, subject.key) is None:
+        return []  # the text of the key is there only as the value of another key
     values = []
     for value in subject.values:
         if not value and is_a_get(message):  # a Get often has an unused, empty field for the value

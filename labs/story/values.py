@@ -160,6 +160,19 @@ def _of_view(run: Slice) -> Iterator[Call]:
     before = last_of_each((call for call in pings if call.sent_at < appeared), lambda call: call.speaker)
     since = last_of_each((call for call in pings if call.sent_at >= appeared), lambda call: call.identity)
     yield from before[-MAX_PINGS:] + since[-MAX_PINGS:]
+    yield from _played_restarts(pings)[-1:]
+
+
+def _played_restarts(pings: Sequence[Call]) -> list[Call]:
+    """Return the Pings with which the test has played a restart: number 0, after a higher number."""
+    numbers: dict[str, int] = {}
+    restarts = []
+    for call in pings:
+        number = max(numbers_named(content(call.request), "view"), default=0)
+        if call.src == HARNESS and number == 0 < numbers.get(call.speaker, 0):
+            restarts.append(call)
+        numbers[call.speaker] = number
+    return restarts
 
 
 # --- a value that never came -----------------------------------------------------------------------------------------

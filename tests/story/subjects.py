@@ -34,7 +34,10 @@ def check_story(header, trace):
         assert subject.shard is not None
     assert all(str(number) in story.heading for number in (subject.instance, subject.shard) if number is not None)
     told = {call for line in story.lines for call in line.calls}
-    assert told >= {*subject.requests}, text
+    clerks = {event.src for event in trace if event.kind == "start" and event.text.endswith("clerk")}
+    senders = {line.src for line in story.lines} & clerks  # a clerk's own call may stand for the test's request to it
+    compared = [event for event in trace if event.kind == "request" and event.id in subject.requests]
+    assert all(event.id in told or event.dst in senders for event in compared), text
     stopped = {event.data.call for event in trace[: story.lines[-1].event] if event.subkind == "stop message"}
     assert subject.is_computation or told >= stopped, text
 

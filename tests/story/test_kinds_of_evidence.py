@@ -118,6 +118,35 @@ def test_a_shard_that_arrives_between_two_tries_is_shown_because_of_its_table_of
     assert "Give(Shard=3" in run.told("it failed", 4.0, subject={"operations": [2, 1], "shard": 7}, symptom="wrong")
 
 
+def test_a_message_in_which_key_and_value_are_swapped_is_about_another_key():
+    run = lost_write(None)
+    run.message(1.5, "pb-1", "pb-2", "Forward", [{"Key": "new", "Value": "a"}])
+    assert "Forward" not in run.told(STALE, 3.1)
+
+
+def test_a_refused_try_is_shown_if_the_retry_is_answered_without_a_forward():
+    run = lost_write(None)
+    run.message(1.0005, "ck-1", "pb-1", "Write", ["a", "new"], 1.0006, REFUSAL)
+    assert '{"OK":false}' in run.told(STALE, 3.1)
+
+
+def test_a_lost_change_is_shown_with_an_earlier_one_that_has_the_same_id():
+    run = Run("sm-0")
+    for gid in (1, 2):
+        run.message(gid, HARNESS, f"mck-{gid}", "Leave", [gid], gid + 0.5)
+        run.message(gid + 0.1, f"mck-{gid}", "sm-0", "Change", [{"Client": 7, "Seq": 1, "GID": gid}])
+    run.message(3, HARNESS, "sm-0", "Read", [], reply=[2])
+    assert run.told("it failed", 4, subject={"requests": [5, 3]}, symptom="wrong").count("Client=7, Seq=1") == 2
+
+
+def test_a_wrong_view_shows_the_last_restart_that_the_test_has_played():
+    run = with_view_service(Run())
+    for view, number in enumerate((0, 1, 0, 3, 4, 5, 6), 1):
+        run.message(view, HARNESS, "vs", "Ping", ["pb-1", number], reply=[view, "pb-1", ""])
+    told = run.told("it failed", 9, subject={"view": 7, "requests": [7]}, symptom="wrong")
+    assert told.startswith('3.0000  the test → vs: Ping(me="pb-1", viewnum=0)')
+
+
 def test_each_late_copy_is_told_because_the_last_may_be_harmless():
     run = lost_write(1.004)
     run.events += [Event(t, "arrive", "pb-1", "pb-2", 2, "Forward") for t in (2.2, 2.4)]
@@ -257,4 +286,7 @@ def test_a_hang_shows_the_earlier_step_of_the_move_at_the_end_of_the_chain():
         run.message(1.5 + number, "ck-1", "kv-100-0", "Read", ["a"], reply=REFUSAL)
         run.message(1.5 + number, "kv-100-0", "kv-101-0", "Fetch", [{"Shard": 5, "Num": 10}], reply=REFUSAL)
         run.message(1.5 + number, "kv-101-0", "kv-102-0", "Fetch", [{"Shard": 2, "Num": 9}], reply=REFUSAL)
-    assert "Has(Shard=2, Num=9) → Done()" in hang(run)
+    run.message(0.7, "kv-100-0", "kv-102-0", "Give", [{"Shard": 8, "Num": 2}], -1)
+    told = hang(run)
+    assert "Has(Shard=2, Num=9) → Done()" in told
+    assert "Give(Shard=8, Num=2) → lost" in told

@@ -64,7 +64,7 @@ export class Trace {
     /** Whether the picture shows all calls of the test itself, or only those of the story. */
     this.showsHarness = false;
     /** The lines of the story, and the time at which they end. */
-    this.story = {lines: [], end: Infinity};
+    this.story = {lines: [], end: Infinity, values: []};
 
     this.lanes = [];
     this.laneOf = new Map();
@@ -121,9 +121,9 @@ export class Trace {
    * Sets the story. Each line with messages gets a letter. Of repeated calls, the first and the last stand for all.
    * A line's `moment` is the event at which the state table shows it.
    */
-  setStory({lines, end, crash}) {
+  setStory({lines, end, crash, values = []}) {
     let lettered = 0;
-    this.story = {end, crash, lines: lines.map((line) => {
+    this.story = {end, crash, values, lines: lines.map((line) => {
       const all = line.calls.map((id) => this.callOf.get(id)).filter(Boolean).sort((one, other) => one.number - other.number);
       const links = [...Map.groupBy(all, (call) => `${call.from} ${call.to}`).values()];
       const calls = links.flatMap((same) => [same[0], same.at(-1)]), event = line.event >= 0 ? line.event : this.upTo(line.t);

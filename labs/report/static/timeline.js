@@ -33,7 +33,7 @@ export class Timeline {
     for (const [, row, column, cell] of past) cells[rows.get(row)][columns.get(column)] = cell;
     this.table.show({...history, cells}, {
       changed: new Set(past.filter(([each]) => each === latest).map(([, , , cell]) => cell)),
-      focus: (event === trace.failure ? disputed(history.columns, cells, trace.verdict?.text ?? "") : undefined)
+      focus: (event === trace.failure ? disputed(history.columns, cells, trace.story.values) : undefined)
         ?? past.findLast(([, , column, cell]) => cell && typeof column === "number")?.[2],
     });
     this.event = event;
@@ -46,9 +46,9 @@ export class Timeline {
   }
 }
 
-/** Returns the first numbered column with a value that the verdict quotes, or else with strong cells that differ. */
-function disputed(columns, cells, verdict) {
+/** Returns the first numbered column with one of the values in dispute, or else with strong cells that differ. */
+function disputed(columns, cells, values) {
   const first = (fits) => columns.find((column, place) => typeof column === "number" && fits(cells.map((row) => row[place]).filter(Boolean)));
-  return first((known) => known.some(({text}) => verdict.includes(`"${text}"`)))
+  return first((known) => known.some(({text}) => values.includes(text)))
     ?? first((known) => new Set(known.filter(({mark}) => mark === "strong").map(({text, colour}) => `${colour} ${text}`)).size > 1);
 }

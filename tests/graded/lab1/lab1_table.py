@@ -16,7 +16,7 @@ class Views(StateTable):
     """The view of the view service, and the newest one that it has told each server and clerk."""
 
     title = "Views"
-    legend = "Each server and clerk has the newest view that the trace shows for it."
+    legend = "Each row shows the last view that this server or clerk is known to have got."
     facts = ("view", "primary", "backup", "last Ping")
 
     def __init__(self) -> None:
