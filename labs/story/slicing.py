@@ -186,7 +186,10 @@ class Slice:
 
     def series_of(self, call: Call, is_single: Callable[[Call], bool]) -> list[Call]:
         """Return the call with its repeats: the equal calls before and after it, as long as they have its outcome."""
-        same_link = [other for other in self.equal_to(call) if other.dst == call.dst]
+        candidates = self.equal_to(call)
+        if call.speaker != call.src:  # the order of a played server's Pings matters: Ping(2) after Ping(0) is no repeat
+            candidates = [each for each in self.by_id.values() if each.speaker == call.speaker]
+        same_link = [other for other in candidates if other.dst == call.dst]
         place = same_link.index(call)
         earlier = list(_repeats(call, reversed(same_link[:place]), is_single))
         return [*reversed(earlier), call, *_repeats(call, same_link[place + 1 :], is_single)]
@@ -194,7 +197,7 @@ class Slice:
 
 def _repeats(call: Call, others: Iterable[Call], is_single: Callable[[Call], bool]) -> Iterator[Call]:
     for other in others:
-        if is_single(other):
+        if is_single(other) or other.identity != call.identity:
             return
         if other.outcome == call.outcome:
             yield other

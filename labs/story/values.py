@@ -1,6 +1,7 @@
 """Evidence of a wrong answer: how far the right value got, and where the wrong one first appeared."""
 
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from typing import Any, Final
 
 from labs.story.calls import Call, attempts, grouped, last_of_each
@@ -158,7 +159,9 @@ def _of_view(run: Slice) -> Iterator[Call]:
     appeared = next((call.sent_at for call in with_view), run.focus.end)
     pings = [call for call in calls if call.src in run.servers or call.speaker != call.src]
     before = last_of_each((call for call in pings if call.sent_at < appeared), lambda call: call.speaker)
-    since = last_of_each((call for call in pings if call.sent_at >= appeared), lambda call: call.identity)
+    later = grouped((call for call in pings if call.sent_at >= appeared), lambda call: call.speaker).values()
+    since = [list(equal)[-1] for own in later for _, equal in groupby(own, key=lambda call: call.identity)]
+    since.sort(key=lambda call: call.sent_at)
     yield from before[-MAX_PINGS:] + since[-MAX_PINGS:]
     yield from _played_restarts(pings)[-1:]
 
