@@ -24,11 +24,15 @@ MAX_STEPS: Final = 3
 
 
 def retries(run: Slice, hit: Sequence[Call]) -> Iterator[Call]:
-    """If a fault has hit a clerk's call for a change, such as a Join, yield the try that has completed this change."""
+    """If a fault has hit a clerk's call about the key, or for a change such as a Join, yield the clerk's last try."""
     for call in hit:
-        earlier = [each for each in run.calls if each.dst == call.src and each.sent_at < call.sent_at]
-        if earlier and earlier[-1].is_a_change:
-            yield from run.tries(earlier[-1].sent_at)[-1:]
+        for began in reversed(range(call.sent_at)):
+            event = run.events[began]
+            if (event.kind, event.src) == ("call", call.src) or (event.kind, event.dst) == ("request", call.src):
+                matters = run.topic(call) == "subject" if event.kind == "call" else run.is_a_change(began)
+                if matters and began != run.focus.asked and not call.stopped:
+                    yield from run.tries(began)[-1:]
+                break
 
 
 def marked(run: Slice, lines: Sequence[Line], needed: Sequence[RandomFault]) -> list[Line]:
@@ -78,6 +82,7 @@ def server_faults(run: Slice, servers: Collection[str], calls: Collection[Call])
     calls or lasts until the end. Of the others, each server has only its last one.
     """
     lasting = [span for span in spans(run.events[:-1]) if len(span.target) == 1]
+    lasting = [span for span in lasting if span.end or span.target[0] in run.groups.servers]  # clerks may just leave
     incidents = [at for at, event in enumerate(run.events) if event.exact_kind == "disk fault"]
     faults = [*lasting, *(StateSpan("", run.events[at].target, at, ended_by=(), end=at) for at in incidents)]
     during = episode(run)

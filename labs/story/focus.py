@@ -58,6 +58,7 @@ def focus_of(events: Sequence[Event]) -> Focus:
         subject = _with_operation(subject, events[asked])
     if subject.key:
         written = [value for at in sorted(stated) if (value := written_by(events[at], subject.key)) is not None]
+        written += _between_reads(events, stated, subject.key)
         values = tuple(dict.fromkeys(written)) or _disputed(events[: end + 1], subject, asked, is_hang)
         subject = replace(subject, values=values)
     if subject.key and subject.shard is None:
@@ -81,6 +82,16 @@ def _stated(events: Sequence[Event], verdict: RunVerdict) -> list[int]:
     wanted += [("request", number) for number in verdict.subject.requests]
     indexes = {(str(event.kind), event.id): at for at, event in enumerate(events) if (event.kind, event.id) in wanted}
     return [indexes[each] for each in wanted if each in indexes]
+
+
+def _between_reads(events: Sequence[Event], stated: Sequence[int], key: str) -> list[str]:
+    """If a check has compared two Gets, return the first appended value that the wrong one lacks."""
+    results = {event.id: event.body for event in events if event.kind == "answer" and isinstance(event.body, str)}
+    reads = [results[events[at].id] for at in stated if events[at].method == "get" and events[at].id in results]
+    if len(reads) < 2:
+        return []
+    appended = [value for event in events if event.method == "append" and (value := written_by(event, key))]
+    return [value for value in _differences(reads[0], reads[1], appended) if value not in reads[0]]
 
 
 def _writes_of(events: Sequence[Event], subject: Subject, stated: Sequence[int]) -> list[int]:

@@ -9,7 +9,15 @@ from typing import Final
 
 from labs.story.calls import Call, attempts, grouped, last_of_each
 from labs.story.slicing import Slice
-from labs.story.topics import configurations, has_empty_table, has_table_of_clients, has_text, is_a_get
+from labs.story.topics import (
+    configurations,
+    has_empty_table,
+    has_table_of_clients,
+    has_text,
+    is_a_get,
+    keys_in,
+    numbers_named,
+)
 from labs.traces.events import HARNESS
 from labs.traces.wording import content
 
@@ -51,6 +59,8 @@ def last_heard(run: Slice, server: str, period: range) -> list[Call]:
             with_key = [call for call in kind if run.topic(call) == "data"]  # a transfer may have many parts
             last = [kind[-1], *with_key[-1:], *([] if run.is_agreement(kind[-1]) else _reordered(kind, period))]
             heard += [call for call in last if call.delivered_at >= period.start or not call.reply]
+    if not any(map(run.values_in, heard)):  # the server has missed the write, so its data is that of the copy before
+        heard += [call for call in calls if call.delivered_at < period.start and run.topic(call) == "data"][-1:]
     return heard if run.subject.key else heard + _from_the_test(run, server, only_changes=bool(heard))
 
 
@@ -94,6 +104,8 @@ def _counts(run: Slice, call: Call) -> bool:
     """Whether a call can explain the failure. An agreement on a disputed value is already on that value's path."""
     if run.is_agreement(call) and (run.subject.key or run.subject.values) and not run.focus.is_hang:
         return run.topic(call) == "data"
+    if run.focus.is_hang and run.subject.key and run.subject.shard is None:
+        return True  # a server without shards hangs for all keys alike
     is_a_read = run.subject.key and call.returned_at and is_a_get(call.request) and run.topic(call) == "subject"
     return run.topic(call) != "other" and not is_a_read
 
@@ -134,7 +146,10 @@ def _role(lookups: Sequence[Call], period: range, is_in_log: bool) -> list[Call]
 
 
 def _changes_in_log(run: Slice, calls: Sequence[Call], period: range) -> Iterator[Call]:
-    """Yield the last configuration that a group has put into its log, and data in the log that may undo a write."""
+    """Yield the last configuration that a group has put into its log, and data in the log that may undo a write.
+
+    In a hang, yield the last entry that moves or deletes the shard instead of such data.
+    """
     if run.subject.shard is None:
         return
     entries = [call for call in calls if run.is_agreement(call) and call.reply]
@@ -142,7 +157,14 @@ def _changes_in_log(run: Slice, calls: Sequence[Call], period: range) -> Iterato
         if any(configurations(content(call.request))):
             yield call
             break
-    entries = [call for call in entries if call.sent_at in period and not run.focus.is_hang]
+    if run.focus.is_hang:
+        for call in reversed(entries):
+            entry = content(call.request)
+            if run.subject.shard in numbers_named(entry, "shard") and not any(keys_in(entry)):
+                yield call
+                break
+        return
+    entries = [call for call in entries if call.sent_at in period]
     for write in [call for call in entries if run.topic(call) == "subject" and run.values_in(call)][-1:]:
         copies = [call for call in entries if call.sent_at > write.sent_at and run.topic(call) == "data"]
         yield from [call for call in copies if not run.values_in(write) <= run.values_in(call)][-1:]

@@ -45,15 +45,18 @@ def _preparation(run: Slice, proposal: Call, calls: Sequence[Call]) -> list[Call
     return [call for call in own if call.method != proposal.method and run.is_agreement(call)][-1:]
 
 
-def entries_of_retries(run: Slice) -> Iterator[Call]:
-    """If a compared request without a value, such as a Join, was sent twice, yield its places in the log."""
+def entries_of_changes(run: Slice) -> Iterator[Call]:
+    """Yield the places of a compared change, such as a Join, in the log, unless it has only one before its answer."""
     for began in run.focus.compared:
         tries = [call for call in run.tries(began) if call.arrived_at]
-        if run.events[began].kind == "request" and sum(len(call.arrived_at) for call in tries) > 1:
-            # A faulty clerk gives its retry another number.
-            versions = [_contents(call) for call in (tries[0], tries[-1]) if request_ids(call)]
-            later = [call for call in run.between_servers if call.sent_at > began and run.is_agreement(call)]
-            yield from log_entries(run, [call for call in later if any(each <= _contents(call) for each in versions)])
+        if run.events[began].kind != "request" or not run.is_a_change(began) or not tries:
+            continue
+        # A faulty clerk gives its retry another number.
+        versions = [_contents(call) for call in (tries[0], tries[-1]) if request_ids(call)]
+        later = [call for call in run.between_servers if call.sent_at > began and run.is_agreement(call)]
+        entries = log_entries(run, [call for call in later if any(each <= _contents(call) for each in versions)])
+        if len(set(entries)) > 1 or any(call.sent_at > tries[-1].delivered_at for call in entries):
+            yield from entries
 
 
 def _contents(call: Call) -> Counter[object]:

@@ -52,7 +52,7 @@ def topic_of(messages: list[Event], subject: Subject) -> Topic:
         return "data"
     if any(carried(message, subject) for message in messages):
         return "subject"
-    keys = {key for message in messages for key in _keys(content(message))} if subject.key else set()
+    keys = {key for message in messages for key in keys_in(content(message))} if subject.key else set()
     is_key_unused = keys == {""} and by_number == "subject"  # one record may serve for operations and for transfers
     if keys and not is_key_unused:
         return "subject" if subject.key in keys else "other"
@@ -165,7 +165,7 @@ def _configuration(record: Any) -> tuple[int, list[int]] | None:
     return None
 
 
-def _keys(body: Any) -> set[str]:
+def keys_in(body: Any) -> set[str]:
     """Return the values of all fields that are called `key` or `keys`."""
     keys = set()
     for field, value in parts_of(body).items():
@@ -173,7 +173,7 @@ def _keys(body: Any) -> set[str]:
             keys.add(value)
         elif str(field).lower() == "keys" and isinstance(value, list):
             keys.update(each for each in value if isinstance(each, str))
-        keys |= _keys(value)
+        keys |= keys_in(value)
     return keys
 
 
@@ -189,7 +189,7 @@ def carried(message: Event, subject: Subject) -> list[str]:
         return [value for value in subject.values if _count(texts, value, may_be_part=False)]
     if not _count(texts, subject.key, may_be_part=False):
         return []
-    keys = _keys(content(message)) - {""}
+    keys = keys_in(content(message)) - {""}
     if keys and subject.key not in keys and stored_value(message, subject.key) is None:
         return []  # the text of the key is there only as the value of another key
     values = []

@@ -8,7 +8,7 @@ from labs.story.calls import Call, attempts, grouped, last_of_each
 from labs.story.focus import written_by
 from labs.story.inputs import between_retries, last_changes, last_heard, last_received
 from labs.story.lines import Line
-from labs.story.proposals import deciding_rounds, entries_of_retries, last_telling, log_entries, rival
+from labs.story.proposals import deciding_rounds, entries_of_changes, last_telling, log_entries, rival
 from labs.story.shortening import shortened
 from labs.story.slicing import Slice
 from labs.story.topics import carried, has_empty_table, has_text, numbers_named, stored_value
@@ -33,7 +33,7 @@ def followed(run: Slice) -> Iterator[Call]:
         origin = list(_origin(run))
         for value in subject.values:
             yield from (call for call in _path(run, value) if not _is_twin(run, call, origin))
-        yield from (*entries_of_retries(run), *between_retries(run), *origin)
+        yield from (*entries_of_changes(run), *between_retries(run), *origin)
     elif subject.shard is None:  # between groups, a hang is about the shard, and not about one value
         for value in subject.values[-2:]:
             yield from _path(run, value)

@@ -147,6 +147,22 @@ def test_a_wrong_view_shows_the_last_restart_that_the_test_has_played():
     assert told.startswith('3.0000  the test → vs: Ping(me="pb-1", viewnum=0)')
 
 
+def test_of_two_compared_reads_the_append_that_one_lacks_is_followed():
+    run = Run("pb-1")
+    for number, value in enumerate(("lost ", "kept "), 1):
+        run.operation(number, number, "ck-1", "append", "a", value, None)
+    for number, result in ((3, "lost kept "), (4, "kept ")):
+        run.operation(number, number, "ck-1", "get", "a", None, result)
+    assert 'Append("a", "lost ")' in run.told("it failed", 5, subject={"operations": [4, 2, 3]}, symptom="wrong")
+
+
+def test_a_server_that_has_missed_the_write_is_shown_with_its_last_copy_of_the_data():
+    for forwarded in (None, 1.004):
+        run = lost_write(forwarded)
+        run.message(0.5, "pb-1", "pb-2", "Transfer", [2, {"a": "old"}])
+        assert ("Transfer" in run.told(STALE, 3.1)) == (forwarded is None)
+
+
 def test_each_late_copy_is_told_because_the_last_may_be_harmless():
     run = lost_write(1.004)
     run.events += [Event(t, "arrive", "pb-1", "pb-2", 2, "Forward") for t in (2.2, 2.4)]
@@ -255,6 +271,13 @@ def test_a_hang_shows_the_message_that_was_lost_and_never_sent_again():
     run.message(0.5, "pb-1", "pb-2", "Transfer", [2, {}], -1)
     run.message(1.1, "ck-1", "pb-2", "Read", ["a"], reply=REFUSAL)
     assert "Transfer(2, {}) → lost" in hang(run)
+
+
+def test_a_hang_shows_the_last_refusal_although_it_is_about_another_key():
+    run = Run("pb-1", "pb-2")
+    run.message(0.5, "pb-1", "pb-2", "Forward", [{"Key": "b"}], reply=REFUSAL)
+    run.message(1.1, "ck-1", "pb-1", "Read", ["a"], reply=REFUSAL)
+    assert 'Forward(Key="b") → {"OK":false}' in hang(run)
 
 
 def test_an_endless_loop_shows_the_requests_up_to_the_unanswered_one():
