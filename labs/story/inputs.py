@@ -148,7 +148,7 @@ def _role(lookups: Sequence[Call], period: range, is_in_log: bool) -> list[Call]
 def _changes_in_log(run: Slice, calls: Sequence[Call], period: range) -> Iterator[Call]:
     """Yield the last configuration that a group has put into its log, and data in the log that may undo a write.
 
-    In a hang, yield the last entry that moves or deletes the shard instead of such data.
+    In a hang, yield the last entry with the shard's data instead, and the last other one about it, such as a deletion.
     """
     if run.subject.shard is None:
         return
@@ -158,11 +158,8 @@ def _changes_in_log(run: Slice, calls: Sequence[Call], period: range) -> Iterato
             yield call
             break
     if run.focus.is_hang:
-        for call in reversed(entries):
-            entry = content(call.request)
-            if run.subject.shard in numbers_named(entry, "shard") and not any(keys_in(entry)):
-                yield call
-                break
+        of_shard = [call for call in entries if run.subject.shard in numbers_named(content(call.request), "shard")]
+        yield from last_of_each((call for call in of_shard if not any(keys_in(content(call.request)))), run.topic)
         return
     entries = [call for call in entries if call.sent_at in period]
     for write in [call for call in entries if run.topic(call) == "subject" and run.values_in(call)][-1:]:
