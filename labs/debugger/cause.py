@@ -70,23 +70,20 @@ def _save(search: FaultSearch, worker: SimWorker, job: SimJob, item: GradedItem,
     outcome = run(worker, job, search.best.choices, folder.parent)
     if outcome.digest != search.best.digest or not (folder / events.FILE).exists():
         return None
-    if _has_gap(folder) and not _has_gap(Path(failure.folder)):
+    _, trace = events.read(folder / events.FILE)
+    if events.has_gap(trace) and _has_whole_trace(failure):
         return None  # without delays, a loop of retries sends more messages, and the gap may hide the cause
     simplest = failure_of(item, outcome, failure.replay, str(folder))
     simplest.debug = failure.debug
-    faults = []
-    if choices := [choice for choice in outcome.choices if choice.time <= outcome.virtual_seconds]:
-        _, trace = events.read(folder / events.FILE)
-        faults = random_faults(choices, search.needed, trace)
-    keep(outcome, folder, simplest, faults)
+    choices = [choice for choice in outcome.choices if choice.time <= outcome.virtual_seconds]
+    keep(outcome, folder, simplest, random_faults(choices, search.needed, trace))
     Schedule.of(item, job.patience, simplest.message, outcome).write(folder / SCHEDULE)
     return simplest
 
 
-def _has_gap(folder: Path) -> bool:
-    """Whether the trace in this folder leaves out the middle of its run, or is missing."""
-    file = folder / events.FILE
+def _has_whole_trace(failure: Failure) -> bool:
+    file = Path(failure.folder, events.FILE)
     if not file.exists():
-        return True
+        return False
     _, trace = events.read(file)
-    return any(event.subkind == "gap" for event in trace)
+    return not events.has_gap(trace)

@@ -9,12 +9,10 @@ from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.debugger.schedules import STEPS, is_timing, kind_of, outcome_of, subject_of
 from labs.simulation.choices import DELAY, DISK, FATE, LOCK, Choice
-from labs.traces.events import TIME_DIGITS, Event, RandomFault
+from labs.traces.events import ROUNDING, TIME_DIGITS, Event, RandomFault
 
 MAX_DELAYS: Final = 5
 """If a run has more ordinary delays than this, only the needed ones are described."""
-ROUNDING: Final = 1e-6
-"""A trace has times in whole microseconds."""
 EVENT_OF_FAULT: Final = {"kill": "kill", "lose disk": "kill", "pause": "pause", "disk": "disk fault"}
 """A storm or an attack skips these faults if they are impossible. Otherwise the trace has this kind of event."""
 

@@ -35,7 +35,7 @@ def _tries(run: Slice, began: int) -> list[Call]:
     """Return the tries that may have executed an operation or a request of the test."""
     event, tries = run.events[began], run.tries(began)
     chosen = attempts(tries)
-    is_retried = len(set(chosen)) > 1
+    is_retried = len(chosen) > 1
     if run.is_a_change(began):
         return [*chosen, *([] if is_retried else _refused(run, tries)), *_same_id(run, tries)]
     is_notable = is_retried or any(map(run.is_late, chosen)) or began == run.focus.asked
@@ -72,7 +72,7 @@ def compared_operations(run: Slice) -> Iterator[Line]:
     """Yield a line for each compared operation whose messages are not in the trace."""
     for began in run.focus.compared:
         event = run.events[began]
-        if event.kind != "call" or (_tries(run, began) and run.has_all_messages):
+        if event.kind != "call" or (run.tries(began) and run.has_all_messages):
             continue
         end = "not answered"
         if ended := run.answered_at.get(event.id):
@@ -98,7 +98,7 @@ def last_line(run: Slice) -> Line:
     operation, wanted = operation_text(asked), wanted_texts(run.subject, run.subject.values)
     if end.kind == "verdict":
         calls = (asked.id,) if asked.kind == "request" else ()
-        return line._replace(text=_waiting(events, focus.asked, operation, wanted), calls=calls, dst=(client,))
+        return line._replace(text=_waiting(run, focus.asked, operation, wanted), calls=calls, dst=(client,))
     result = _result(events, focus.asked, focus.end, wanted)
     if asked.kind == "call" and server:
         text = f"{client} gets {result} from {server} for {operation}"
@@ -109,15 +109,15 @@ def last_line(run: Slice) -> Line:
     return line._replace(text=text, calls=(asked.id,), src=client, dst=(HARNESS,), label=f"{operation} gives {result}")
 
 
-def _waiting(events: Sequence[Event], index: int, operation: str, wanted: Sequence[str]) -> str:
+def _waiting(run: Slice, index: int, operation: str, wanted: Sequence[str]) -> str:
     """Return the last line's text if the verdict ends the story. The failing operation begins at `index`."""
-    asked = events[index]
+    asked = run.events[index]
     if asked.kind == "call":
-        if any((each.kind, each.id) == ("answer", asked.id) for each in events[index:]):
+        if asked.id in run.answered_at:
             return f"the test fails; the last operation of {asked.src} was {operation}"
         return f"the test fails; {asked.src} has waited for {operation} since {asked.t:.4f} s"
-    if any((each.kind, each.id) == ("reply", asked.id) for each in events[index:]):
-        result = _result(events, index, len(events) - 1, wanted)
+    if run.by_id[asked.id].reply:
+        result = _result(run.events, index, run.focus.end, wanted)
         return f"the test fails; {asked.dst} had answered {operation} with {result}"
     return f"the test fails; {asked.dst} has not answered its {operation} of {asked.t:.4f} s"
 

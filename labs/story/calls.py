@@ -11,7 +11,7 @@ from labs.story.shortening import is_status, parts_of
 from labs.story.topics import enclosed_name
 from labs.traces.bodies import is_cut
 from labs.traces.events import HARNESS, Event
-from labs.traces.states import StateSpan, spans
+from labs.traces.states import StateSpan
 from labs.traces.wording import NamedMessage, content, scalars
 
 LATE: Final = 0.05
@@ -118,12 +118,12 @@ class Call:
         return str(parts_of(content(self.request)).get("me", HARNESS)) if self.src == HARNESS else self.src
 
 
-def calls_of(events: Sequence[Event]) -> dict[int, Call]:
+def calls_of(events: Sequence[Event], spans: Iterable[StateSpan]) -> dict[int, Call]:
     """Return the calls of a run by their ids, in the order in which they were sent."""
     calls: dict[int, Call] = {}
     starts: Counter[str] = Counter()
     faults: dict[tuple[str, ...], list[StateSpan]] = {}
-    for span in spans(events):
+    for span in spans:
         faults.setdefault(span.target, []).append(span)
     for index, event in enumerate(events):
         if event.kind == "start":
@@ -144,7 +144,7 @@ def _in_force(events: Sequence[Event], faults: Iterable[StateSpan], index: int) 
     return {
         span.state: (events[span.begin].t, None if span.end is None else events[span.end].t)
         for span in faults
-        if span.begin < index and (span.end is None or index < span.end)
+        if span.lasts_at(index)
     }
 
 
@@ -182,7 +182,7 @@ def attempts(calls: Sequence[Call]) -> list[Call]:
     """Of the tries to deliver one request, return the last, and the first that arrived without its sender knowing."""
     unconfirmed = [call for call in calls if call.arrived_at and not call.returned_at]
     arrived = [call for call in calls if call.arrived_at]
-    return [*unconfirmed[:1], *(arrived or calls)[-1:]]
+    return list(dict.fromkeys([*unconfirmed[:1], *(arrived or calls)[-1:]]))
 
 
 def request_ids(call: Call) -> Counter[int | str]:

@@ -41,7 +41,7 @@ def marked(run: Slice, lines: Sequence[Line], needed: Sequence[RandomFault]) -> 
     for fault in needed:
         place = next((place for place, line in enumerate(result) if _shows(line, fault)), len(result))
         if place == len(result):
-            index = next(index for index, event in enumerate(run.events) if event.t >= round(fault.time, 6))
+            index = next(index for index, event in enumerate(run.events) if event.t >= fault.time)
             result.append(Line(fault.time, fault.text, kind="fault", event=index))
         result[place] = result[place]._replace(needed=(*result[place].needed, fault.text))
     return result
@@ -50,22 +50,15 @@ def marked(run: Slice, lines: Sequence[Line], needed: Sequence[RandomFault]) -> 
 def _shows(line: Line, fault: RandomFault) -> bool:
     if fault.call:
         return fault.call in line.calls
-    return line.kind in ("fault", "death") and line.time == round(fault.time, 6)
+    return line.kind in ("fault", "death") and line.time == fault.time
 
 
 # --- in a sweep ------------------------------------------------------------------------------------------------------
 
 
-def episode(run: Slice) -> range:
-    """Return the indexes of the events during which a sweep has stopped a message. Empty if it has stopped none."""
-    begin = next((at for at, event in enumerate(run.events) if event.subkind == "stop message"), run.focus.end)
-    ends = (at for at, event in enumerate(run.events) if event.subkind in ("release messages", "abandon episode"))
-    return range(begin, next(ends, run.focus.end))
-
-
 def meanwhile(run: Slice) -> Iterator[Line]:
     """Yield one line for the changes that the test has asked for during the episode, unless they have their own."""
-    steps = [at for at in episode(run) if run.is_a_change(at) and at not in (run.focus.asked, *run.focus.compared)]
+    steps = [at for at in run.episode if run.is_a_change(at) and at not in (run.focus.asked, *run.focus.compared)]
     if steps:
         text = ", ".join(operation_text(run.events[at]) for at in steps[:MAX_STEPS])
         more = f" and {len(steps) - MAX_STEPS} more" if len(steps) > MAX_STEPS else ""
@@ -81,11 +74,11 @@ def server_faults(run: Slice, servers: Collection[str], calls: Collection[Call])
     A fault that leaves a server's memory and disk alone, such as a pause, counts only if it has delayed one of the
     calls or lasts until the end. Of the others, each server has only its last one.
     """
-    lasting = [span for span in spans(run.events[:-1]) if len(span.target) == 1]
+    before_the_failure = run.events[:-1]  # a crash at the very end is no fault, but the failure itself
+    lasting = [span for span in spans(before_the_failure) if len(span.target) == 1]
     lasting = [span for span in lasting if span.end or span.target[0] in run.groups.servers]  # clerks may just leave
     incidents = [at for at, event in enumerate(run.events) if event.exact_kind == "disk fault"]
     faults = [*lasting, *(StateSpan("", run.events[at].target, at, ended_by=(), end=at) for at in incidents)]
-    during = episode(run)
     with_replicas = {*servers, *(run.groups.group(run.wrong_call.dst) if run.wrong_call else ())}
     last = {}
     for span in faults:
@@ -93,7 +86,7 @@ def server_faults(run: Slice, servers: Collection[str], calls: Collection[Call])
         has_hit = span.state in ("dead", "faulty disk", "") or any(_hits(span, call) for call in calls)
         if (has_hit and server in servers) or (span.end is None and server in with_replicas):
             last[span.target, span.state] = span
-    of_episode = [span for span in lasting if span.begin in during and span.target[0] in run.servers]
+    of_episode = [span for span in lasting if span.begin in run.episode and span.target[0] in run.servers]
     return sorted((span for span in faults if span in (*last.values(), *of_episode)), key=lambda span: span.begin)
 
 
@@ -146,14 +139,13 @@ def cut_lines(run: Slice, lines: Sequence[Line]) -> Iterator[Line]:
 
     A real call on a cut link leaves no event, so no line of a message can show the cut.
     """
-    during = episode(run)
     together: list[list[StateSpan]] = []
-    for span in spans(run.events):
+    for span in run.spans:
         if span.state != "cut" or span.target[1] not in run.servers:
             continue
         if span.end is not None and run.events[span.end].t <= run.events[span.begin].t + TOGETHER:
             continue
-        is_of_episode = span.begin in during and span.target[0] in run.servers
+        is_of_episode = span.begin in run.episode and span.target[0] in run.servers
         if is_of_episode or (run.header.world == "process" and any(_cuts_off(run, span, line) for line in lines)):
             same = next((cuts for cuts in together if _are_together(run, cuts[-1], span)), None)
             if same is None:
@@ -168,8 +160,7 @@ def cut_lines(run: Slice, lines: Sequence[Line]) -> Iterator[Line]:
 
 
 def _cuts_off(run: Slice, cut: StateSpan, line: Line) -> bool:
-    is_in_force = cut.begin < line.event and (cut.end is None or line.event < cut.end)
-    return is_in_force and cut.target[0] in (*run.servers, line.src, *line.dst)
+    return cut.lasts_at(line.event) and cut.target[0] in (*run.servers, line.src, *line.dst)
 
 
 def _are_together(run: Slice, one: StateSpan, other: StateSpan) -> bool:

@@ -1,7 +1,7 @@
 """Find the subject of a failure in its trace: the failing operation, the values in dispute, and the moment."""
 
 from collections.abc import Iterator, Sequence
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -12,11 +12,8 @@ from labs.story.guessing import subject_in
 from labs.story.shortening import parts_of
 from labs.story.topics import carried, configurations, numbers_named
 from labs.support.text import first_difference
-from labs.traces.events import HARNESS, Event, RunVerdict, Subject, Symptom
+from labs.traces.events import HARNESS, ROUNDING, Event, RunVerdict, Subject, Symptom
 from labs.traces.wording import content
-
-ROUNDING: Final = 1e-6
-"""A trace has times in whole microseconds."""
 
 
 class Focus(NamedTuple):

@@ -130,7 +130,7 @@ def _last_ended(calls: Sequence[Call]) -> Call:
 
 def _lives(run: Slice, call: Call) -> bool:
     """Whether the process that has made a call still runs at the end."""
-    return not any(event.src == call.src and event.kind in ("kill", "crash") for event in run.events[call.sent_at :])
+    return run.died_at.get(call.src, -1) < call.sent_at
 
 
 def _repeats(run: Slice, calls: Sequence[Call]) -> bool:

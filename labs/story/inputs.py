@@ -72,7 +72,7 @@ def between_retries(run: Slice) -> Iterator[Call]:
     party = run.groups.party
     for began in run.writes:
         tries = attempts(run.tries(began))
-        if run.subject.shard is None or len(set(tries)) < 2 or party(tries[0].dst) != party(tries[1].dst):
+        if run.subject.shard is None or len(tries) < 2 or party(tries[0].dst) != party(tries[1].dst):
             continue
         first, retry = tries
         moves = []
@@ -119,7 +119,7 @@ def _is_routine(run: Slice, kind: Sequence[Call], server: str) -> bool:
         return True
     if any(map(run.is_late, kind)):
         return False
-    has_table = any(message.body and has_empty_table(content(message)) for message in last.messages)
+    has_table = any(map(has_empty_table, last.messages))
     return run.topic(last) == "neither" and not has_table and len(run.equal_to(last)) > 1
 
 

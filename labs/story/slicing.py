@@ -14,7 +14,8 @@ from labs.story.groups import Groups, stem
 from labs.story.shortening import parts_of
 from labs.story.topics import Topic, carried, has_text, topic_of
 from labs.traces.bodies import is_cut
-from labs.traces.events import HARNESS, Event, Header
+from labs.traces.events import HARNESS, Event, Header, has_gap
+from labs.traces.states import spans
 from labs.traces.wording import content, is_below
 
 RESULT_PREFIX: Final = 40
@@ -33,15 +34,29 @@ class Slice:
             self.subject = replace(self.subject, instance=None)
         self.events = trace[: focus.end + 1]
         self.groups = Groups(trace)
-        self.has_all_messages = header.complete and not any(event.subkind == "gap" for event in self.events)
+        self.has_all_messages = header.complete and not has_gap(self.events)
         self.named = frozenset({*self.subject.servers, self.subject.asked} - {""})
         """The servers and clerks that the failure names."""
         self.servers = self.groups.cluster(self.named) & self.groups.servers
         """All servers of the cluster in which the failure happened."""
-        self.by_id = calls_of(self.events)
+        self.spans = spans(self.events)
+        """The periods in which servers and links had faults."""
+        self.by_id = calls_of(self.events, self.spans)
         other_servers = self.groups.servers - self.servers
         self.calls = [call for call in self.by_id.values() if call.dst not in other_servers]
         self._topics: dict[Hashable, Topic] = {}
+
+    @cached_property
+    def episode(self) -> range:
+        """The indexes of the events during which a sweep has stopped a message. Empty if it has stopped none."""
+        begin = next((at for at, event in enumerate(self.events) if event.subkind == "stop message"), self.focus.end)
+        ends = (at for at, event in enumerate(self.events) if event.subkind in ("release messages", "abandon episode"))
+        return range(begin, next(ends, self.focus.end))
+
+    @cached_property
+    def died_at(self) -> dict[str, int]:
+        """The index of the last death of each server or clerk."""
+        return {event.src: at for at, event in enumerate(self.events) if event.info.state == "dead"}
 
     # --- operations of clerks ----------------------------------------------------------------------------------------
 

@@ -60,9 +60,9 @@ def topic_of(messages: list[Event], subject: Subject) -> Topic:
         return "neither"
     if by_number == "other":
         return "other"
-    if subject.key and any(_has_key(message, subject.key) for message in messages):
+    if subject.key and any(has_text(message.body, subject.key, whole=True) for message in messages):
         return "subject"
-    if by_number == "subject" and subject.key and any(has_empty_table(content(each)) for each in messages if each.body):
+    if by_number == "subject" and subject.key and any(map(has_empty_table, messages)):
         return "data"
     return "data" if any(is_cut(message.body, large=True) for message in messages) else by_number
 
@@ -81,10 +81,6 @@ def _stored(body: Any, key: str) -> str | None:
 
 def _is_without_shard(request: Event) -> bool:
     return any(str(text).lower() in WITHOUT_SHARD for text in _texts(request.body))
-
-
-def _has_key(message: Event, key: str) -> bool:
-    return _count(list(_texts(message.body)), key, may_be_part=False) > 0
 
 
 def _by_number(messages: list[Event], subject: Subject) -> Topic:
@@ -212,9 +208,13 @@ def has_text(body: Any, text: str, whole: bool = False) -> bool:
     return _count(list(_texts(body)), text, may_be_part=not whole) > 0
 
 
-def has_empty_table(body: Any) -> bool:
+def has_empty_table(message: Event) -> bool:
     """Whether a message has a table without entries, as a transfer of no data does."""
-    return body == {} or any(map(has_empty_table, parts_of(body).values()))
+    return bool(message.body) and _has_empty_table(content(message))  # Go sends a reply without fields as {}
+
+
+def _has_empty_table(body: Any) -> bool:
+    return body == {} or any(map(_has_empty_table, parts_of(body).values()))
 
 
 def has_table_of_clients(body: Any) -> bool:

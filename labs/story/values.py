@@ -5,7 +5,6 @@ from itertools import groupby
 from typing import Any, Final
 
 from labs.story.calls import Call, attempts, grouped, last_of_each
-from labs.story.focus import written_by
 from labs.story.inputs import between_retries, last_changes, last_heard, last_received
 from labs.story.lines import Line
 from labs.story.proposals import deciding_rounds, entries_of_changes, last_telling, log_entries, rival
@@ -142,7 +141,7 @@ def _wrong_copy(run: Slice, server: str, heard: Sequence[Call]) -> Call | None:
         is_pushed = run.groups.party(call.dst) == run.groups.party(server)
         message = call.request if is_pushed else call.replies[0]
         stored = stored_value(message, run.subject.key)
-        if stored is not None or (message.body and has_empty_table(content(message))):
+        if stored is not None or has_empty_table(message):
             is_wrong = all((stored or "").count(value) == result.count(value) for value in run.subject.values)
             return call if is_wrong else None
     return None
@@ -192,8 +191,8 @@ def never_reached(run: Slice) -> Iterator[Line]:
     if any(is_cut(message.body) for message in received):  # the part that was cut may have the value
         return
     names = {event.src for event in run.events if event.kind == "start"}
-    answered = [run.events[at] for at in run.focus.compared if run.events[at].id in run.answered_at]
-    for value in dict.fromkeys(written_by(operation, key) for operation in answered):
+    answered = [value for at, value in run.writes.items() if run.events[at].id in run.answered_at]
+    for value in dict.fromkeys(answered):
         if value and not any(_may_have(content(message), value, key, names) for message in received):
             text = f"until now, no message with {shortened(value, 0)} has reached {server}"
             yield Line(run.events[-1].t, text, event=run.focus.end, dst=(server,))

@@ -24,6 +24,8 @@ RERUN_FOLDER: Final = "recorded"
 """A failed test runs again to record all messages. The files of the second run are in this subfolder."""
 TIME_DIGITS: Final = 6
 """Times are saved with this many digits after the point, so in whole microseconds."""
+ROUNDING: Final = 10.0**-TIME_DIGITS
+"""A saved time differs from the exact one by less than this."""
 
 HARNESS: Final = "the harness"
 """The `src` of calls that the test makes itself. Faults do not affect these calls. No server can have this name."""
@@ -187,6 +189,11 @@ class Header(msgspec.Struct, omit_defaults=True, kw_only=True):
 
 class Unreadable(ValueError):
     """The file is not a trace of this version. The text names the file, the line and the problem."""
+
+
+def has_gap(events: Iterable[Event]) -> bool:
+    """Whether a trace leaves out the middle of its run."""
+    return any(event.subkind == "gap" for event in events)
 
 
 def write(path: Path, header: Header, events: Iterable[Event]) -> None:

@@ -20,6 +20,10 @@ class StateSpan:
     end: int | None = None
     """The index of the event that has ended the state. None if it still lasts."""
 
+    def lasts_at(self, index: int) -> bool:
+        """Whether the state has begun before the event with this index, and has not ended yet."""
+        return self.begin < index and (self.end is None or index < self.end)
+
 
 class States:
     """The states of all servers and links, after the events that were added so far."""

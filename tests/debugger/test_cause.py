@@ -57,7 +57,8 @@ def test_the_message_comes_before_the_search_and_an_interruption_shows_the_origi
 
 
 def test_a_run_with_a_gap_in_its_trace_does_not_replace_one_without(words, tmp_path):
-    change = "from labs.debugger import cause; cause._has_gap = lambda folder: cause.FOLDER in folder.parts"
+    # The first trace that is looked at is that of the simplest run.
+    change = "from labs.traces import events; gaps = iter([True]); events.has_gap = lambda trace: next(gaps, False)"
     assert "What happened" in run_after(change, words, tmp_path)
     assert not list(tmp_path.rglob("simplest"))
 
