@@ -5,6 +5,7 @@ Labs import only `testing` and `layout`. These are the packages. Each one import
 Foundations:
 
 * `support`: Helpers for all other packages: paths, files, exit statuses, text, HTML.
+* `go`: Solutions in Go: the kit that they build on, the files of a build, and the stacks of goroutines.
 * `course`: The course and its labs, as `course.toml` and the manifests describe them, and the labs of a submission.
 * `building`: Builds a submission in a compiled language, and explains a build that fails.
 

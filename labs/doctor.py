@@ -21,9 +21,8 @@ import psutil
 from common import platforms
 from labs.building import Announce, NotBuilt, announce_nothing
 from labs.building.for_simulation import toolchain
-from labs.course import go
-from labs.course.go import installation
 from labs.course.submission import own_code
+from labs.go import go_submission, installation
 from labs.processes import busyness, quota
 from labs.sandbox import layers
 from labs.support.files import allows_symlinks
@@ -154,9 +153,9 @@ def _runtimes() -> MachineFact:
 def _go() -> list[MachineFact]:
     """Check the compiler, if the student's code is in Go."""
     mine = own_code()
-    if mine is None or not go.is_root(mine):
+    if mine is None or not go_submission.is_root(mine):
         return []
-    missing = go.missing_compiler(mine, chosen_in=mine)
+    missing = go_submission.missing_compiler(mine, chosen_in=mine)
     version = installation.version_text(mine).replace("go", "go ") or "not installed"
     return [_fact("Go", version, not missing, f"install {missing}")]
 
@@ -164,7 +163,8 @@ def _go() -> list[MachineFact]:
 def _go_simulation(announce: Announce) -> list[MachineFact]:
     """Build and run a small program for the simulation, if Go is installed and the student's code is not in Python."""
     mine = own_code()
-    if (mine is not None and not go.is_root(mine)) or go.missing_compiler(mine or Path(), chosen_in=mine):
+    is_other_language = mine is not None and not go_submission.is_root(mine)
+    if is_other_language or go_submission.missing_compiler(mine or Path(), chosen_in=mine):
         return []
     try:
         with TemporaryDirectory() as builds:

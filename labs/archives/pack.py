@@ -15,8 +15,9 @@ from typing import Final, NamedTuple
 from labs.archives import products, unpacking
 from labs.archives.apart import SubmissionRefused, apart
 from labs.building import BuildFailed, NotBuilt, built, diagnosis, sources
-from labs.course import Course, go
+from labs.course import Course
 from labs.course.submission import SubmissionCommand, check_offered, code_of, commands, packages, unused_changes
+from labs.go import go_submission
 from labs.rehearsal import checks
 from labs.rehearsal.file_names import quoted_paths
 from labs.rehearsal.python_modules import imported_names, parse
@@ -106,7 +107,7 @@ def _make_archive(course: Course, package: str, original: Path, out: Path, unpac
     shown = packed_tops if has_own_build else {os.path.dirname(part) or part for part in parts}
     print(f"Packed from {original}: {', '.join(sorted(shown))}")
     unused = top_names - packed_tops
-    if go.is_root(code):  # the grader has its own kit, and the package's folder has only the assignment
+    if go_submission.is_root(code):  # the grader has its own kit, and the package's folder has only the assignment
         unused -= {"kit", *course.packages}
     if others := sorted(name for name in unused if not name.startswith(".")):
         why = "they are build products or links" if has_own_build else f"{package} does not import them"
@@ -128,7 +129,7 @@ def _contents_for_command(command: SubmissionCommand, package: str, top_names: s
     except NotBuilt as error:
         warning = f"{package} was not checked, because {error}"
     if command.kit:
-        parts = {str(file) for file in go.own_files(command.kit, command.folder)}
+        parts = {str(file) for file in go_submission.own_files(command.kit, command.folder)}
     elif command.build:
         copy = products.without_products(command, code) if code else sources.read(command)
         parts = {readable(str(name)) for name in (*copy.files, *copy.empty_folders)}

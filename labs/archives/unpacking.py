@@ -22,8 +22,9 @@ from typing import IO, Final, NamedTuple, NoReturn
 
 from common import platforms
 from labs.archives.apart import SubmissionRefused, is_fault_of_machine
-from labs.course import Course, given, go
+from labs.course import Course, given
 from labs.course.submission import FILE
+from labs.go import go_submission
 from labs.starter.update import HARNESS, LIST
 from labs.support.files import LEFT_OUT
 from labs.support.text import readable, shown_part
@@ -519,7 +520,7 @@ def _candidates(course: Course, tree: Path) -> dict[Path, str]:
     above_go_files: set[Path] = set()
     for file in tree.rglob("*.go"):
         above_go_files.update(folder for folder in file.parents if folder.is_relative_to(tree))
-    candidates |= {folder: "" for folder in above_go_files if go.is_root(folder)}
+    candidates |= {folder: "" for folder in above_go_files if go_submission.is_root(folder)}
     # The top of a handout does not count. The labs there are official solutions.
     return {folder: name for folder, name in candidates.items() if not (folder / LIST).is_file()}
 

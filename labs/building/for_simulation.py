@@ -15,18 +15,18 @@ from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 from labs.building import LOCALE, Announce, Build, BuildFailed, NotBuilt, announce_nothing, made, sources
-from labs.course import go
-from labs.course.go import installation, overlay
-from labs.course.go.simulated import GoProgram, environment
 from labs.course.submission import SubmissionCommand
+from labs.go import go_submission, installation, overlay
+from labs.go.go_build import BUILD_ENVIRONMENT, CHANGED, COMMAND, TAGS
+from labs.go.simulated import GoProgram, environment
 
 CHECK_WITHIN: Final = 60.0
 """The time limit in seconds for one run of the helper. Its check usually needs a hundredth of a second."""
 
 _HELPER: Final = "./prepare"
-_BUILD: Final = ("go", "build", f"{go.TAGS},faketime", f"-overlay={go.CHANGED}/overlay.json", "-ldflags=-s -w")
+_BUILD: Final = ("go", "build", f"{TAGS},faketime", f"-overlay={CHANGED}/overlay.json", "-ldflags=-s -w")
 """`-s -w` leaves out the symbols for a debugger, so the linker is quicker. Stacks still have their files and lines."""
-_ENVIRONMENT: Final = {"LC_ALL": LOCALE, **go.BUILD_ENVIRONMENT, "CGO_ENABLED": "0"}  # C would need a second thread
+_ENVIRONMENT: Final = {"LC_ALL": LOCALE, **BUILD_ENVIRONMENT, "CGO_ENABLED": "0"}  # C would need a second thread
 _FIRST_TIME: Final = "Preparing {} for the simulation. The first time, this can take a minute."
 
 
@@ -52,7 +52,7 @@ def toolchain(
         changed = overlay.changed_files(installed.root / "src", installed.minor)
         library = {installed.root / "src" / file: text for file, text in changed.items()}
         words = (*_BUILD, "-v", "-o", ".", "./kit/prepare", "./kit/lockstep", "./kit/standins/...", "encoding/json")
-        copy = _copy(go.kit_for_simulation(), library)
+        copy = _copy(go_submission.kit_for_simulation(), library)
         command = SubmissionCommand((_HELPER,), Path())
         build = Build(command, words, _ENVIRONMENT, copy, _FIRST_TIME.format(name), installed_go=installed)
         helper = made(build, builds, announce) / _HELPER
@@ -75,10 +75,10 @@ def built_for_simulation(
     files = {name: file.content for name, file in usual.copy.files.items()}
     tools = toolchain(builds, announce, command.go_chosen_in(is_trusted=True))
     own = {name: text for name, text in files.items() if name.suffix == ".go" and name.parts[0] != "kit"}
-    files = go.kit_for_simulation() | files
+    files = go_submission.kit_for_simulation() | files
     replaced = tools.library | _with_hooks(tools.helper, own)
     copy = _copy(files, replaced)
-    words = (*_BUILD, "-o", go.COMMAND[0], "./kit/main")
+    words = (*_BUILD, "-o", COMMAND[0], "./kit/main")
     build = replace(usual, words=words, environment=_ENVIRONMENT, copy=copy, announcement="Building for the simulation")
     try:
         folder = made(build, builds, announce)
@@ -98,10 +98,10 @@ def _does_not_fit(name: str, why: str) -> str:
 
 def _copy(files: dict[Path, bytes], replaced: dict[Path, bytes]) -> sources.SourceFiles:
     """Return the files for a build: `files`, and an overlay that makes Go read new content for the `replaced` paths."""
-    places = {name: go.CHANGED / name.relative_to(name.anchor) for name in replaced}
+    places = {name: CHANGED / name.relative_to(name.anchor) for name in replaced}
     listing = json.dumps({"Replace": {str(name): str(place) for name, place in places.items()}})
     files = files | {places[name]: text for name, text in replaced.items()}
-    files[go.CHANGED / "overlay.json"] = listing.encode()
+    files[CHANGED / "overlay.json"] = listing.encode()
     return sources.SourceFiles({name: sources.SourceFile(text) for name, text in files.items()})
 
 

@@ -15,8 +15,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from labs.course import go
 from labs.course.submission import SubmissionCommand
+from labs.go import go_submission
 from labs.support.files import LEFT_OUT, remove_tree
 from labs.support.usage import BadUsage
 
@@ -107,7 +107,7 @@ class SourceFiles:
 def read(command: SubmissionCommand) -> SourceFiles:
     """Return the copy for the build of this command. Raises `BadUsage`."""
     if command.kit:
-        contents = go.sources(command.kit, command.folder)
+        contents = go_submission.sources(command.kit, command.folder)
         return SourceFiles({name: SourceFile(content) for name, content in contents.items()})
     copy = SourceFiles()
     try:

@@ -12,8 +12,8 @@ from typing import Final, NamedTuple
 
 from common.host import every
 from common.snapshot import AWAITS_HANDLER, CodeLine, Snapshot, Task, stack_text
-from labs.course.go import stacks
 from labs.course.tracebacks import is_own_code
+from labs.go import stacks
 
 MOST_READ: Final = 1000
 """At most this many calls and tasks of each server are read."""

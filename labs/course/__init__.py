@@ -10,7 +10,6 @@
 * `mistakes`, `freedoms`: Tables of changes to a lab's solution. Its tests must notice mistakes, and accept freedoms.
 * `submission`: The labs in a student's folder.
 * `given`: Combines the staff's own skeleton with the editable files of a submission.
-* `go`: The kit for solutions in Go.
 * `tracebacks`: Separates the code of tests and servers from the code of the harness.
 * `slips`: Begins a failure's message with the solution's exception, its line of code and a remedy.
 * `version`: The version of the tests, for handouts and grades.

@@ -13,7 +13,7 @@ import msgspec
 from common import snapshot
 from common.snapshot import Snapshot
 from labs.cluster import POLL
-from labs.course.go import stacks
+from labs.go import stacks
 from labs.processes import files, logs
 from labs.processes.cluster_logs import MAX_TAIL
 

@@ -6,9 +6,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from labs.course import Course
-from labs.course.go import installation
 from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand, code_of, commands
+from labs.go import installation
 from labs.rehearsal import Discrepancy, comparison, file_names, go_source, libraries, python_source
 from labs.starter import official
 from labs.support import paths

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from labs.course.go.installation import GoInstallation
-from labs.course.go.modules import NEW_LOOPS, GoModule
+from labs.go.installation import GoInstallation
+from labs.go.modules import NEW_LOOPS, GoModule
 from labs.rehearsal import SAME_PID, Discrepancy
 from labs.rehearsal.python_source import missing_variable
 from labs.sandbox.imitation import NO_PROCESS

@@ -9,9 +9,9 @@ from typing import Final
 
 from labs.cluster import stuck
 from labs.course import given
-from labs.course.go.simulated import GoProgram
-from labs.course.go.words import in_words_of
 from labs.course.tracebacks import place_in_log
+from labs.go.simulated import GoProgram
+from labs.go.words import in_words_of
 from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Failure, Status
 from labs.scoring.server_errors import classified

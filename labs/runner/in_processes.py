@@ -12,8 +12,8 @@ from typing import Final
 from common import platforms
 from common.main import STAMP_OUTPUT
 from labs.cluster import playlist
-from labs.course.go.words import in_words_of
 from labs.course.submission import module_path
+from labs.go.words import in_words_of
 from labs.processes.busyness import wait_for_ports
 from labs.processes.crowding import WaitingRoom
 from labs.processes.interruption import run

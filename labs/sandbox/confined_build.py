@@ -23,7 +23,7 @@ import msgspec
 import psutil
 
 from labs.building import through_shell
-from labs.course import go
+from labs.go import go_build
 from labs.processes import system
 from labs.processes.forkserver import execute
 from labs.sandbox import namespaces
@@ -116,7 +116,7 @@ def _build(cell: SandboxCell, order: BuildOrder) -> BuildResult:
     for path in home.rglob("*"):
         os.chown(path, owner.st_uid, owner.st_gid)
     _try_compiler(cell, code, order)
-    words = go.with_relative_paths(order.words, code) if order.uses_kit else order.words
+    words = go_build.with_relative_paths(order.words, code) if order.uses_kit else order.words
     status, output = _run(cell, code, through_shell(words))
     _seal(home)
     # Make `home` readable, not `code`. The build could replace `code` by a link to any folder, but not `home`.

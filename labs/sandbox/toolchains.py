@@ -20,8 +20,7 @@ from typing import Final
 import msgspec
 
 from labs.building import Build, sources
-from labs.course import go
-from labs.course.go import installation
+from labs.go import go_build, installation
 from labs.sandbox.plan import LIBRARIES, SYSTEM, harmless, is_inside
 
 VARIABLE: Final = "LAB_TOOLCHAINS"
@@ -206,7 +205,7 @@ def go_cache(words: Sequence[str], environment: Mapping[str, str]) -> str:
         return ""
     if not os.path.isabs(installed.cache):
         return ""
-    tags = [word for word in words if word == go.TAGS]
+    tags = [word for word in words if word == go_build.TAGS]
     # The kit's build tags change the compiled library, so they get a folder of their own.
     folder = Path(f"{installed.cache}-labs", f"{installed.name}-kit" if tags else installed.name)
     ours = {**harmless(), **environment, **installed.environment(), "GOCACHE": str(folder / "go-build")}
@@ -215,4 +214,5 @@ def go_cache(words: Sequence[str], environment: Mapping[str, str]) -> str:
 
 
 if __name__ == "__main__":
-    print(go_cache(go.build_words(race=False), go.BUILD_ENVIRONMENT) or "Go does not work here, or has no cache.")
+    made = go_cache(go_build.build_words(race=False), go_build.BUILD_ENVIRONMENT)
+    print(made or "Go does not work here, or has no cache.")

@@ -1,6 +1,6 @@
 """The real process of a simulated Go server: its pipes, its frames and its watchdog.
 
-The frames are described in `labs/course/go/simulation/kit/lockstep/steps.go`.
+The frames are described in `labs/go/simulation/kit/lockstep/steps.go`.
 """
 
 import os

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from common.snapshot import Snapshot, Task
 from labs.cluster import ServerStopped
-from labs.course.go.simulated import GoProgram
+from labs.go.simulated import GoProgram
 from labs.simulation.go_process import GoProcess
 from labs.simulation.job import BusySince
 from labs.simulation.network import SimProcess

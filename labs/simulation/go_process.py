@@ -2,7 +2,7 @@
 
 In each step, the process gets one event and the time. It runs until all its goroutines are blocked, and reports the
 messages that they have sent and the time of its next timer. The loop waits meanwhile, so real time plays no part. In
-the process, this is done by the package `lockstep` in `labs/course/go/simulation/kit`.
+the process, this is done by the package `lockstep` in `labs/go/simulation/kit`.
 """
 
 import asyncio
@@ -18,9 +18,8 @@ import msgspec
 
 from common.snapshot import Task
 from common.wire import LOST, Request, ResponseFrame, request_frame, response_frame
-from labs.course import go
-from labs.course.go import stacks
-from labs.course.go.simulated import EPOCH, GoProgram, environment
+from labs.go import go_build, stacks
+from labs.go.simulated import EPOCH, GoProgram, environment
 from labs.simulation import guard
 from labs.simulation.choices import LOCK
 from labs.simulation.errors import NotSimulated, SimulationError
@@ -94,7 +93,7 @@ class GoProcess(SimProcess):
 
     def start(self, role: str, arguments: dict[str, Any]) -> None:
         """Start the program, and run its first step."""
-        words = [*go.COMMAND, role, self.name, "", json.dumps(arguments)]
+        words = [*go_build.COMMAND, role, self.name, "", json.dumps(arguments)]
         settings = environment(self.host.random.getrandbits(64), self._now(), self.host.lives)
         try:
             self._child = GoChild(words, self._program.folder, settings)

@@ -11,10 +11,11 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final, Literal
 
-from labs.course import Course, editions, go
+from labs.course import Course, editions
 from labs.course.given import own_files
 from labs.course.manifest import MANIFEST, Lab
 from labs.course.submission import commands
+from labs.go import go_submission
 from labs.starter import pages
 from labs.support.files import matching, remove_if_empty
 from labs.support.paths import command
@@ -141,7 +142,7 @@ def is_skeleton(course: Course, package: str, folder: Path) -> bool:
         in_package = given(lab) | matching(lab.skeleton / package)
         start = {package / name: file for name, file in in_package.items()}
     else:
-        start = go.skeleton([lab])
+        start = go_submission.skeleton([lab])
     code = _code(lab, folder, language)
     return bool(code) and _are_copies(code, start)
 
@@ -153,7 +154,7 @@ def _are_copies(files: dict[Path, Path], sources: dict[Path, Path]) -> bool:
 def _remove_unused_kit(folder: Path) -> None:
     """Remove the kit and its `go.mod` if no other Go is left. Otherwise the next skeleton would be in Go, too."""
     left = matching(folder, ["go.mod", "**/*.go"])
-    if _are_copies(left, go.skeleton([])):
+    if _are_copies(left, go_submission.skeleton([])):
         _remove(left, folder)
 
 
@@ -186,7 +187,7 @@ def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:
             f"our {lab.name} in Go does not fit this edition. "
             f"Name your own skeleton under [given.{lab.name}] in course.toml"
         )
-    return _texts(course, lab) | go.skeleton(course.used_labs(lab.package))
+    return _texts(course, lab) | go_submission.skeleton(course.used_labs(lab.package))
 
 
 def _texts(course: Course, lab: Lab) -> dict[Path, Path]:
@@ -196,7 +197,7 @@ def _texts(course: Course, lab: Lab) -> dict[Path, Path]:
 def usual_language(course: Course, folder: Path) -> Language:
     """Return the language for a new skeleton in a submission, which need not exist yet."""
     skeletons = [each.skeleton for each in course.given.values()]
-    if go.is_root(folder) or any(go.is_root(skeleton) for skeleton in skeletons):
+    if go_submission.is_root(folder) or any(go_submission.is_root(skeleton) for skeleton in skeletons):
         return "go"
     return course.settings.language
 

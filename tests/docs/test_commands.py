@@ -15,7 +15,8 @@ from signal import SIGKILL
 import pytest
 
 from labs import starter
-from labs.course import built_in, go, read_course
+from labs.course import built_in, read_course
+from labs.go import go_submission
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
 from tests.commands import ROOT, forked, planted
@@ -129,7 +130,7 @@ def failures(project, pages):
             (project / name).parent.mkdir(exist_ok=True)
             (project / name).write_text(code)
         for line in (completed(each) for each in commands_in(text) if not SKIPPED.search(each)):
-            if (key := (line, go.is_root(mine))) not in seen or line.startswith("lab new "):
+            if (key := (line, go_submission.is_root(mine))) not in seen or line.startswith("lab new "):
                 seen.add(key)
                 latest.unlink(missing_ok=True)
                 latest.symlink_to("../example")

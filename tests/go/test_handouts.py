@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from labs import starter
-from labs.course import go, read_course
-from labs.course.go import words
+from labs.course import read_course
+from labs.go import go_submission, words
 from labs.handout import autograders, handout
 from labs.runner.selection import select
 
@@ -32,11 +32,11 @@ def test_gradescopes_autograder_installs_go(tmp_path):
 def test_no_handout_has_the_solution_in_go(tmp_path):
     handout(COURSE, tmp_path / "course", language="go")
     handed_out = {file.read_bytes() for file in tmp_path.rglob("*.go")}
-    skeleton = {file.read_bytes() for file in go.skeleton(COURSE.labs).values()}
+    skeleton = {file.read_bytes() for file in go_submission.skeleton(COURSE.labs).values()}
     solution = {file.read_bytes() for file in (Path(__file__).parent / "solution").rglob("*.go")} - skeleton
     assert len(solution) > 10
     assert not solution & handed_out
-    assert (tmp_path / "course/labs/course/go/simulation/runtime/lab.go").is_file()
+    assert (tmp_path / "course/labs/go/simulation/runtime/lab.go").is_file()
 
 
 def test_no_hint_for_go_has_the_words_of_python():

@@ -10,8 +10,8 @@ from labs import starter
 from labs.building import Build, NotBuilt, built
 from labs.building.for_simulation import toolchain
 from labs.course import read_course
-from labs.course.go import installation
 from labs.course.submission import check_offered, commands
+from labs.go import installation
 from tests.commands import lab
 
 COURSE = read_course("")

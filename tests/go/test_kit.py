@@ -33,8 +33,9 @@ from labs import building
 from labs.archives.pack import pack
 from labs.building import BuildFailed, built
 from labs.cluster import stuck
-from labs.course import go, read_course
+from labs.course import read_course
 from labs.course.submission import commands
+from labs.go import go_build, go_submission
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
 from labs.testing import ServerStopped
@@ -54,7 +55,7 @@ def toy(compiler, tmp_path_factory):
 @pytest.fixture
 def mine(tmp_path):
     """The untouched skeleton of all labs."""
-    for name, file in go.skeleton(COURSE.labs).items():
+    for name, file in go_submission.skeleton(COURSE.labs).items():
         (tmp_path / "mine" / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(file, tmp_path / "mine" / name)
     return tmp_path / "mine"
@@ -84,7 +85,7 @@ async def last_words(cluster, value):
 
 
 def run(folder, *words):
-    environment = os.environ | go.BUILD_ENVIRONMENT
+    environment = os.environ | go_build.BUILD_ENVIRONMENT
     done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, errors="replace")
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
@@ -98,7 +99,7 @@ def test_values_arrive_as_with_gob(mine):
 
 @pytest.mark.slow
 def test_the_stand_ins_behave_like_the_standard_packages(mine):
-    shutil.copytree(Path(go.__file__).parent / "kit", mine / "kit", dirs_exist_ok=True)
+    shutil.copytree(Path(go_submission.__file__).parent / "kit", mine / "kit", dirs_exist_ok=True)
     folder = shutil.copytree(HERE / "probes", mine / "kit/probes")
     words = ("go", "run", "-tags=netgo,osusergo", "probes.go")
     expected = run(folder, *words, "real.go").splitlines()
@@ -112,7 +113,9 @@ def test_the_stand_ins_behave_like_the_standard_packages(mine):
 
 @pytest.mark.slow
 def test_the_skeleton_is_an_ordinary_module(mine):
-    assert not run(mine, "gofmt", "-l", ".", HERE, Path(go.__file__).parent, *(HERE.parent / "graded").glob("*/go"))
+    assert not run(
+        mine, "gofmt", "-l", ".", HERE, Path(go_submission.__file__).parent, *(HERE.parent / "graded").glob("*/go")
+    )
     run(mine, "go", "vet", "-tags=netgo", "./...")
 
 

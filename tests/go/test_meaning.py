@@ -9,9 +9,9 @@ import pytest
 
 from labs.building import BuildFailed, built
 from labs.building.for_simulation import built_for_simulation
-from labs.course import go, read_course
-from labs.course.go import installation
+from labs.course import read_course
 from labs.course.submission import commands
+from labs.go import go_build, installation
 from tests import simulating
 from tests.go.test_sources import submission
 
@@ -53,7 +53,7 @@ def test_both_worlds_have_the_rules_of_go_test_and_the_students_lines(tmp_path, 
     files["caller/a.go"] = CALLER.format("" if go_mod is None else "mine/")
     if go_mod == "":  # Go then assumes 1.16, which has no generics
         files["meaning/meaning.go"] = PROBE.replace("[T any](describe func() T)", "(describe func() string)")
-    environment = os.environ | go.BUILD_ENVIRONMENT
+    environment = os.environ | go_build.BUILD_ENVIRONMENT
     if go_mod is None:
         environment |= {"GO111MODULE": "off", "GOPATH": str(tmp_path)}
     else:
@@ -63,7 +63,7 @@ def test_both_worlds_have_the_rules_of_go_test_and_the_students_lines(tmp_path, 
     monkeypatch.setenv("GOMODCACHE", str(installed.root.parent))  # as if Go had downloaded this toolchain
     real, simulated = built(command, builds), built_for_simulation(command, builds)
 
-    words = ["go", "test", "-vet=off", go.TAGS]
+    words = ["go", "test", "-vet=off", go_build.TAGS]
     own = subprocess.run(words, cwd=tmp_path / "src/caller", env=environment, capture_output=True, text=True)
     (rules,) = re.findall("rules: .*", own.stdout + own.stderr)
     in_process = subprocess.run(real.words, cwd=real.folder, capture_output=True, text=True).stderr
@@ -73,7 +73,7 @@ def test_both_worlds_have_the_rules_of_go_test_and_the_students_lines(tmp_path, 
         assert {f"src/meaning/meaning.go:{LINE_OF_PANIC}", "src/caller/a.go:3"} <= set(output.split()), output
 
     # Only some compilers change a loop after a line directive. This check finds the cause with each of them.
-    copies = [*real.folder.rglob("*.go"), *Path(simulated.folder, go.CHANGED, "src").rglob("*.go")]
+    copies = [*real.folder.rglob("*.go"), *Path(simulated.folder, go_build.CHANGED, "src").rglob("*.go")]
     assert not [file for file in copies if re.search(r"/[/*]line ", file.read_text())]
 
 

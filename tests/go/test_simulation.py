@@ -16,8 +16,8 @@ from labs import building, doctor
 from labs.building import BuildFailed, NotBuilt
 from labs.building.for_simulation import built_for_simulation, toolchain
 from labs.course import read_course
-from labs.course.go import installation, overlay
 from labs.course.submission import commands
+from labs.go import installation, overlay
 from labs.simulation import go_child
 from labs.simulation.choices import LOCK
 from tests import simulating

@@ -1,7 +1,7 @@
 """Read the stacks of goroutines. No compiler is needed."""
 
 from common.snapshot import CodeLine, Task
-from labs.course.go import stacks
+from labs.go import stacks
 
 TEXT = """goroutine 1 [select (no cases)]:
 main.main()

@@ -5,20 +5,21 @@ from pathlib import Path
 
 import pytest
 
-from labs.course import CourseSettings, go
+from labs.course import CourseSettings
 from labs.course.submission import commands
+from labs.go import go_submission
 from tests.go.test_sources import COURSE, submission
 
 MICHIGAN = Path(__file__).parent / "michigan"
 
 
 def fitting(folder):
-    return {Path(each.name).stem for lab in COURSE.labs for each in go.variants_of(lab, folder)}
+    return {Path(each.name).stem for lab in COURSE.labs for each in go_submission.variants_of(lab, folder)}
 
 
 def test_no_variant_fits_our_skeleton(tmp_path):
     assert not fitting(
-        submission(tmp_path, {name: file.read_text() for name, file in go.skeleton(COURSE.labs).items()})
+        submission(tmp_path, {name: file.read_text() for name, file in go_submission.skeleton(COURSE.labs).items()})
     )
 
 

@@ -20,7 +20,7 @@ LABS: Final = ("lab1_pbservice", "lab2_kvpaxos", "lab3_shardkv")
 BORROWS: Final = {"lab3_shardkv": ("lab2_kvpaxos.durable", "lab2_kvpaxos.paxos", "lab2_kvpaxos.paxosrsm")}
 """The labs that may import another lab, and the packages that they may import."""
 PACKAGES: Final = (
-    *("support", "course", "building", "traces"),
+    *("support", "go", "course", "building", "traces"),
     *("linearizability", "cluster", "processes", "sandbox", "simulation", "scoring"),
     *("story", "report", "runner", "prompt", "debugger", "live", "starter", "rehearsal", "archives"),
     *("grade", "handout", "mistakes", "benchmark"),

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from labs.course import inherited_course
-from labs.course.go.installation import GoInstallation
+from labs.go.installation import GoInstallation
 from labs.rehearsal import file_names, go_source, libraries, python_source, python_versions
 from labs.rehearsal.python_modules import SourceModule
 from tests.commands import ROOT

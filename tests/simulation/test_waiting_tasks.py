@@ -3,7 +3,7 @@
 from common.snapshot import CodeLine, Snapshot, Task
 from labs.cluster import waiting_tasks
 from labs.cluster.stuck import Wait
-from labs.course.go import stacks
+from labs.go import stacks
 
 
 def goroutine(state: str, callee: str, function: str, creator: str) -> str:

@@ -18,8 +18,9 @@ from typing import Final
 
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused, apart
-from labs.course import Course, go
+from labs.course import Course
 from labs.course.submission import FILE
+from labs.go import go_submission
 from labs.grade.intake import matching
 from labs.grade.intake.downloads import Download
 from labs.grade.intake.entry import StudentEntry
@@ -174,7 +175,9 @@ def _is_submission(course: Course, folder: Path) -> bool:
     signs = (*SIGNS, *(f"{package}/roles.py" for package in packages))
     if not any(isfile(folder / sign) for sign in signs):
         others = (path for path in folder.iterdir() if path.name != "src" and not _is_ignored(path.name))
-        return go.is_root(folder) and not any(go.is_root(path) or unpacking.is_archive(path) for path in others)
+        if not go_submission.is_root(folder):
+            return False
+        return not any(go_submission.is_root(path) or unpacking.is_archive(path) for path in others)
     others = (path for path in folder.iterdir() if path.name not in {*PARTS, *packages} and not _is_ignored(path.name))
     return not any(map(_has_lab, others))
 

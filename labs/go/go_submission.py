@@ -1,24 +1,4 @@
-"""Submissions in Go: which files are built, and how. docs/students/go.md is the guide.
-
-A submission has its packages in `src/`, as in the original course, or beside a `go.mod`, as in our skeleton. It is
-never built in place. A copy gets the official `kit/`, and its imports of `net`, `net/rpc` and `encoding/gob` lead to
-the kit's stand-ins (`imports.py`). `modules.py` writes its `go.mod`, and `installation.py` finds the Go that builds it.
-
-The copy must mean the same as the original does under `go test`. So never add a line directive to a file: after one,
-some compilers forget the file's version of the language, and give each turn of a loop its own variable.
-
-A lab can be written in Go if there is a folder `go/` beside its manifest, with:
-
-* `start/`, the packages of the skeleton;
-* `roles/PACKAGE.go` for each package whose servers the tests start. These files are copied into `kit/main`. Such a file
-  may name a function of the package in a line `//lab:needs FUNCTION`. If a submission lacks the package or this
-  function, the file is left out. Then its servers cannot start, but the others still can.
-* `variants/`, if the skeletons of other courses need other roles (`variants.py`).
-
-A build for the simulation also gets the folder `simulation/`, and a few changes to Go's own library (`overlay.py`).
-`simulated.py` describes its result. `stacks.py` reads the stacks of goroutines, in both worlds.
-`words.py` adapts the hints of the tests.
-"""
+"""Find the Go packages of a submission, and collect the files of the copy that is built."""
 
 import json
 import os
@@ -30,32 +10,16 @@ from contextlib import suppress
 from fnmatch import fnmatchcase
 from functools import cache, partial
 from pathlib import Path
-from typing import Final
+from typing import Final, Protocol
 
-from labs.course.go import installation
-from labs.course.go.imports import rewrite
-from labs.course.go.modules import MODULE, NEW_LOOPS, OLDEST, GoModule
-from labs.course.go.variants import GoVariant, without_comments
-from labs.course.manifest import Lab
+from labs.go import installation
+from labs.go.go_build import CHANGED
+from labs.go.imports import rewrite
+from labs.go.modules import MODULE, NEW_LOOPS, OLDEST, GoModule
+from labs.go.variants import GoVariant, without_comments
 from labs.support.files import matching
 from labs.support.usage import BadUsage
 
-COMMAND: Final[tuple[str, ...]] = ("./lab-server",)
-TAGS: Final = "-tags=netgo,osusergo"
-BUILD_ENVIRONMENT: Final = {
-    "GO111MODULE": "on",
-    "GOENV": "off",
-    "GOFLAGS": "-buildvcs=false",
-    "GOPROXY": "off",
-    "GOSUMDB": "off",
-    "GOTOOLCHAIN": "local",
-    "GOWORK": "off",
-    # Only the race detector uses a C compiler. Without CC, some builds of Go look for the compiler that built them.
-    "CGO_ENABLED": "1",
-    "CC": "cc",
-}
-CHANGED: Final = Path("_changed")
-"""The copy's folder for the files of an overlay. Go ignores a folder whose name begins with an underscore."""
 LARGEST: Final = 16 * 2**20
 """The most bytes of source that are read from a submission."""
 
@@ -73,13 +37,18 @@ _STANDARD: Final = re.compile(
 """The standard library. It wins over a folder of the submission with the same name."""
 
 
-def build_words(race: bool) -> tuple[str, ...]:
-    """Return the command that builds the servers. It must run in a folder with the files that `sources` returns."""
-    options = ("-race", TAGS) if race else (TAGS,)
-    return ("go", "build", *options, "-o", COMMAND[0], "./kit/main")
+class GoLab(Protocol):
+    """The part of a `Lab` that this package needs. It cannot import that class, because `labs.course` builds on it."""
+
+    @property
+    def name(self) -> str: ...
+
+    @property
+    def folder(self) -> Path:
+        """The folder of the lab's manifest, which contains `go/`."""
 
 
-def language_flags(labs: Sequence[Lab], folder: Path, installed: int) -> tuple[str, ...]:
+def language_flags(labs: Sequence[GoLab], folder: Path, installed: int) -> tuple[str, ...]:
     """Return the flags of `go build` that give each package the language that it has in the submission.
 
     The nearest `go.mod` decides. Without any, Go takes its own version, 1.`installed`. Raises `BadUsage`.
@@ -96,18 +65,6 @@ def language_flags(labs: Sequence[Lab], folder: Path, installed: int) -> tuple[s
             language = min(installed, NEW_LOOPS - 1)
         flags.append(f"-gcflags={Path(MODULE, package)}=-lang=go1.{language}")
     return tuple(flags)
-
-
-def with_relative_paths(words: Sequence[str], code: Path) -> tuple[str, ...]:
-    """Change a `go build` in the folder `code`, so that stacks show "paxos/paxos.go" instead of the copy's path.
-
-    `go build -trimpath` would also shorten the paths of Go's library, and so compile it again.
-    """
-    quote = "'" if '"' in str(code) else '"'
-    trim = f"-trimpath {quote}{code / CHANGED};{code}{quote}"
-    # A package gets only the last -gcflags that matches it, so each of them needs the option.
-    arguments = [f"{word} {trim}" if word.startswith("-gcflags=") else word for word in words[2:]]
-    return (*words[:2], f"-gcflags={MODULE}/...={trim}", *arguments)
 
 
 def missing_compiler(folder: Path, chosen_in: Path | None = None, oldest: int = OLDEST) -> str:
@@ -144,14 +101,14 @@ def is_root(folder: Path) -> bool:
     return _is_file(folder, _GO_MOD) or any(_go_files(folder, each) for each in _entries(folder, Path("src")))
 
 
-def offers(lab: Lab, folder: Path) -> bool:
+def offers(lab: GoLab, folder: Path) -> bool:
     """Whether the submission has this lab in Go."""
     if _base(lab, folder) is None:
         return False
     return not any(variant.lines("absent") for variant in variants_of(lab, folder))
 
 
-def variants_of(lab: Lab, folder: Path) -> list[GoVariant]:
+def variants_of(lab: GoLab, folder: Path) -> list[GoVariant]:
     """Return the variants of a lab that fit the submission."""
     if (base := _base(lab, folder)) is None:
         return []
@@ -170,7 +127,7 @@ def variants_of(lab: Lab, folder: Path) -> list[GoVariant]:
     return [variant for variant in variants if variant.fits(code_of)]
 
 
-def own_files(labs: Sequence[Lab], folder: Path) -> list[Path]:
+def own_files(labs: Sequence[GoLab], folder: Path) -> list[Path]:
     """Return the submission's files that a lab needs, relative to `folder`.
 
     `labs` are this lab, followed by the labs that it builds on.
@@ -178,12 +135,12 @@ def own_files(labs: Sequence[Lab], folder: Path) -> list[Path]:
     return sorted(_GoSources(labs, folder).own)
 
 
-def sources(labs: Sequence[Lab], folder: Path) -> dict[Path, bytes]:
+def sources(labs: Sequence[GoLab], folder: Path) -> dict[Path, bytes]:
     """Return all files of the copy that is built for `labs[0]`. Raises `BadUsage`."""
     return _GoSources(labs, folder).files
 
 
-def skeleton(labs: Sequence[Lab]) -> dict[Path, Path]:
+def skeleton(labs: Sequence[GoLab]) -> dict[Path, Path]:
     """Return the source of each file of a new submission, by its path in the submission."""
     files = {file.relative_to(_HERE): file for file in (_HERE / _GO_MOD, _HERE / _KIT / "kit.go")}
     files |= matching(_HERE, [f"{_KIT}/internal/**/*.go"])
@@ -205,7 +162,7 @@ def _kit(top: Path) -> dict[Path, bytes]:
 class _GoSources:
     """Collects the files of a build: the kit, the lab's roles, and the student's packages that the roles need."""
 
-    def __init__(self, labs: Sequence[Lab], folder: Path) -> None:
+    def __init__(self, labs: Sequence[GoLab], folder: Path) -> None:
         base = _base(labs[0], folder)
         if base is None:
             names = " or ".join(role.stem for role in _roles(labs[0])) or "for it"
@@ -332,11 +289,11 @@ class _GoSources:
         return self.own[file]
 
 
-def _roles(lab: Lab) -> list[Path]:
+def _roles(lab: GoLab) -> list[Path]:
     return list(matching(lab.folder, ["go/roles/*.go"]).values())
 
 
-def _base(lab: Lab, folder: Path) -> Path | None:
+def _base(lab: GoLab, folder: Path) -> Path | None:
     """Return the folder of the submission that contains the lab's packages, or None if there is none."""
     bases = [Path(), Path("src")] if _is_file(folder, _GO_MOD) else [Path("src")]
     for base in bases:

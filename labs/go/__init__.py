@@ -1,0 +1,27 @@
+"""Submissions in Go: which files are built, and how. docs/students/go.md is the guide.
+
+A submission has its packages in `src/`, as in the original course, or beside a `go.mod`, as in our skeleton. It is
+never built in place. A copy gets the official `kit/`, and its imports of `net`, `net/rpc` and `encoding/gob` lead to
+the kit's stand-ins. A build for the simulation also gets the folder `simulation/`.
+
+* `go_submission`: Finds the packages of a submission, and collects the files of the copy.
+* `imports`, `modules`: Rewrite the copy's imports, and write its `go.mod`.
+* `variants`: Adapts a lab's roles to the skeleton of another course.
+* `installation`: Finds the Go that builds the copy.
+* `go_build`: The command that builds it. `labs.building` runs this command.
+* `overlay`: The changes to Go's own library in a build for the simulation.
+* `simulated`: Describes the result of such a build.
+* `stacks`: Reads the stacks of goroutines, in both worlds.
+* `words`: Adapts the hints of the tests to Go.
+
+The copy must mean the same as the original does under `go test`. So never add a line directive to a file: after one,
+some compilers forget the file's version of the language, and give each turn of a loop its own variable.
+
+A lab can be written in Go if there is a folder `go/` beside its manifest, with:
+
+* `start/`, the packages of the skeleton;
+* `roles/PACKAGE.go` for each package whose servers the tests start. These files are copied into `kit/main`. Such a file
+  may name a function of the package in a line `//lab:needs FUNCTION`. If a submission lacks the package or this
+  function, the file is left out. Then its servers cannot start, but the others still can.
+* `variants/`, if the skeletons of other courses need other roles.
+"""
