@@ -7,6 +7,7 @@ A history is linearizable if a single server that does one operation at a time c
 * `files`: The commands `lab linearizable` and `lab recheck`, which read histories from files.
 * `values`, `micro_operations`, `phrases`: Values that are not strings, the parts of a transaction, and the words that
   describe an operation.
+* `ranks`: Replaces the times of a history by their order.
 
 The search gives up after a number of steps, not after a time, so a history has the same verdict on every machine. If
 it gives up, the verdict is "inconclusive", never "passed".

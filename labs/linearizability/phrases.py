@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from typing import Final
 
-from labs.linearizability.keys.ranks import original
 from labs.linearizability.micro_operations import MicroOperation, Transaction
+from labs.linearizability.ranks import original
 from labs.linearizability.values import Name, marked, pair, shown
 from labs.traces.history import Operation
 

@@ -21,8 +21,8 @@ from labs.linearizability import STEP_LIMIT, check, legal_prefix
 from labs.linearizability.keys.epochs import Ambiguous, end, find_flaw, legal_order
 from labs.linearizability.keys.explain import MANY, Judge, expected_value, relaxed
 from labs.linearizability.keys.glance import likely_order_fits
-from labs.linearizability.keys.ranks import Ranked, ranked
 from labs.linearizability.keys.search import Budget, search
+from labs.linearizability.ranks import Ranked, ranked
 from labs.traces.history import Operation, OperationKind
 
 UNIQUE: Final = (

@@ -13,8 +13,8 @@ from typing import Final
 
 from labs.linearizability import Verdict, has_transactions
 from labs.linearizability.keys.epochs import end
-from labs.linearizability.keys.ranks import CALL, RETURN
 from labs.linearizability.phrases import answer_of, describe, describe_with_answer, time_text
+from labs.linearizability.ranks import CALL, RETURN
 from labs.linearizability.transactions.serial_steps import appends_of
 from labs.linearizability.values import bare, contrast, shown
 from labs.support.html import render

@@ -21,9 +21,9 @@ from msgspec.structs import replace
 
 from labs.linearizability.keys.epochs import Ambiguous, Anomaly, Flaw, end, find_flaw, legal_order
 from labs.linearizability.keys.glance import likely_order_fits
-from labs.linearizability.keys.ranks import original, ranked
 from labs.linearizability.keys.search import Budget, LimitExceeded, SearchProgress, search
 from labs.linearizability.phrases import answer_of, describe
+from labs.linearizability.ranks import original, ranked
 from labs.linearizability.values import contrast, shown
 from labs.traces.history import Operation
 
