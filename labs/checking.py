@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import sys
+import sysconfig
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -34,7 +35,12 @@ def steps(workers: int | None, seeds: int, quick: bool) -> dict[str, list[str]]:
     tests = f"pytest -q -rfEs --durations 20 --junit-xml {RESULTS} -n {workers} --dist worksteal"
     tests += f" --world both --seeds {seeds} tests"
     examples = [str(folder) for folder in _graded_folders() if folder.is_relative_to(root() / "examples")]
-    commands = {"lint": ["ruff", "check", "."], "format": ["ruff", "format", "--check", "."], "types": ["mypy"]}
+    commands = {
+        "lint": ["ruff", "check", "."],
+        "format": ["ruff", "format", "--check", "."],
+        "imports": ["lint-imports", "--no-cache", "--no-logo"],
+        "types": ["mypy"],
+    }
     # An example with the same package name as a reference solution needs its own run of mypy.
     for file in sorted([*root().glob("examples/*/mypy.ini"), *root().glob("tests/graded/*/solution/mypy.ini")]):
         settings = file.relative_to(root())
@@ -155,5 +161,8 @@ def _install(console: Console, requirements: str) -> None:
 
 
 def _start(words: Sequence[str], output: int | None = None) -> "subprocess.Popen[bytes]":
-    """Start `python -m WORDS` in the project's folder."""
-    return subprocess.Popen([sys.executable, "-m", *words], cwd=root(), stdout=output, stderr=output)
+    """Start a tool of this Python's environment in the project's folder."""
+    tool, *arguments = words
+    # import-linter has a script, but no module for `python -m`.
+    program = [str(Path(sysconfig.get_path("scripts"), tool))] if tool == "lint-imports" else ["-m", tool]
+    return subprocess.Popen([sys.executable, *program, *arguments], cwd=root(), stdout=output, stderr=output)

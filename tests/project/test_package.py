@@ -74,6 +74,7 @@ def test_grading_uses_the_sandbox_unless_it_is_turned_off(words, sandbox):
 @pytest.mark.slow
 def test_pytest_collects_the_graded_tests_without_the_tools_of_maintainers():
     tools = re.findall(r"(?m)^(\w+)==", (ROOT / "requirements-dev.txt").read_text())
-    words = ["-p", "no:hypothesispytest", "--assert=plain", "--collect-only", "tests/graded/lab1/test_viewservice.py"]
+    plugins = ["-p", "no:hypothesispytest", "-p", "no:syrupy"]
+    words = [*plugins, "--assert=plain", "--collect-only", "tests/graded/lab1/test_viewservice.py"]
     code = f"import sys, pytest; sys.modules |= dict.fromkeys({tools}); sys.exit(pytest.main({words}))"
     assert subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=False).returncode == 0
