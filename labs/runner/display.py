@@ -176,10 +176,20 @@ class Reporter:
             attempt.failure.tidy()
             has_worker_died = report.when not in ("setup", "call", "teardown")
             if has_worker_died:
-                if _was_killed(report):  # by Linux, for example, because other programs needed too much memory
-                    attempt.status = "inconclusive"
-                    attempt.runs = attempt.undecided = 1
+                self._judge_dead_worker(report, attempt)
                 self.pytest_runtest_logfinish(report.nodeid)  # the dead worker cannot call this hook
+
+    def _judge_dead_worker(self, report: pytest.TestReport, attempt: Attempt) -> None:
+        """Make a test inconclusive if its worker was killed, for example because other programs needed the memory."""
+        try:
+            was_killed = _was_killed(report)
+        except AttributeError as error:
+            advice = "Install the versions of pytest-xdist and execnet that requirements.txt names."
+            self.problems.append(f"Cannot tell whether the worker of {report.nodeid} was killed: {error}. {advice}")
+            return
+        if was_killed:
+            attempt.status = "inconclusive"
+            attempt.runs = attempt.undecided = 1
 
     def pytest_runtest_logfinish(self, nodeid: str) -> None:
         """Write the result of a test to `attempts.jsonl`, and print it if there is no terminal."""
@@ -350,8 +360,9 @@ def _was_killed(report: pytest.TestReport) -> bool:
     """Whether the worker that died during this test was killed from outside, and did not crash or exit by itself.
 
     This uses private attributes, because pytest-xdist has no public way to get a worker's exit status.
+    Raises `AttributeError` if a new version has renamed them.
     """
-    with suppress(AttributeError, subprocess.TimeoutExpired):
+    with suppress(subprocess.TimeoutExpired):
         signal_number: int = -report.node.gateway._io.popen.wait(timeout=5)
         return signal_number > 0 and signal_number not in CRASHES
     return False

@@ -215,7 +215,7 @@ def _replacements() -> Iterator[tuple[Any, str, Any]]:
     yield datetime, "datetime", _GuardedDatetime
     for name in random.__all__:
         function = getattr(random, name)
-        if getattr(function, "__self__", None) is random._inst:  # a method of the module's global generator
+        if isinstance(getattr(function, "__self__", None), random.Random):  # a method of the module's global generator
             yield random, name, _forbidden(function, f"random.{name}()", USE_RANDOM)
     yield random.Random, "seed", _seed(random.Random.seed)
     yield os, "urandom", _forbidden(os.urandom, "the system's random numbers", USE_RANDOM)
