@@ -1,4 +1,4 @@
-"""The commands that need a checkout: `lab check`, `lab manual` and `lab mutants`."""
+"""The commands that need a checkout: `lab check` and `lab manual`."""
 
 import os
 import shutil
@@ -123,16 +123,6 @@ def build_site(project: Path, site: Path) -> bool:
     with TemporaryDirectory() as cache:  # with an old cache, Sphinx would not check the links of unchanged pages
         options = ["--quiet", "--fail-on-warning", "--conf-dir", str(root() / "docs/tools"), "--doctree-dir", cache]
         return _start(["sphinx", *options, str(project), str(site)]).wait() == 0
-
-
-def mutants(words: Sequence[str]) -> int:
-    """Replace this process by the tool in `tests/mutants`. Raises `BadUsage` outside of a checkout."""
-    _prepare("mutants")
-    import_path = str(root())
-    if os.environ.get("PYTHONPATH"):
-        import_path += os.pathsep + os.environ["PYTHONPATH"]
-    os.environ["PYTHONPATH"] = import_path
-    os.execv(sys.executable, [sys.executable, "-P", "-m", "tests.mutants", *words])
 
 
 def _prepare(command: str) -> None:

@@ -48,7 +48,7 @@ STAFF = {
     "freedoms": "mistakes",
     "check": "checking.py",
     "manual": "checking.py",
-    "mutants": "checking.py",
+    "mutants": "mistakes",
     "bench": "benchmark",
 }
 """Commands that students' repositories do not have, and the part of `labs` that each command needs."""
@@ -563,13 +563,30 @@ def manual(out: Path | None, opens: bool) -> int:
     return checking.manual(out, opens)
 
 
-@lab.command(context_settings={"ignore_unknown_options": True}, add_help_option=False, has_course=False)
-@click.argument("words", nargs=-1, type=click.UNPROCESSED)
-def mutants(words: tuple[str, ...]) -> int:
-    """Find changes of the reference that no test notices."""
-    from labs import checking
+@lab.command(short_help="Find changes of the reference that no test notices.", has_course=False)
+@click.argument("targets", nargs=-1)
+@click.option("--planted", "is_planted", is_flag=True, help="Try the mistakes in these tables.")
+@click.option("--seeds", default=20, show_default=True, help="Run each test with N seeds.", metavar="N")
+@click.option("--workers", default=2, show_default=True, help="Try N changes at once.", metavar="N")
+@click.option("--sample", type=int, help="Try only N changes, chosen at random.", metavar="N")
+@click.option(
+    "--results", type=Path, default="runs/mutants.jsonl", show_default=True, help="The file of results.", metavar="FILE"
+)
+@click.option("--exit-zero", is_flag=True, help="Succeed even if no test notices a change.")
+def mutants(**options: Any) -> int:
+    """Make small changes to the reference solution, and check that a graded test notices each of them.
 
-    return checking.mutants(words)
+    \b
+    lab mutants lab1                  all changes of a lab, by the rules in mutations.py
+    lab mutants paxos --sample 50     some changes of a service
+    lab mutants --planted TABLE.py    mistakes from a table like those of the labs
+
+    The tests run in the simulation. All results are added to a file, and the same command continues an interrupted run.
+    Changes that no test has to notice are listed in accepted.txt, each with its reason.
+    """
+    from labs.mistakes import mutation_testing
+
+    return mutation_testing.run(mutation_testing.MutantsOptions(**options))
 
 
 @lab.command()

@@ -3,6 +3,7 @@
 * `planting`: The command `lab mistakes`. It measures all mistakes and shows the results.
 * `fairness`: The command `lab freedoms`. Changes that the rules allow must keep all points.
 * `demo`: The command `lab demo`. It shows one mistake that the tests of 2015 miss.
+* `mutation_testing`: The command `lab mutants`. `mutations` generates its changes, and `mutant_trials` tests them.
 * `trial`: Puts one mistake into a copy, and runs tests on it. The project's own wrong solutions use it, too.
 * `measuring`: Counts how often tests notice a mistake, in a pool of processes.
 * `ordering`: `--order` finds the quick tests that notice the most mistakes. The simulation then runs them first.

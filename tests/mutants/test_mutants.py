@@ -5,10 +5,10 @@ from typing import Final
 
 import pytest
 
+from labs.mistakes.mutation_testing import ACCEPTED, accepted
+from labs.mistakes.mutations import mutants
 from labs.support.paths import root
 from tests.commands import lab
-from tests.mutants.__main__ import ACCEPTED, accepted
-from tests.mutants.mutations import mutants
 
 SOURCE: Final = b'''\
 LIMIT = 40  # nothing changes here

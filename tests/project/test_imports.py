@@ -101,6 +101,8 @@ def test_only_the_start_of_a_process_reads_the_course_from_the_environment() -> 
         "dask_cluster",
         "measuring",
         "fairness",
+        "mutation_testing",
+        "mutant_trials",
     }
 
 

@@ -44,7 +44,7 @@ class Mutant(NamedTuple):
 
 def mutants(file: str, source: bytes) -> list[Mutant]:
     """Return all changes of a file, in the order of its lines."""
-    finder = _Finder(source)
+    finder = _MutationFinder(source)
     finder.visit(ast.parse(source), _Function(0, "", None, set()))
     found = []
     for start, end, new, function in sorted(finder.found):
@@ -75,7 +75,7 @@ class _Function(NamedTuple):
     """The variables that already have a value at this line."""
 
 
-class _Finder:
+class _MutationFinder:
     """Collects the changes.
 
     A change consists of four parts: where the old text starts and ends (in bytes), the new text, and the first line of

@@ -5,6 +5,7 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Mapping
+from itertools import product
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -21,15 +22,15 @@ from labs.simulation.one_run import run
 from labs.simulation.workers import SimWorker
 from labs.support.paths import root
 
-SAME_RUNS: Final = 3
+MAX_SAME_RUNS: Final = 3
 """A test gets no more seeds when this many of its runs were the same with and without the change."""
-LATER_LABS: Final = 2
+LATER_LAB_SEEDS: Final = 2
 """The tests of later labs run only with this many seeds, because they rarely notice what all others missed."""
-MEMORY: Final = 2 * 2**30
+MAX_MEMORY_BYTES: Final = 2 * 2**30
 """The maximum address space of a run, in bytes."""
 
 
-class Normal(NamedTuple):
+class BaselineRuns(NamedTuple):
     """What was measured when a test ran on the unchanged solution."""
 
     seconds: float
@@ -39,7 +40,16 @@ class Normal(NamedTuple):
     """All functions that the test calls, each with its file and first line. None for a sweep, which may call any."""
 
 
-class Verdict(msgspec.Struct):
+class MutantJob(NamedTuple):
+    """A change of one package, and the tests to run on it."""
+
+    mistake: Mistake
+    package: str
+    tests: Mapping[str, list[str]]
+    """The key of each test, with the digests of its runs on the unchanged solution."""
+
+
+class MutantVerdict(msgspec.Struct):
     """How a trial ended."""
 
     test: str
@@ -50,37 +60,40 @@ class Verdict(msgspec.Struct):
     """Real time."""
 
 
-def observe(test: str, seeds: int) -> Normal:
-    """Run a test on the unchanged solution, with at most `SAME_RUNS` seeds."""
+def observe(test: str, seeds: int) -> BaselineRuns:
+    """Run a test on the unchanged solution, with at most `MAX_SAME_RUNS` seeds."""
     item = select_one(inherited_course(), test)
-    job = item.job(TestOptions(course=inherited_course()), range(1, min(seeds, SAME_RUNS) + 1))
+    job = item.job(TestOptions(course=inherited_course()), range(1, min(seeds, MAX_SAME_RUNS) + 1))
     with SimWorker() as simulation:
         outcomes = list(simulation.run(job))
     assert all(outcome.status == "passed" for outcome in outcomes), f"{test} fails on the unchanged solution"
-    functions = set()
+    functions: set[tuple[str, int]] = set()
     function, rules = worker.load(job)
     with guard.installed():
         sys.settrace(lambda frame, *_: functions.add((frame.f_code.co_filename, frame.f_code.co_firstlineno)))
         run(function, job, 1, rules)
         sys.settrace(None)
     seconds = sum(outcome.real_seconds for outcome in outcomes)
-    return Normal(seconds, [outcome.digest for outcome in outcomes], None if item.grade.episodes else functions)
+    return BaselineRuns(seconds, [outcome.digest for outcome in outcomes], None if item.grade.episodes else functions)
 
 
-def first_failure(mistake: Mistake, package: str, tests: Mapping[str, list[str]], seeds: int, inside: Path) -> Verdict:
-    """Run all tests with the first seed, then all with the second one, and so on. Each test has its usual digests."""
-    resource.setrlimit(resource.RLIMIT_AS, (MEMORY, MEMORY))
-    course, began, same = inherited_course(), time.monotonic(), Counter()
-    items = [select_one(course, test) for test in tests]
-    with trial(mistake, root() / package, TestOptions(course=course, world="sim"), inside) as planted:
-        for seed, item in ((seed, item) for seed in range(1, seeds + 1) for item in items):
-            if same[item.key] == SAME_RUNS or (item.suite.package != package and seed > LATER_LABS):
+def first_failure(job: MutantJob, seeds: int, inside: Path) -> MutantVerdict:
+    """Run all tests with the first seed, then all with the second one, and so on, until one fails."""
+    resource.setrlimit(resource.RLIMIT_AS, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
+    course = inherited_course()
+    began = time.monotonic()
+    same: Counter[str] = Counter()
+    items = [select_one(course, test) for test in job.tests]
+    with trial(job.mistake, root() / job.package, TestOptions(course=course, world="sim"), inside) as planted:
+        for seed, item in product(range(1, seeds + 1), items):
+            if same[item.key] == MAX_SAME_RUNS or (item.suite.package != job.package and seed > LATER_LAB_SEEDS):
                 continue
             try:
                 (one,) = planted.run(item, [seed])
             except NoVerdict as error:
-                return Verdict(item.key, seed, f"BROKEN ({error.cause}): {str(error).splitlines()[-1]}")
+                return MutantVerdict(item.key, seed, f"BROKEN ({error.cause}): {str(error).splitlines()[-1]}")
             if one.noticed:
-                return Verdict(item.key, seed, gist(one.message), round(time.monotonic() - began, 2))
-            same[item.key] += one.digest in tests[item.key]
-    return Verdict("", seeds, "", round(time.monotonic() - began, 2))
+                return MutantVerdict(item.key, seed, gist(one.message), round(time.monotonic() - began, 2))
+            if one.digest in job.tests[item.key]:
+                same[item.key] += 1
+    return MutantVerdict("", seeds, "", round(time.monotonic() - began, 2))
