@@ -41,7 +41,11 @@ Staff's commands:
 * `mistakes`: `lab mistakes` and `lab freedoms` test the tests, with wrong and with correct solutions. Also `lab demo`.
 * `benchmark`: The measurements of `lab bench`.
 
-The `lab` command itself is `cli.py`. Each server starts in `common/main.py`, which imports the code of a submission.
+The command line:
+
+* `cli`: The arguments and the help of `lab` and of each subcommand.
+
+Each server starts in `common/main.py`, which imports the code of a submission.
 """
 
 from labs import old_names

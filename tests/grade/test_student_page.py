@@ -73,7 +73,7 @@ def test_the_command_repeats_a_failure_that_needs_the_sandbox(tmp_path):
 def test_the_command_has_the_options_of_the_grading(given, expected):
     test = replace(attempt("test_move", "shardkv", "lab3"), failure=Failure("", 4, "", ""))
     command = repeating.replay(options.TestOptions(course=inherited_course(), **given), test)
-    parsed = cli.test.make_context("test", shlex.split(command)[2:]).params
+    parsed = cli.lab.commands["test"].make_context("test", shlex.split(command)[2:]).params
     expected = {**given, **expected, "targets": ("shardkv::test_move",), "seed": 1, "world": "process"}
     assert {name: parsed[name] for name in expected} == expected
 

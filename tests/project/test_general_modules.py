@@ -32,7 +32,7 @@ def mentions(source):
 
 def test_no_general_module_names_a_lab():
     files = [file for file in LABS.rglob("*.py") if not any(file.is_relative_to(LABS / each) for each in NOT_GENERAL)]
-    assert LABS / "cli.py" in files
+    assert LABS / "cli/__init__.py" in files
     assert not [f"{file.relative_to(LABS)}: {text}" for file in files for text in mentions(file.read_bytes())]
 
 

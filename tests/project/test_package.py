@@ -68,7 +68,7 @@ def test_the_command_loads_if_the_types_of_click_are_not_generic():
 @pytest.mark.parametrize(("words", "sandbox"), [([], True), (["--no-sandbox"], False)])
 def test_grading_uses_the_sandbox_unless_it_is_turned_off(words, sandbox):
     """Versions of click disagree about the default of a flag that turns something off."""
-    assert cli.grade.make_context("grade", ["--out", "out", *words]).params["sandbox"] is sandbox
+    assert cli.lab.commands["grade"].make_context("grade", ["--out", "out", *words]).params["sandbox"] is sandbox
 
 
 @pytest.mark.slow

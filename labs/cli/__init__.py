@@ -1,0 +1,90 @@
+"""The `lab` command: its arguments, its help, and how it reports errors.
+
+* `root_command`: `lab` itself, and the sections of its help.
+* `student_commands`: `test`, `show`, `new`, `pack` and `update`.
+* `debugging_commands`: `debug`, `shrink`, `replay`, `trace`, `up`, `linearizable` and `doctor`.
+* `course_commands`: `demo`, `handout`, `new-lab`, `mistakes` and `freedoms`.
+* `grading_commands`: `grade` and `regrade`.
+* `maintainer_commands`: `manual`, `check`, `mutants` and `bench`.
+* `subcommands`, `shared_options`: The behaviour and the options that the commands share.
+
+These modules only declare the commands. Each command imports its implementation when it runs, so `lab` starts quickly.
+"""
+
+import errno
+import io
+import sys
+from typing import NoReturn
+
+import click
+
+from labs.cli import (  # noqa: F401 (importing these modules adds their commands to `lab`)
+    course_commands,
+    debugging_commands,
+    grading_commands,
+    maintainer_commands,
+    student_commands,
+)
+from labs.cli.root_command import lab
+from labs.support.paths import LABS
+from labs.support.usage import BAD_USAGE, INTERRUPTED, BadUsage, discard
+
+__all__ = ["lab", "main"]
+
+STAFF = {
+    "demo": "mistakes",
+    "handout": "handout",
+    "new-lab": "handout",
+    "grade": "grade",
+    "regrade": "grade",
+    "mistakes": "mistakes",
+    "freedoms": "mistakes",
+    "check": "checking.py",
+    "manual": "checking.py",
+    "mutants": "mistakes",
+    "bench": "benchmark",
+}
+"""Commands that students' repositories do not have, and the part of `labs` that each command needs."""
+
+
+# In a student's repository, remove the commands whose code is not there.
+for name, part in STAFF.items():
+    if not (LABS / part).exists():
+        del lab.commands[name]
+
+
+def main() -> NoReturn:
+    """Run the command. Errors in its arguments are reported in one line."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")  # do not fail if the terminal cannot show a character
+    try:
+        status = lab.main(standalone_mode=False)
+        sys.stdout.flush()
+    except click.ClickException as error:
+        _fail(error.format_message())
+    except BadUsage as error:
+        _fail(str(error))
+    except (click.Abort, KeyboardInterrupt):
+        sys.exit(INTERRUPTED)
+    except OSError as error:
+        if error.errno != errno.ENOSPC:
+            raise
+        _flush_or_discard_output()
+        _fail(f"cannot write: {error.strerror}")
+    sys.exit(status)
+
+
+def _flush_or_discard_output() -> None:
+    """Write as much output as possible, and discard the rest. Otherwise Python would try again at its exit."""
+    try:
+        sys.stdout.flush()
+    except OSError:
+        discard(sys.stdout.fileno())
+
+
+def _fail(text: str) -> NoReturn:
+    """Print an error message, and exit."""
+    from labs.support.text import printable
+
+    print(f"lab: {printable(text)}", file=sys.stderr)  # the text may contain names from a submission
+    sys.exit(BAD_USAGE)

@@ -1,0 +1,177 @@
+"""The commands with which staff prepare a course, and check its tests."""
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from labs.cli.root_command import lab
+from labs.cli.shared_options import EXISTING_FILE, EXISTING_FOLDER, language_option, open_option
+from labs.course import Course, choose
+from labs.runner.options import FOLDER, NEW_FILE, with_options
+from labs.support.usage import PASSED, BadUsage
+
+
+@lab.command(has_course=False)
+@open_option
+def demo(opens: bool) -> int:
+    """Show a mistake that the tests of 2015 miss, and how ours find it.
+
+    It puts the mistake into a copy of a reference solution, in runs/demo, and runs `lab test` on this copy.
+    It uses the usual rules, whatever your course or edition is.
+    """
+    from labs.mistakes import demo
+
+    return demo.run(opens)
+
+
+@lab.command("handout")
+@click.argument("folder", type=FOLDER, metavar="DIR")
+@click.option("--github", is_flag=True, help="Add a workflow for GitHub Actions that grades each push.")
+@click.option("--gradescope", is_flag=True, help="Make DIR/autograder.zip for Gradescope instead.")
+@click.option("--lab", multiple=True, metavar="TESTS", help="Let these two grade with these tests.")
+@click.option("--seconds", type=click.FloatRange(min=0, min_open=True), help="Their time limit in seconds.")
+@click.option("--reference", multiple=True, metavar="LAB", help="Include the solution of this lab, for the next one.")
+@click.option("--compiled", is_flag=True, help="Include it without its source code.")
+@click.option("--tests", type=EXISTING_FOLDER, metavar="DIR", help="Hidden tests for the autograder of Gradescope.")
+@language_option
+def handout_(
+    course: Course,
+    folder: Path,
+    github: bool,
+    gradescope: bool,
+    lab: tuple[str, ...],
+    seconds: float | None,
+    reference: tuple[str, ...],
+    compiled: bool,
+    tests: Path | None,
+    language: Any,
+) -> int:
+    """Make or update a repository for students.
+
+    It contains the assignments, skeletons, graded tests and the ./lab command.
+
+    \b
+    lab handout course                              a folder to publish for students
+    lab handout course --reference lab2 --compiled  for lab 3, with a lab 2 that works
+    lab handout course --edition eecs491            with the rules and tests of EECS 491
+    lab handout course --language go                with skeletons in Go
+    lab handout course --github --lab lab1          with .github/workflows/classroom.yml
+    lab handout staff --gradescope --lab lab1       staff/autograder.zip, to upload to Gradescope
+    """
+    from labs.handout import autograders, given_code, handout
+    from labs.starter import usual_language
+    from labs.starter.update import version_of, warn_of_outdated_assignments
+
+    language = language or usual_language(course, folder / "mine")
+    if gradescope and github:
+        raise BadUsage("choose either --gradescope, which is for staff, or --github, which is for students")
+    if reference and language == "go":
+        raise BadUsage("the reference solutions are in Python, so a lab in Go cannot build on them")
+    if compiled and (gradescope or not reference):
+        raise BadUsage("--compiled is for a --reference in a repository for students")
+    if tests and not gradescope:
+        raise BadUsage("--tests is for --gradescope. Students can read all that is in their repository")
+    if gradescope:
+        file = autograders.gradescope(course, folder, lab, seconds, reference, language, tests)
+        click.echo(f"{file} is ready for Gradescope")
+        return PASSED
+    if not github and (lab or seconds):
+        raise BadUsage("--lab and --seconds need --gradescope or --github")
+    workflow = autograders.github(course, lab, seconds, reference, language) if github else ""
+    changes = handout(course, folder, reference, compiled, workflow, language)
+    changes.show()
+    warn_of_outdated_assignments(folder)
+    tutorials = [f"{each.name} (a tutorial)" for each in course.labs if each.tutorial]
+    labs_with_solution = [*tutorials, *reference]
+    for line in given_code(course):
+        click.echo(line)
+    click.echo(f"Solutions in this handout: {', '.join(labs_with_solution)}")
+    click.echo(f"{folder} is ready for students, with version {version_of(folder)}. Start with {folder / 'README.md'}")
+    return PASSED
+
+
+@lab.command("new-lab", has_course=False)
+@click.argument("folder", type=FOLDER, metavar="DIR")
+def new_lab_(folder: Path) -> int:
+    """Write a small working lab, from which you can start your own.
+
+    The lab is named after DIR. It has a manifest, an assignment, two tests, a solution and a skeleton.
+    """
+    from labs.handout import project_folder
+    from labs.handout.new_lab import new_lab
+    from labs.support.paths import command, short
+
+    name = new_lab(folder)
+    choose(folder)
+    click.echo(f"Created the lab {name}. Try it: {command()} test")
+    click.echo(f"To make it your own, read {short(project_folder() / 'docs/authors/own-lab.md')}")
+    return PASSED
+
+
+@lab.command()
+@click.argument("targets", nargs=-1, metavar="[LAB, SUITE, KIND or NAME]...")
+@click.option(
+    "--world",
+    type=click.Choice(["process", "sim", "both"]),
+    help="Real processes, the simulation with virtual time, or both.  [default: sim; with --sandbox, process]",
+)
+@click.option("--sandbox", is_flag=True, help="Run real processes in the sandbox, as lab grade does.")
+@click.option(
+    "--seeds",
+    type=click.IntRange(min=1),
+    metavar="N",
+    help="Simulate each test with up to N seeds, or fewer if it nearly always notices the mistake.  [default: 200]",
+)
+@with_options("repeat")
+@click.option("--all-tests", is_flag=True, help="Also run the other tests of the same suites.")
+@click.option("-n", "workers", type=click.IntRange(min=1), metavar="WORKERS", help="Number of worker processes.")
+@click.option("--json", "json", type=NEW_FILE, metavar="FILE", help="Save the results as JSON.")
+@click.option("--html", type=NEW_FILE, metavar="FILE", help="Save a heat map as an HTML page.")
+@click.option("--markdown", type=NEW_FILE, metavar="FILE", help="Save the tables as Markdown.")
+@click.option(
+    "--add", multiple=True, type=EXISTING_FILE, metavar="FILE", help="Also show results that --json saved earlier."
+)
+@click.option("--tables", "folder", type=FOLDER, metavar="DIR", help="Use these tables instead of the labs' own.")
+@click.option("--order", is_flag=True, help="Only write order.toml of these labs: which tests --for tries first.")
+def mistakes(order: bool, **options: Any) -> int:
+    """Plant mistakes in the reference and show which tests notice them.
+
+    \b
+    lab mistakes                      all of them, in the simulation
+    lab mistakes --sandbox            all of them, in the run that gives points
+    lab mistakes lab1 --world both    one lab, in both worlds
+    lab mistakes pbservice::B5        those that these tests must notice
+    lab mistakes PX5 "promise"        a kind of mistake; a part of a name
+    """
+    from labs.mistakes import ordering, planting
+
+    if order:
+        course, labs = options.pop("course"), options.pop("targets")
+        if any(options.values()):
+            raise BadUsage("--order takes only the names of labs. Leave the other options out")
+        return ordering.run(course, labs)
+    return planting.run(planting.MistakesOptions(**options))
+
+
+@lab.command()
+@click.argument("targets", nargs=-1, metavar="[LAB, SUITE or NAME]...")
+@click.option(
+    "--sandbox", is_flag=True, help="Run real processes in the sandbox, as lab grade does. Implies --together."
+)
+@click.option("--together", is_flag=True, help="Run the freedoms that fit together as one solution.")
+@click.option("--seeds", type=click.IntRange(min=1), metavar="N", help="Simulate each test with N seeds.  [default: 1]")
+@click.option("-n", "workers", type=click.IntRange(min=1), metavar="WORKERS", help="Number of worker processes.")
+@click.option("--tables", "folder", type=FOLDER, metavar="DIR", help="Use these tables instead of the labs' own.")
+def freedoms(**options: Any) -> int:
+    """Check that changes which the rules allow keep all points.
+
+    \b
+    lab freedoms lab1                 each alone, in the simulation
+    lab freedoms lab1 --sandbox       those that fit together, in the run that gives points
+    lab freedoms --edition mit2015    also those that only this course allows
+    lab freedoms pause --seeds 20     a part of a name
+    """
+    from labs.mistakes import fairness
+
+    return fairness.run(fairness.FreedomsOptions(**options))

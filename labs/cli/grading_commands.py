@@ -1,0 +1,174 @@
+"""The commands with which staff grade a class."""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import click
+
+from labs.cli.root_command import lab
+from labs.cli.shared_options import EXISTING_FILE, EXISTING_FOLDER
+from labs.runner.options import FOLDER, NEW_FILE, with_options
+
+
+def grading_options(command: Callable[..., int]) -> Callable[..., int]:
+    """Add the options that `grade` and `regrade` share."""
+    options = (
+        click.option(
+            "-n",
+            "at_once",
+            type=click.IntRange(min=1),
+            metavar="AT_ONCE",
+            help="Grade this many submissions at once.  [default: as many as this machine can run]",
+        ),
+        click.option(
+            "--workers",
+            type=click.IntRange(min=1),
+            metavar="N",
+            help="Run this many tests of each submission at once.  [default: 1, or more if there are few submissions]",
+        ),
+        click.option(
+            "--seconds",
+            type=click.FloatRange(min=0, min_open=True),
+            help="Time limit for a submission in seconds. Tests that have finished by then count.  [default: 3600]",
+        ),
+        with_options("limits"),
+        click.option(
+            "--no-sandbox",
+            "sandbox",
+            is_flag=True,
+            # `sandbox` is the opposite of the flag. With flag_value=False instead, click 8.3.0 would always pass False.
+            callback=lambda _context, _option, given: not given,
+            help="Do not use the sandbox.",
+        ),
+        click.option("--cluster", metavar="ADDRESS", help="Grade on the workers of this Dask scheduler."),
+        click.option("--due", metavar="TIME", help='The due date, as in "2026-03-02 23:59 America/Detroit", or none.'),
+        click.option("--late-penalty", metavar="POINTS", help="What each day late costs: 5, or 10% of the maximum."),
+        click.option("--late-days", metavar="N", help="Work that is more days late gives no points."),
+        click.option("--handed-in", metavar="TIME", help="When this work was handed in, if the download does not say."),
+    )
+    for option in reversed(options):
+        command = option(command)
+    return command
+
+
+def _bundled(options: dict[str, Any]) -> dict[str, Any]:
+    """Group the values of `grading_options` into two objects, `deadline` and `plan`, for `grade` and `regrade`."""
+    from labs.grade.lateness import DeadlineOptions
+    from labs.grade.running.grader import GradingResources
+
+    options["deadline"] = DeadlineOptions(options.pop("due"), options.pop("late_penalty"), options.pop("late_days"))
+    options["plan"] = GradingResources.taken_from(options)
+    return options
+
+
+@lab.command(
+    headings={
+        "Every time": "--out --lab --roster --column --dry-run",
+        "Late work": "--due --late-penalty --late-days --handed-in",
+        "Which tests, and how often": "--tests -k --original --reference --repeat --until-confident --policy",
+        "Machines and limits": "-n --workers --cluster --seconds --patience --limits --no-sandbox",
+        "In an autograder": "--gradescope --github",
+    }
+)
+@click.argument("sources", nargs=-1, type=click.Path(readable=False, path_type=Path), metavar="[SUBMISSION]...")
+@click.option("--out", type=FOLDER, required=True, metavar="DIR", help="Folder for all results.")
+@click.option(
+    "--lab",
+    multiple=True,
+    metavar="TESTS",
+    help="Grade with these tests, named as for `lab test`.  [default: the labs of most submissions]",
+)
+@click.option(
+    "--tests",
+    type=EXISTING_FOLDER,
+    metavar="DIR",
+    help="Also use the tests in DIR, which students do not have. They only see the titles.",
+)
+@click.option("--roster", type=EXISTING_FILE, metavar="FILE", help="Class list or gradebook, as CSV or .xlsx.")
+@click.option("--column", metavar="NAME", help="Column of the class list for the points.  [default: that of the lab]")
+@click.option("--dry-run", is_flag=True, help="Only show the matches, days late, the column and a rough time.")
+@with_options("keyword", "original", "repeat", "until_confident", "policy", "patience", "reference")
+@grading_options
+@click.option("--gradescope", type=NEW_FILE, metavar="FILE", help="Save the results of one submission for Gradescope.")
+@click.option("--github", is_flag=True, help="Report one submission's points to GitHub Actions or Classroom 50.")
+def grade(**options: Any) -> int:
+    """Grade a class: folders, archives, or a folder that contains them.
+
+    \b
+    lab grade submissions/ --out grades --lab lab1
+    lab grade alice.zip bob/ --out grades
+    lab grade --roster class.csv --out grades --lab lab1
+
+    If grading was interrupted, the same command continues it. Submissions that have changed are graded again. Exit
+    status: 0 all are graded, 2 bad usage or a full disk, 3 something needs your attention, 130 interrupted.
+    docs/staff/grading.md describes the files.
+    """
+    from labs.grade import grading_run
+
+    return grading_run.grade(grading_run.GradeOptions(**_bundled(options)))
+
+
+@lab.command(
+    headings={
+        "Which students and tests": "--student --team -k --only --dry-run",
+        "After a change of tests or points": "--points --best --tests",
+        "Points by hand": "--add --reason --corrections --gradebook",
+        "Late work": "--hand-ins --choose --extension --extensions --due --late-penalty --late-days --handed-in",
+        "Machines and limits": "-n --workers --cluster --seconds --limits --no-sandbox",
+    }
+)
+@click.argument("out", type=FOLDER, metavar="DIR")
+@click.option(
+    "--student",
+    "students",
+    multiple=True,
+    metavar="ID",
+    help="Only this student: an id, login or name.  [default: all]",
+)
+@click.option("--team", "teams", multiple=True, metavar="NAME", help="Only the members of this team.")
+@with_options("keyword")
+@click.option(
+    "--only", multiple=True, type=click.Choice(["failed", "inconclusive", "not-run"]), help="Only with this result."
+)
+@click.option("--points", is_flag=True, help="Run no tests, but give the stored results today's points.")
+@click.option("--best", is_flag=True, help="Keep a test's old result if it was better.")
+@click.option("--dry-run", is_flag=True, help="Only show whose grade would change.")
+@click.option("--add", metavar="POINTS", help="Run no tests, but add points by hand: 2, -1.5, or -10% of the maximum.")
+@click.option(
+    "--corrections",
+    type=EXISTING_FILE,
+    metavar="FILE",
+    help="Like --add, from a table with the columns student (or team), add and reason.",
+)
+@click.option(
+    "--reason", metavar="TEXT", help="The reason for --add. Students see it. Use it again to replace these points."
+)
+@click.option(
+    "--gradebook",
+    type=click.Choice(["keep", "replace"]),
+    help="What the export does with a number that was typed into the gradebook.",
+)
+@click.option("--hand-ins", is_flag=True, help="Only list the hand-ins and the extension of each student.")
+@click.option("--choose", type=click.IntRange(min=1), metavar="NUMBER", help="Let this hand-in of the student count.")
+@click.option("--extension", metavar="DAYS|TIME", help="Give the student or team a later due date. 0 removes it.")
+@click.option("--extensions", type=EXISTING_FILE, metavar="FILE", help="A table of extensions and times of hand-ins.")
+@click.option("--tests", type=EXISTING_FOLDER, metavar="DIR", help="Add these hidden tests, or name their new place.")
+@grading_options
+def regrade(**options: Any) -> int:
+    """Grade some submissions or tests again.
+
+    DIR is the folder with the results of `lab grade`. The new files also show the old points. Without --student, -k
+    and --only, the class gets today's tests and points.
+
+    \b
+    lab regrade grades --student alice
+    lab regrade grades -k test_primary_failure --dry-run    whose grade would change?
+    lab regrade grades --only inconclusive
+    lab regrade grades --points                             after a change of course.toml
+    lab regrade grades --student alice --add -10% --reason "no report"
+    lab regrade grades --student alice --choose 1           her first hand-in counts
+    """
+    from labs.grade.regrade import RegradeOptions, regrade
+
+    return regrade(RegradeOptions(**_bundled(options)))

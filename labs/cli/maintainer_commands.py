@@ -1,0 +1,79 @@
+"""The commands for work on this project."""
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from labs.cli.root_command import lab
+from labs.cli.shared_options import open_option
+from labs.runner.options import FOLDER
+
+
+@lab.command(has_course=False)
+@click.option("--out", type=FOLDER, metavar="DIR", help="Folder for the site.  [default: build/manual]")
+@open_option
+def manual(out: Path | None, opens: bool) -> int:
+    """Build the manual as a site with search, which works offline.
+
+    Exit status: 1 if a link is broken, or if docs/README.md does not list a page.
+    """
+    from labs import checking
+
+    return checking.manual(out, opens)
+
+
+@lab.command(has_course=False)
+@click.option("-n", "workers", type=click.IntRange(min=0), help="Tests to run at once.  [default: by the cores]")
+@click.option("--seeds", type=click.IntRange(min=1), default=1, show_default=True, help="Seeds for each graded test.")
+@click.option("--full", is_flag=True, help="Run all tests, as CI does.")
+@click.option("--quick", is_flag=True, hidden=True)  # the default
+def check(workers: int | None, seeds: int, full: bool, quick: bool) -> int:
+    """Check this project: lint, types and tests.
+
+    Without --full, it leaves out the long studies. Of the tests that start commands, real servers or a browser, it runs
+    one for each command.
+    """
+    from labs import checking
+
+    return checking.run(workers, seeds, quick or not full)
+
+
+@lab.command(short_help="Find changes of the reference that no test notices.", has_course=False)
+@click.argument("targets", nargs=-1)
+@click.option("--planted", "is_planted", is_flag=True, help="Try the mistakes in these tables.")
+@click.option("--seeds", default=20, show_default=True, help="Run each test with N seeds.", metavar="N")
+@click.option("--workers", default=2, show_default=True, help="Try N changes at once.", metavar="N")
+@click.option("--sample", type=int, help="Try only N changes, chosen at random.", metavar="N")
+@click.option(
+    "--results", type=Path, default="runs/mutants.jsonl", show_default=True, help="The file of results.", metavar="FILE"
+)
+@click.option("--exit-zero", is_flag=True, help="Succeed even if no test notices a change.")
+def mutants(**options: Any) -> int:
+    """Make small changes to the reference solution, and check that a graded test notices each of them.
+
+    \b
+    lab mutants lab1                  all changes of a lab, by the rules in mutations.py
+    lab mutants paxos --sample 50     some changes of a service
+    lab mutants --planted TABLE.py    mistakes from a table like those of the labs
+
+    The tests run in the simulation. All results are added to a file, and the same command continues an interrupted run.
+    Changes that no test has to notice are listed in accepted.txt, each with its reason.
+    """
+    from labs.mistakes import mutation_testing
+
+    return mutation_testing.run(mutation_testing.MutantsOptions(**options))
+
+
+@lab.command(context_settings={"allow_interspersed_args": False, "ignore_unknown_options": True}, has_course=False)
+@click.argument("words", nargs=-1, metavar="[NAME [OPTION]...]", type=click.UNPROCESSED)
+def bench(words: tuple[str, ...]) -> int:
+    """Measure the services, the simulation and the checker.
+
+    The options after a name belong to that measurement; see for example `lab bench kvpaxos --help`. Without a name,
+    all measurements run, and one page shows all results. Then the options are --peers, --rounds N, --json FILE and
+    --html FILE.
+    """
+    from labs.benchmark.everything import run
+
+    return run(words)

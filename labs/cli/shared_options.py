@@ -1,0 +1,20 @@
+"""The options and types of arguments that several groups of commands use."""
+
+from pathlib import Path
+
+import click
+
+from labs.runner.options import PATIENCE
+
+EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+EXISTING_FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
+hidden_patience = click.option("--patience", type=PATIENCE, default=1.0, metavar="F", hidden=True)
+"""The option --patience, for commands whose help does not list it. It multiplies all time limits."""
+language_option = click.option(
+    "--language",
+    type=click.Choice(["python", "go"]),
+    help="That of the skeletons. By default, that of the code in DIR, or else that of the course.",
+)
+open_option = click.option(
+    "--open/--no-open", "opens", default=True, help="Whether to open the browser, if there is a screen."
+)

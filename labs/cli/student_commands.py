@@ -1,0 +1,160 @@
+"""The commands that students use every day."""
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from labs.cli.root_command import lab
+from labs.cli.shared_options import language_option, open_option
+from labs.course import Course
+from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, TestOptions, with_options
+from labs.support import paths
+from labs.support.garbage import long_lived
+from labs.support.usage import PASSED, BadUsage
+
+
+@lab.command(
+    headings={
+        "Every day": "--submission --world --watch -k -x --list --table --show-output",
+        "Simulation": "--seeds --seed --for --episode --coverage",
+        "Real processes": "--repeat --until-confident --policy --trace --race",
+        "As in grading": "--original --sandbox --limits --reference",
+        "A slow machine": "-n --patience",
+        "Files": "--out --json --junit",
+    }
+)
+@click.argument("targets", nargs=-1, metavar="[TESTS]...")
+@with_options()
+@click.option("--list", "lists", is_flag=True, help="List the tests, and run none.")
+@click.option("--watch", is_flag=True, help="Run the tests again after each save, the current stage first.")
+@click.option(
+    "--for",
+    "seconds",
+    type=DURATION,
+    metavar="TIME",
+    help="Simulate the tests with new seeds until one fails, or until this time is over, such as 90s, 5m or 2h.",
+)
+def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int:
+    """Run the graded tests.
+
+    Name labs, suites, checkpoints or files. Without a name, all labs are tested. After `::`, you can add a stage, a
+    part, a rule or a test, as in lab1::stage2, lab1::A, pbservice::B5 or viewservice::test_first_backup. A part
+    with a plus, such as A+, has the tests that the original course lacked.
+
+    \b
+    lab test lab1::stage1 --submission mine --world sim          simulate the tests of one stage
+    lab test lab1 --submission mine --world sim --watch          simulate the tests again after each save
+    lab test lab1 --submission mine                              real processes: this gives the points
+    lab test lab1 --submission lab1.zip --sandbox                the archive that was handed in, as in grading
+    lab test lab1 --list                                         which stages and tests are there?
+    lab test viewservice -k "First backup"                       one test, by its title or a part of it
+    lab test viewservice --world sim --seeds 1000                a thousand schedules
+    lab test viewservice --world sim --seed 1742                 repeat one of them
+    lab test viewservice --world sim --for 5m                    look for rare failures for five minutes
+    """
+    if lists:
+        from labs.runner.selection import titles
+
+        click.echo("\n".join(titles(TestOptions(**options))))
+        return PASSED
+    if watch and seconds:
+        raise BadUsage("choose either --watch or --for")
+    if paths.is_handout():
+        from labs.starter.official import describe_changes
+        from labs.starter.update import warn_of_outdated_assignments
+
+        warn_of_outdated_assignments(paths.root())
+        if changes := describe_changes(paths.root()):
+            click.echo(f"Warning: {changes}", err=True)
+    if watch:
+        from labs.runner import watching
+
+        return watching.watch(TestOptions(**options))
+    chosen = TestOptions(**options)
+    with long_lived():
+        if chosen.world == "sim" and not seconds:
+            from labs.simulation import workers
+
+            workers.start_early()
+        from labs.runner import searching, suites_run
+
+    def simplify_failure(*arguments: Any) -> Any:
+        """Look for a simpler run with the same failure. The runner calls this with the arguments of `simplify`."""
+        from labs.debugger.cause import simplify  # a run that passes need not import the debugger
+
+        return simplify(chosen, *arguments)
+
+    if seconds:
+        return searching.search(chosen, seconds, simplify_failure)
+    return suites_run.run(chosen, simplify_failure)
+
+
+@lab.command()
+@click.argument("run", metavar="[RUN or FILE]", default="latest")
+@open_option
+def show(course: Course, run: str, opens: bool) -> int:
+    """Show a run in the browser, with a picture of each failure.
+
+    RUN is its folder, or its name in `runs`. Without one, show the latest run. FILE is a single trace.
+    """
+    from labs.report import showing
+
+    return showing.show(run, opens, course)
+
+
+@lab.command()
+@click.argument("name", metavar="LAB")
+@click.argument("folder", type=FOLDER, metavar="DIR")
+@language_option
+def new(course: Course, name: str, folder: Path, language: Any) -> int:
+    """Make a starting point for a lab: the assignment and a skeleton.
+
+    A skeleton in the other language is replaced, unless you have changed its code.
+
+    \b
+    lab new lab1 mine                    makes mine/lab1_pbservice
+    lab test lab1 --submission mine      says which file to write first
+    """
+    from labs import starter
+    from labs.support.paths import command
+
+    package = starter.new(course, name, folder, language)
+    page = package / "README.md"
+    click.echo(
+        f"Created {package}. Start with {page if page.is_file() else 'your assignment'}. "
+        f"Then run {command()} test {name} --submission {folder} --world sim"
+    )
+    return PASSED
+
+
+@lab.command()
+@click.argument("lab", metavar="LAB")
+@click.option("--submission", type=FOLDER, default=OWN_CODE, metavar="DIR", help="The folder with your code.")
+@click.option("--out", type=NEW_FILE, metavar="FILE", help="The archive to write.  [default: LAB.zip]")
+def pack(course: Course, **options: Any) -> int:
+    """Make the archive to hand in, and rehearse its grading.
+
+    It contains the lab's folder, and all of your code that the lab imports. For a lab that has a command in lab.toml,
+    it contains all of DIR. You get a warning for code that works here, but would not in grading.
+
+    Exit status: 0 packed, 1 packed with warnings, 2 not packed.
+
+    \b
+    lab pack lab1 --submission mine      makes lab1.zip
+    """
+    from labs.archives import pack
+
+    return pack.pack(course, **options)
+
+
+@lab.command(has_course=False)
+@click.argument("source", metavar="HANDOUT")
+def update(source: str) -> int:
+    """Bring newer tests and guides into this repository. Your own code stays as it is.
+
+    HANDOUT is what your course has published: a folder, an archive, or the address of a git repository.
+    """
+    from labs.starter import update
+
+    return update.update(source)
