@@ -3,6 +3,7 @@
 * `options`: The options of `lab test`. No other module declares them.
 * `discovery`: Decides what a graded test is, and checks the files of tests before anything runs.
 * `names`: The names of tests. `course_tests` resolves the names in `course.toml`, and `selection` those in a command.
+* `keyword_expression`: The parser for the expressions of `-k`.
 * `suites_run`: Starts pytest on the selected tests, and writes the results.
 * `programs`: The built servers of a submission. `build_ahead` builds them before the first test.
 * `variants`: The runs of a test in each world. `order` decides which tests run first.

@@ -9,7 +9,6 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import groupby
 from pathlib import Path
-from typing import Final
 
 from msgspec.structs import replace
 
@@ -20,6 +19,7 @@ from labs.course.submission import packages
 from labs.runner.course_tests import course_tests
 from labs.runner.discovery import check_stages, check_tests, graded_items, read_tests, remark, replacements, why_foreign
 from labs.runner.graded_item import GradedItem
+from labs.runner.keyword_expression import InvalidExpression, evaluate
 from labs.runner.names import among, existing, named
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order, ranks
@@ -28,8 +28,6 @@ from labs.support.files import matching
 from labs.support.paths import command, short
 from labs.support.text import counted
 from labs.support.usage import BadUsage
-
-_OPERATORS: Final = ("and", "or", "not", "(", ")")
 
 
 def select(
@@ -305,19 +303,15 @@ def _with_word(course: Course, items: Sequence[GradedItem], word: str) -> list[G
 
 def _matching(course: Course, items: Sequence[GradedItem], expression: str) -> list[GradedItem]:
     """Return the tests for which an expression such as `basic and not lab1::A` is true. Raises `BadUsage`."""
-    tokens = re.findall(r"[()]|[^\s()]+", expression)
-    true_for = {word: _with_word(course, items, word) for word in tokens if word not in _OPERATORS}
 
-    def as_python(item: GradedItem) -> str:
-        """Return the expression with True or False in the place of each word."""
-        return " ".join(token if token in _OPERATORS else str(item in true_for[token]) for token in tokens)
+    def ids_with(word: str) -> set[str]:
+        return {item.id for item in _with_word(course, items, word)}
 
-    codes = [as_python(item) for item in items]
-    # Python would read `True (False)` as a call and `( )` as a tuple. Neither is valid in `-k`.
-    has_call_or_tuple = any(re.search(r"(True|False|\)) \(|\( \)", code) for code in codes)
-    if not has_call_or_tuple:
-        with suppress(SyntaxError):
-            return [item for item, code in zip(items, codes, strict=True) if eval(code)]
+    with suppress(InvalidExpression):
+        ids = evaluate(expression, {item.id for item in items}, ids_with)
+        return [item for item in items if item.id in ids]
+    if not items:  # the text may be the title of a test that was left out, so `select` gives the reason
+        return []
     if by_title := _with_title(items, expression.strip()):  # such as `Put()s`
         return by_title
     raise BadUsage(
