@@ -1,4 +1,9 @@
-"""Make a failed `assert` in a test show the values that it has compared, as in `assert "ab" == "a"`."""
+"""Make a failed `assert` in a test show the values that it has compared, as in `assert "ab" == "a"`.
+
+Pytest rewrites assertions, too, but only in the modules that it imports during a session. It has no public function
+that rewrites a single file. Graded tests also run without pytest: in the simulation's workers, in the debugger and in
+`lab mistakes`. `loading.load_tests` uses this module everywhere, so a failure has the same message in all of them.
+"""
 
 import ast
 from typing import Final

@@ -27,6 +27,10 @@ The harness also makes each epoll, and keeps it. Otherwise, a server could close
 The epoll would then go on watching files, and we could not count them.
 
 We let no other call wait for the harness: a signal can interrupt a waiting call, and few programs would then repeat it.
+
+We assemble the filter ourselves, without libseccomp. That is a C library, which each machine that grades would have to
+install, while this module needs only Python. The library would also replace only the assembly and the calls to the
+kernel. The rules about calls and their arguments would still be ours.
 """
 
 import contextlib
