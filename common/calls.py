@@ -27,7 +27,10 @@ NEARLY: Final = 0.9
 
 
 class Retries:
-    """The tries of one operation, one at a time. A reply to any of them must be as good as a reply to the newest."""
+    """Makes the calls for one operation, one at a time, and accepts a late reply to an earlier try.
+
+    Create a new `Retries` for each operation. Use it only if a reply to any try is as good as a reply to the newest.
+    """
 
     def __init__(self, host: Host) -> None:
         self._host = host

@@ -38,15 +38,26 @@ REQUEST, RESPONSE, NOTIFICATION = 0, 1, 2
 
 
 class Record(msgspec.Struct, array_like=True, forbid_unknown_fields=True, gc=False):
-    """A value inside a message. It is encoded as an array of its fields, in order."""
+    """The base class for structured values in messages, such as a reply or an entry of a log.
+
+    Declare its fields with types, as in a dataclass. It is encoded as an array of these fields, in order.
+    """
 
 
 class Reply(Record, tag=True):
-    """One of several possible replies. It is encoded as an array that begins with its class name: `["Value", "x"]`."""
+    """The base class for replies if a request has several kinds of them, as in `Request[Value | WrongServer]`.
+
+    It is a `Record` whose array begins with the name of its class, such as `["Value", "x"]`. So the caller can tell
+    which kind it got.
+    """
 
 
 class Request(Record, Generic[R_co]):
-    """A request with a reply of the type `R`. The class name is the method, and the fields in order are the params."""
+    """The base class of all requests. `class Add(Request[Count])` declares a request whose reply is a `Count`.
+
+    Declare its fields with types, as in a dataclass. In MessagePack-RPC, the name of the class is the method, and the
+    fields in order are the params.
+    """
 
 
 class Malformed(Exception):
@@ -74,6 +85,10 @@ class ResponseFrame(msgspec.Struct, array_like=True, tag=RESPONSE, forbid_unknow
 
 _encoder = msgspec.msgpack.Encoder()
 encode = _encoder.encode
+"""`encode(value)` returns a record or a plain value as MessagePack bytes, for example to write it to a disk.
+
+To read it back, call `msgspec.msgpack.decode(data, type=YourRecord)`.
+"""
 
 _usual_frame: msgspec.msgpack.Decoder[RequestFrame | ResponseFrame] = msgspec.msgpack.Decoder(
     RequestFrame | ResponseFrame

@@ -11,31 +11,33 @@ from pathlib import Path
 from textwrap import indent
 from typing import Final, NamedTuple
 
+from docs.tools.reference_members import MEMBERS
+
 PAGE: Final = Path(__file__).parents[1] / "authors/reference.md"
 HEAD: Final = """# Reference
 
 <!-- Generated from the docstrings. Change those, and run `python -m docs.tools.reference`. -->
 
-Tests import from [`labs.testing`](#labstesting), and layouts for `lab up` from [`labs.layout`](#labslayout).
-Servers use [`Host` and `Disk`](#common). Times are in seconds. For a first example, see
-[Writing tests](../students/writing-tests.md)."""
-HARNESS_ONLY: Final = {
-    "Attack": "draw_odds strike",
-    "Clerk": "__init__",
-    "Cluster": "__init__ all_held episode episodes fixtures last_messages record recorded_until recorder rules "
-    "starting stop_recording",
-    "DiskFaults": "in_words",
-    "Edit": "apply",
-    "Faults": "as_dict draw in_words simplest",
-    "History": "on_event read stamp write",
-    "Layout": "lab options suite",
-    "LiveSession": "__init__ answer close entry followers hearers operate pending scripts unanswered watch",
-    "Message": "__init__ hold",
-    "ServerDisk": "__init__ attach flip_bit life now server_died sync_seconds tell",
-    "Trap": "__init__",
-    "TypedCommand": "entry",
+| to write | import from |
+|---|---|
+| a server or a clerk | the modules of [`common`](#common) |
+| a test | [`labs.testing`](#labstesting). For a first example, see [Writing tests](../students/writing-tests.md). |
+| a layout for `lab up` | [`labs.layout`](#labslayout) |
+
+All times are in seconds. The [glossary](../students/glossary.md) defines words such as tap, trap, sweep and story.
+The messages of each lab are described in its assignment and in `common/protocol.py`."""
+COMMON: Final = {
+    "common.host": "Host every Handler Handlers CALL_TIMEOUT CallFailed CallRefused BadRequest",
+    "common.wire": "Request Record Reply encode MAX_FRAME",
+    "common.protocol": "PING_INTERVAL DEAD_PINGS DEFAULT_SHARDS NOBODY shard_of",
+    "common.clerk": "KeyValue serve_clerk",
+    "common.disk": "Disk",
+    "common.calls": "Retries Caller",
 }
-"""The members that the page leaves out, by class."""
+"""The names that students need, by module."""
+INTRODUCED: Final = ("common.disk", "common.calls")
+"""The modules whose own docstring is on the page, too."""
+CONSTANT: Final = r"[A-Z][A-Z_]+"
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -104,12 +106,25 @@ def function_entries(function: Function) -> Iterator[Entry]:
         yield Entry(name, code, doc)
 
 
+def with_values(entry: Entry, module: str) -> Entry:
+    """Replace the names of a module's numeric constants by their values, in defaults and in the docstring."""
+
+    def value_of(match: re.Match[str]) -> str:
+        value = getattr(import_module(module), match[1], None)
+        return str(value) if isinstance(value, int | float) else match[0]
+
+    code = re.sub(r"(?:msgspec\.)?field\(default_factory=(\w+)\)", r"\1()", entry.code)
+    code = re.sub(r"field\(.*default=(\w+).*\)", r"\1", code)
+    code = re.sub(rf"(?<== )({CONSTANT})\b", value_of, code)
+    return entry._replace(code=code, doc=re.sub(rf"`({CONSTANT})`", value_of, entry.doc))
+
+
 def definition(module: str, name: str) -> Entry:
     """Return the entry of a name in a module, which may have imported it."""
     for node in statements(module):
         if isinstance(node, ast.ImportFrom) and name in (alias.name for alias in node.names):
             return definition(str(node.module), name)
-    return next(entry for entry in entries(statements(module)) if entry.name == name)
+    return next(with_values(entry, module) for entry in entries(statements(module)) if entry.name == name)
 
 
 def members(kind: type, listed: set[object]) -> dict[str, Entry]:
@@ -120,7 +135,7 @@ def members(kind: type, listed: set[object]) -> dict[str, Entry]:
             classes = (node for node in statements(base.__module__) if isinstance(node, ast.ClassDef))
             for entry in entries(next(node for node in classes if node.name == base.__name__).body):
                 if entry.name not in found or (entry.doc and not found[entry.name].doc):
-                    found[entry.name] = entry
+                    found[entry.name] = with_values(entry, base.__module__)
     return found
 
 
@@ -130,11 +145,11 @@ def describe(module: str, name: str, listed: set[object]) -> Iterator[str]:
     code, shown = entry.code, []
     if inspect.isclass(value):
         found = members(value, listed)
-        hidden = HARNESS_ONLY.get(name, "").split()
-        if "__init__" in found and "__init__" not in hidden:
+        allowed = MEMBERS.get(name, "").split()
+        if "__init__" in allowed:
             code += found["__init__"].code
         code += "".join(f"  # extends {base.__name__}" for base in value.__bases__[:1] if base in listed)
-        shown = [each for each in found.values() if each.name not in hidden and not each.name.startswith("_")]
+        shown = [each for each in found.values() if each.name in allowed and each.name != "__init__"]
     for each in (entry, *(member for member in shown if not member.is_field)):
         if not each.doc:
             raise ValueError(f"{name} in {module} is public. Write a docstring for `{each.code}`.")
@@ -159,11 +174,20 @@ def exported(module: str) -> Iterator[str]:
         yield from [f"### {heading}"] if heading else describe(module, name, listed)
 
 
+def common_names() -> Iterator[str]:
+    """Yield the paragraphs about the names in `COMMON`."""
+    yield "## `common`"
+    for module, names in COMMON.items():
+        yield f"### `{module}`"
+        if module in INTRODUCED:
+            yield inspect.getdoc(import_module(module)) or ""
+        for name in names.split():
+            yield from describe(module, name, set())
+
+
 def page() -> str:
     """Return the text of the page."""
-    parts = [HEAD, *exported("labs.testing"), *exported("labs.layout"), "## `common`", "### Servers"]
-    parts += [*describe("common.host", "Host", set()), *describe("common.disk", "Disk", set())]
-    return "\n\n".join([*parts, inspect.getdoc(import_module("common.disk")) or ""]) + "\n"
+    return "\n\n".join([HEAD, *common_names(), *exported("labs.testing"), *exported("labs.layout")]) + "\n"
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
 
 * `cluster`: The interface that both worlds implement: servers, clerks and calls. Its base classes are in `timing`,
   `recording` and `links`, and its exceptions in `errors`.
-* `faults`: The odds that a message is lost, delayed, duplicated or reordered.
+* `faults`: The probabilities that a message is lost, delayed, duplicated or reordered.
 * `traps`: Catch a single request or reply, and release, drop or repeat it later.
 * `sweep`: Runs a test many times, and stops another kind of message (a *step*) each time. Each such run is an
   *episode*. `episodes` names and orders the episodes, `episode_trap` stops the step of one episode, and `playlist`

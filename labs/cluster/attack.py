@@ -35,7 +35,11 @@ MOST_FREE_BYTES: Final = 1000
 
 
 class Attack:
-    """The faults of one test. The seed decides which kinds occur, how often, and which server is never killed."""
+    """Random faults, several at once, including some that the service need not survive.
+
+    During an attack, a test may only check that no answer is wrong. The seed decides which kinds of fault occur, how
+    often, and which server is never killed.
+    """
 
     def __init__(self, cluster: Cluster, servers: Sequence[str], lost_disks: int = 0) -> None:
         """`lost_disks` is the number of servers that may lose their disks, once or several times."""

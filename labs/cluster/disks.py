@@ -20,7 +20,7 @@ T = TypeVar("T")
 SYNC_SECONDS: Final = (0.0005, 0.002)
 """The shortest and the longest time that a sync takes, in seconds."""
 ODDS_KEPT: Final = (0.0, 0.0, 0.0, 0.0, 0.1, 0.5, 0.9, 1.0)
-"""The odds that an unsynced change survives completely. One of these values is drawn each time a server dies.
+"""The probability that an unsynced change survives completely. One of these is drawn each time a server dies.
 
 In half of the cases, everything is lost. So a server cannot avoid a sync by writing its data many times.
 """

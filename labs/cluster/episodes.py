@@ -37,7 +37,7 @@ def word(text: str) -> str:
 
 
 class Step(NamedTuple):
-    """A kind of message, as a run without faults has shown it."""
+    """A kind of message that the solution sends. A sweep learns the steps in a first run without faults."""
 
     caller: str
     """The role of the caller, with `_` for each space."""
@@ -52,14 +52,14 @@ class Step(NamedTuple):
 
 
 class Episode(NamedTuple):
-    """A step, the trap that stops it, and what happens meanwhile."""
+    """One run of a sweep: a step, the trap that stops it, and the meanwhile that runs while it is stopped."""
 
     step: Step
     """The message that is stopped."""
     trap: str
     """One of held, lost, late, copied, caller_stalls and callee_stalls."""
     meanwhile: str
-    """The name of a function, which reads as a sentence."""
+    """The name of the function that runs while the step is stopped, such as `the_primary_restarts`."""
 
     @classmethod
     def named(cls, name: str) -> "Episode":

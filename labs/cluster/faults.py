@@ -1,4 +1,4 @@
-"""The odds that a message is lost, delayed, duplicated or reordered.
+"""The probabilities that a message is lost, delayed, duplicated or reordered.
 
 In both worlds, this module uses the seed to decide what happens to each message. A tap or the simulated network then
 carries out that decision.
@@ -28,20 +28,20 @@ def _share(probability: float) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Faults:
-    """The odds of faults on one link. They apply to each request independently.
+    """The probabilities of faults on one link, from 0 to 1. They apply to each request independently.
 
     If a request or reply is lost, the caller is told at once that no reply will come, as if a connection had closed. It
     cannot know which of the two was lost. If `silent` is true, the caller is told nothing, and waits for its timeout.
     """
 
     request_lost: float = 0.0
-    """The odds that the request is lost."""
+    """The probability that the request is lost."""
     reply_lost: float = 0.0
-    """The odds that the reply is lost, if the request arrived."""
+    """The probability that the reply is lost, if the request arrived."""
     duplicate: float = 0.0
-    """The odds that the server gets the request twice. The caller gets the first reply."""
+    """The probability that the server gets the request twice. The caller gets the first reply."""
     reorder: float = 0.0
-    """The odds that a request is delayed by up to `reorder_window` seconds. The same odds apply to each reply."""
+    """The probability that a request is delayed by up to `reorder_window` seconds. It also applies to each reply."""
     delay: float = 0.0
     """Seconds added to every request."""
     copy_delay: float = 0.0
@@ -64,7 +64,7 @@ class Faults:
 
     @property
     def simplest(self) -> Fate:
-        """Return what happens to a request if only those faults occur whose odds are 1, and the fixed delay."""
+        """Return what happens to a request if only those faults occur whose probability is 1, and the fixed delay."""
         if self.request_lost >= 1.0:
             return LOSE
         delays = self._delays(is_duplicated=self.duplicate >= 1.0)
@@ -128,7 +128,7 @@ def as_json(fate: Fate) -> list[Any]:
 LOSE: Final = Fate((), False, 0.0)
 """The request is lost."""
 NONE: Final = Faults()
-"""No faults. A tap with these odds only counts requests."""
+"""No faults. A tap with this setting only counts requests."""
 WATCHING: Final = Faults()
 """No faults, like `NONE`. But for a tap with `WATCHING`, the simulation does not call `draw`.
 

@@ -45,7 +45,7 @@ class Link(msgspec.Struct, frozen=True):
     up: bool = True
     """Whether the socket file exists, so that new calls can start."""
     tap: Faults | None = None
-    """The odds of the faults that the tap on this link causes, or None if there is no tap."""
+    """The probabilities of the faults that the tap on this link causes, or None if there is no tap."""
     held: bool = False
     """Whether the tap holds back every request until the link is released."""
 
@@ -72,12 +72,12 @@ class Links(Recording):
         self._clerks: dict[str, Collection[str] | None] = {}
         """For each clerk, the servers that it knows, or None if it finds its servers by itself."""
         self._taps: dict[str, Faults] = {}
-        """For each tapped server, the odds of faults on all links to it.
+        """For each tapped server, the probabilities of faults on all links to it.
 
         They also apply to servers that are started later.
         """
         self._usual_tap: Faults | None = None
-        """The odds of faults on a new link to a server that is not in `_taps`. None means that it gets no tap."""
+        """The faults on a new link to a server that is not in `_taps`. None means that it gets no tap."""
         self._catchers: list[Catcher] = []
         """The functions that may stop a message. Each message on a tapped link is offered to them in turn."""
         self._traps: list[Trap] = []
@@ -136,8 +136,8 @@ class Links(Recording):
     def cut(self, src: str, dst: str) -> None:
         """Cut the link from src to dst: src cannot start new calls to dst. The other direction is not affected.
 
-        Calls that have already begun go on, and get their replies. Held requests stay held. A test that relies on a
-        cut to keep news from a server needs `lose_replies_at_cuts`.
+        Calls that have already begun go on, and get their replies. Held requests stay held. If no information at all
+        may cross the cut, use `lose_replies_at_cuts`.
         """
         self._change(src, dst, up=False)
 
@@ -187,7 +187,7 @@ class Links(Recording):
         self.partition(group)
 
     def heal(self) -> None:
-        """Join every link. Taps stay."""
+        """Restore every link that was cut. Taps stay in place."""
         for (src, dst), link in list(self._links.items()):
             if not link.up:
                 self._change(src, dst, up=True)
@@ -203,7 +203,7 @@ class Links(Recording):
             self._change(src, name, up=True)
 
     def tap(self, dst: str, faults: Faults = NONE, sources: Iterable[str] | None = None) -> None:
-        """Put a tap with these odds on the links to `dst` from `sources`.
+        """Put a tap (a proxy) on the links from `sources` to `dst`, and let it cause these `faults`.
 
         If `sources` is None, tap the links from all servers, even from servers that are started later. Taps count
         requests, even if they cause no faults. A server's link to itself is never tapped.
@@ -259,7 +259,7 @@ class Links(Recording):
         `math.inf`. If `holds` is false, they go on at once, and the test can wait for them or repeat them later.
 
         The links get taps. A reply is caught only if its request has passed a tap, so tap a link before its first call
-        if a server may keep that call waiting. If several traps want a message, the oldest one holds it.
+        if a server may keep that call waiting. If a message matches several traps, the oldest one holds it.
 
         Caught messages stay in memory until the test ends. If those of one link have more than 256 MB, real processes
         lose all further requests on it.

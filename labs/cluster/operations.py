@@ -21,7 +21,7 @@ STARVED: Final = 120.0
 A_WHILE: Final = 1.0
 """Seconds for which a test waits to see that an operation is not answered."""
 A_LONG_WHILE: Final = 5.0
-"""One test of each lab waits this long instead, so that even calls with a long timeout have failed by then."""
+"""A longer wait for `Waiting.unanswered`, in seconds. Even calls with a long timeout have failed by then."""
 SHARE_OF_GETS: Final = 0.4
 SHARE_OF_PUTS: Final = 0.1
 """The mix of operations in `use_shared_keys`. The others are Appends."""
@@ -53,8 +53,8 @@ class Waiting:
         """Return the result of an operation that has already started. Raises `NotInTime` with the text `what`.
 
         By default, the operation has `ANSWER_WITHIN` seconds. In an unhurried test, the wait goes on after that, until
-        no clerk has answered anything for `STALLED` seconds, but at most `STARVED`. It does not go on if no clerk has
-        ever answered.
+        no clerk has answered anything for `STALLED` seconds, but for at most `STARVED` seconds. It does not go on if no
+        clerk has ever answered.
         """
         cluster, began = self.cluster, self.cluster.now()
         limit = (ANSWER_WITHIN if within is None else within) * cluster.patience

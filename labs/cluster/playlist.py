@@ -1,7 +1,7 @@
 """Choose the episodes that a sweep plays, and count them. Real processes and the simulation both use this loop.
 
 The invariant: an episode counts only if it arose, that is, if the message that it names was stopped, and
-the events that it plans for that time (its meanwhile) took place.
+its meanwhile has run.
 """
 
 import math

@@ -41,7 +41,11 @@ class Recording(Timing):
 
     def __init__(self, recorder: Recorder | None) -> None:
         self.last_answer: float | None = None
-        """When a clerk last answered an operation of the test, or None if none has."""
+        """When a clerk last answered an operation of the test, or None if none has.
+
+        An `unhurried` test uses this to see progress. If your service has no clerks, set it to `now()` after each
+        answer.
+        """
         self.recorder = recorder
         """Receives every event of the run. None if the run is not recorded, or the recording has stopped."""
         self.recorded_until = 0.0

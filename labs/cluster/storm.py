@@ -17,11 +17,11 @@ PAUSE: Final = (0.1, 1.2)
 DEAD: Final = (0.0, 1.2)
 """The shortest and the longest time until a killed server is restarted, in seconds."""
 MOST_LOSS: Final = 0.3
-"""The highest odds that a request is lost, and that a reply is lost."""
+"""The highest probability that a request is lost, and that a reply is lost."""
 MOST_DUPLICATION: Final = 0.3
-"""The highest odds that a request arrives twice."""
+"""The highest probability that a request arrives twice."""
 MOST_REORDERING: Final = 0.5
-"""The highest odds that a message is reordered."""
+"""The highest probability that a message is reordered."""
 LONGEST_DELAY: Final = 0.03
 """The longest delay that is added to every request, in seconds."""
 
@@ -47,7 +47,7 @@ class Storm:
         self.groups = [list(group) for group in groups]
         self.servers = [name for group in self.groups for name in group]
         self.deaths = deaths
-        """The number of deaths. A majority of each group must survive, so without `restarts`, there is a limit."""
+        """How many times the storm kills a server. Without `restarts`, it leaves a majority of each group alive."""
         self.restarts = restarts
         self._restart_times: dict[str, float] = {}
         """The killed servers that will be restarted, each with the time of its restart."""
@@ -140,7 +140,7 @@ class Storm:
         return ["partition", self.servers]  # a partition with only one group joins all links
 
     def _weather(self) -> Fault:
-        """Draw new odds of message faults, for the links to all servers."""
+        """Draw new probabilities of message faults, for the links to all servers."""
         random = self.random
         faults = Faults(
             request_lost=random.uniform(0.0, MOST_LOSS),
@@ -192,7 +192,7 @@ class Storm:
 
 
 async def expect_dead(cluster: Cluster, name: str, asked: str) -> None:
-    """Check that a server is dead, because it did not answer the harness. A running server must answer."""
+    """Check that a server is dead. Call this after it has failed to answer the test, which only a dead one may do."""
     await cluster.until(
         lambda: not cluster.running(name), DEATH_WITHIN, f"{name} to be dead, since it did not answer {asked}"
     )

@@ -38,15 +38,15 @@ def about(
     answers: Iterable[object] = (),
     is_computation: bool = False,
 ) -> Iterator[None]:
-    """Say what a failure inside this `with` block is about. The story and the table keep to this subject.
+    """Name the subject of the checks in this `with` block. A failure's story and state table show only this subject.
 
     `asked` is the clerk or server whose latest answer is checked, and `request` the name of the test's request to it,
-    such as "Status". For an earlier request, `sent` is the time just before the test sent it. For a clerk's Get, Put
-    or Append, `asked` and `key` are enough. `servers` are other servers that the message names, and `values` the texts
-    in dispute. If blocks are nested, the inner one wins for each field.
+    such as "Status". For an earlier request, `sent` is the time just before the test sent it. For a clerk's Get, Put or
+    Append, `asked` and `key` are enough. `servers` are other servers that the message names, and `values` are the
+    strings that the check compares. If blocks are nested, the inner one wins for each field.
 
     `answers` are the few replies of `cluster.call` that the check compares, the wrong one first. The story shows these
-    calls. Pass the objects themselves, and no copies. The request of a call will do in place of its reply. Pass the
+    calls. Pass the objects themselves, not copies. You can pass the request of a call in place of its reply. Pass the
     request if the reply is a plain value, such as a number, a bool or a string. Such values are skipped, and so is a
     request object that was sent more than once. If the first answer is skipped, `asked` and `request` name its call.
 
@@ -54,8 +54,8 @@ def about(
     and output of a wrong computation, such as a Query, a Join and a Query with uneven shares. The story then shows
     nothing else.
 
-    A check that watches many tests names the `rules` whose breach it shows, as in "A11 A12". The failure then names
-    these rules instead of the test's. If the test is about none of them, its "Catches" is left out, too.
+    If many tests share a check, pass the `rules` that this check enforces, as in "A11 A12". A failure then names these
+    rules instead of the test's. If the test names none of them, its "Catches" hint is left out, too.
 
     `expect_equal` supplies its values itself, and so does an operation that is not answered in time.
     """

@@ -105,7 +105,7 @@ class Observer:
         return ()
 
     def update(self, now: float, observed: Mapping[str, Observed]) -> None:
-        """Take note of the newest answers."""
+        """Called with the newest answers of the servers, by name."""
 
     def describe(self, picture: ClusterPicture, observed: Mapping[str, Observed]) -> None:
         """Fill in the headline of the picture, and the duty and detail of its servers."""
@@ -117,7 +117,10 @@ class Observer:
         return {}
 
     def until(self) -> list[str]:
-        """Return the words of a command that waits for the current state. Saved scripts prefer it to `wait`."""
+        """Return a command, as a list of words, that waits until the cluster reaches the state that it has now.
+
+        A saved script uses this command instead of waiting for a fixed time.
+        """
         return []
 
     def close(self) -> None:

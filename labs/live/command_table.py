@@ -76,7 +76,9 @@ class CommandSession(LiveSession):
 
 
 def command(usage: str, topic: str, example: str, **more: Any) -> Callable[[Action], LiveCommand]:
-    """Make a command of a coroutine that takes a `TypedCommand` and returns the answer. Its docstring is the help.
+    """Turn a coroutine into a command of `lab up`. Its docstring becomes the command's help.
+
+    The coroutine takes a `TypedCommand`, and returns the text to print.
 
     In `usage`, arguments are in capitals and optional parts in brackets. `topic` is a heading of `help`. `in_test` is
     the command's code in a saved test, with arguments in braces, or a function that returns this code. `uses` lists

@@ -63,7 +63,7 @@ class Layout:
     experiments: Sequence[Experiment] = ()
     """What the command `experiments` suggests."""
     observer: Observer = field(default_factory=Observer)
-    """Asks the servers for their state, and words it."""
+    """Asks the servers for their state, and describes it for `status` and the panel."""
     clerk: dict[str, Any] | None = None
     """If the clerks have Get, Put and Append: the arguments with which each clerk is started."""
     peers: Sequence[list[str]] = ()
@@ -77,7 +77,7 @@ class Layout:
     options: tuple[str, ...] = field(init=False, default=())
     """The options that the user gave, such as `--servers 5`."""
     keeps_data: bool = field(init=False, default=False)
-    """Whether the cluster's data is in a folder that the user chose. Then other programs use it, too."""
+    """The harness sets this if the data is in a folder that the user chose. Then other programs use it, too."""
 
 
 def clerks(arguments: dict[str, Any]) -> list[Launch]:

@@ -80,7 +80,7 @@ class StateTable:
     facts: tuple[str, ...] = ()
     """The order of the columns that have names. Columns with numbers follow them."""
     numbered_by: Literal["instance", "shard"] = "instance"
-    """What the numbered columns stand for. If a failure is about one of them, the table keeps to that column."""
+    """What the numbered columns stand for. If a failure is about one of them, the table shows that column."""
     failure_subject: Subject = NO_SUBJECT
     """What the failure is about, with the fields of `about`. The harness sets it before the first message."""
 
@@ -101,30 +101,30 @@ class StateTable:
         return ()
 
     def sent(self, call: SeenCall) -> None:
-        """Take note that `call.src` has sent a request. It may never arrive."""
+        """Called when `call.src` has sent a request. It may never arrive."""
 
     def answered(self, call: SeenCall) -> None:
-        """Take note that `call.dst` has replied. The reply may never arrive."""
+        """Called when `call.dst` has replied. The reply may never arrive."""
 
     def returned(self, call: SeenCall) -> None:
-        """Take note that the reply has reached `call.src`, unless the trace shows that it gave up or died."""
+        """Called when the reply has reached `call.src`, unless the trace shows that it gave up or died."""
 
     def logged(self, server: str, line: str) -> None:
-        """Take note of a line in a server's log."""
+        """Called for each line in a server's log."""
 
     def row_group(self, server: str) -> str:
         """Return the name of a server's group, or "". In the terminal, only servers of one group share a row."""
         return ""
 
     def shows_row(self, server: str, story: Collection[str]) -> bool:
-        """Whether a server has a row below a failure. By default, the story's servers and their groups have."""
+        """Whether to show a server's row below a failure. By default, show the servers in `story` and their groups."""
         group = self.row_group(server)
         if server in story:
             return True
         return bool(group) and any(self.row_group(other) == group for other in story)
 
     def legend_for(self, shown: Collection[tuple[str | int, Cell]]) -> str:
-        """Return a legend that explains only these cells. Each comes with its column."""
+        """Return a legend for only the visible cells. `shown` has pairs of a column and a cell."""
         return ""
 
     def why_incomplete(self) -> str:

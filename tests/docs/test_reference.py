@@ -1,8 +1,11 @@
 """Check that docs/authors/reference.md shows the current docstrings of all public names."""
 
+import re
+
 import pytest
 
 from docs.tools import reference
+from docs.tools.reference_members import MEMBERS
 from labs import layout, testing
 
 
@@ -22,7 +25,21 @@ def test_a_public_name_needs_a_docstring() -> None:
         list(reference.describe("docs.tools.reference", "source", set()))
 
 
-def test_only_members_that_exist_are_left_out() -> None:
-    for name, hidden in reference.HARNESS_ONLY.items():
-        kind = getattr(testing, name, None) or getattr(layout, name)
-        assert set(hidden.split()) <= reference.members(kind, set()).keys(), name
+def test_each_class_shows_exactly_its_listed_members() -> None:
+    sections = dict(re.findall(r"(?ms)^#### `(\w+)`$(.*?)(?=^##|\Z)", reference.page()))
+    assert MEMBERS.keys() <= sections.keys()
+    for name, text in sections.items():
+        shown = set(re.findall(r"(?m)^- `(?:async )?(\w+)", text))
+        assert shown == set(MEMBERS.get(name, "").split()) - {"__init__"}, name
+
+
+def test_the_names_for_students_come_first() -> None:
+    names = re.findall(r"(?m)^#### `(\w+)`$", reference.page())
+    assert {"Host", "Request", "Record", "every", "BadRequest", "CallRefused"} <= set(names[: names.index("graded")])
+
+
+def test_constants_are_shown_with_their_values() -> None:
+    entry = reference.Entry("wait", "wait: float = field(default=CALL_TIMEOUT)", "Up to `CALL_TIMEOUT` s. See `ROLES`.")
+    shown = reference.with_values(entry, "common.host")
+    assert (shown.code, shown.doc) == ("wait: float = 2.0", "Up to 2.0 s. See `ROLES`.")
+    assert not re.findall(r"`[A-Z_]+`\s+seconds", reference.page())
