@@ -1,4 +1,8 @@
-"""Check that the relative links of all pages lead to files and headings that exist."""
+"""Check that the relative links of all pages lead to files and headings that exist.
+
+Sphinx also checks links (`test_site.py`), but only in the full check, and only on the pages of the site. These tests
+run in the quick check, and also cover the pages in `tests/schedules`.
+"""
 
 import re
 from pathlib import Path
