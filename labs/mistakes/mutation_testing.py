@@ -115,6 +115,7 @@ def trials(
 
 def measure(chosen: Sequence[Mutant], seeds: int, workers: int, file: Path) -> bool:
     """Try all changes whose results are not known yet. Print those that no test notices. Return whether any exist."""
+    file.parent.mkdir(parents=True, exist_ok=True)
     reasons = accepted()
     known = {(each.file, each.line, each.before, each.after): each for each in jsonlines.read(file, MutantResult)}
     counts = Counter(noticed=0, survived=0, accepted=0)
@@ -179,6 +180,8 @@ def run(options: MutantsOptions) -> int:
     """Run the command, and return its exit status. Raises `BadUsage`."""
     if not ACCEPTED.is_file():
         raise BadUsage("lab mutants needs a checkout of the project. Run ./lab mutants there.")
+    if options.seeds < 1 or options.workers < 1 or (options.sample or 0) < 0:
+        raise BadUsage("--seeds and --workers must be at least 1, and --sample cannot be negative")
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or hundreds of processes would each compile the project
     if options.is_planted:
         has_survivors = measure_planted(options.targets, options.seeds, options.workers)

@@ -5,9 +5,10 @@ from typing import Final
 
 import pytest
 
-from labs.mistakes.mutation_testing import ACCEPTED, accepted
+from labs.mistakes.mutation_testing import ACCEPTED, MutantsOptions, accepted, run
 from labs.mistakes.mutations import mutants
 from labs.support.paths import root
+from labs.support.usage import BadUsage
 from tests.commands import lab
 
 SOURCE: Final = b'''\
@@ -55,6 +56,15 @@ def test_only_a_harmful_change_is_noticed(tmp_path: Path) -> None:
     said = lab("mutants", "--planted", table, "--seeds", 1).stdout
     results = {line.split()[-1]: line.split()[0] for line in said.splitlines() if "viewservice: " in line}
     assert results == {"harmless": "SURVIVED", "harmful": "noticed"}, said
+
+
+@pytest.mark.parametrize("wrong", [{"seeds": 0}, {"workers": 0}, {"sample": -1}])
+def test_a_senseless_number_is_refused(wrong, tmp_path):
+    options = MutantsOptions(
+        (), is_planted=False, seeds=1, workers=1, sample=0, results=tmp_path / "r", exit_zero=False
+    )
+    with pytest.raises(BadUsage):
+        run(options._replace(**wrong))
 
 
 def test_accepted_changes_are_possible_changes() -> None:
