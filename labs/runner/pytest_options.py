@@ -1,4 +1,4 @@
-"""The options that our plugin adds to pytest. docs/students/testing.md lists where they differ from `lab test`."""
+"""The options that our plugin adds to pytest. docs/students/testing-reference.md compares them with `lab test`."""
 
 import os
 from dataclasses import replace
