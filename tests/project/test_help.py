@@ -1,5 +1,7 @@
 """The layout of `lab --help`, and of the help of the commands with many options."""
 
+import re
+
 import click
 import pytest
 from click.testing import CliRunner
@@ -23,7 +25,7 @@ def test_each_option_is_below_one_heading(name):
 
 def test_daily_use_comes_first():
     assert help_of().partition(":\n")[2].split()[0] == "test"
-    assert "Every day:\n  --submission" in help_of("test")
+    assert re.search(r":\n  (--\S+)", help_of("test"))[1] == "--submission"
 
 
 def test_the_options_for_a_course_are_shown_once_and_work_after_a_command():

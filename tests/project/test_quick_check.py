@@ -10,12 +10,20 @@ from labs import checking, cli
 from tests import commands
 from tests.commands import ROOT, python
 
+PRINT_COMMAND_MARKS = """
+def pytest_report_collectionfinish(items):
+    return [f"command: {name}" for item in items for mark in item.iter_markers("command") for name in mark.args]
+"""
 
-def test_each_command_has_one_quick_test():
+
+@pytest.mark.slow
+def test_each_command_has_one_quick_test(tmp_path):
     """`lab check` has none, because it is the command that runs them. `lab manual` takes too long."""
-    sources = "".join(file.read_text() for file in ROOT.glob("tests/*/test_*.py"))
-    marks = re.findall(r"(?m)^@pytest\.mark\.command\((.*)\)", sources)
-    assert sorted(re.findall(r'"(.+?)"', " ".join(marks))) == sorted(set(cli.lab.commands) - {"check", "manual"})
+    (tmp_path / "command_marks.py").write_text(PRINT_COMMAND_MARKS)
+    done = python("-m", "pytest", "--collect-only", "-qq", "--quick", "-p", "command_marks", PYTHONPATH=str(tmp_path))
+    assert done.returncode == 0, done.stdout + done.stderr
+    marked = re.findall(r"(?m)^command: (.*)", done.stdout)
+    assert sorted(marked) == sorted(set(cli.lab.commands) - {"check", "manual"})
 
 
 @pytest.mark.parametrize(("flags", "quick"), [([], True), (["--full"], False)])

@@ -51,6 +51,7 @@ async def test_a_server_gets_a_copy_of_its_arguments(cluster: SimCluster) -> Non
     peers.clear()  # this must not change the server's copy: without a peer, the server would fail
     await cluster.start("echo", "b")
     await cluster.sleep(1)
+    assert await cluster.call("b", Count()) > 0
 
 
 async def test_kill_runs_no_finally_and_fails_the_callers_at_once(cluster: SimCluster) -> None:
