@@ -1,4 +1,12 @@
-"""Settings and fixtures for all tests."""
+"""Settings and fixtures for all tests.
+
+A test that takes syrupy's fixture `snapshot` compares text with a file in the folder `__snapshots__` beside it. After
+you have changed some output on purpose, renew these files, and read their diff:
+
+    .venv/bin/pytest -m syrupy_snapshot --snapshot-update
+
+That command keeps the snapshot of a test that you have renamed or deleted. `pytest FILE --snapshot-update` removes it.
+"""
 
 import gc
 import inspect

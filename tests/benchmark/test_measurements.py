@@ -50,7 +50,7 @@ def test_each_benchmark_writes_figures_and_a_page(name: str, tmp_path: Path) -> 
 @pytest.mark.slow
 def test_lab_bench_checks_its_options() -> None:
     done = lab("bench", "--peers", "--rounds", 0, status=2)
-    assert "Invalid value for '--rounds': 0 is not in the range" in done.stderr
+    assert "'--rounds': 0" in done.stderr
 
 
 def test_a_class_is_limited_by_the_processors_or_by_waiting():

@@ -99,10 +99,9 @@ def test_a_compiler_error_is_one_message():
     lab("new", "lab1", "mine", "--language", "go", folder=Path())
     Path("mine/viewservice/more.go").write_text("package viewservice\n\nvar x = y\n")
     done = lab("test", "viewservice", "--submission", "mine", "--out", "run", "-n", 4, folder=Path(), status=1)
-    assert done.stdout.splitlines()[1:] == [
-        "No test of lab1 can run, because the build failed:",
-        "mine/viewservice/more.go:3:9: undefined: y",
-    ]
+    _, heading, error = done.stdout.splitlines()
+    assert re.search("lab1 .* the build failed", heading)
+    assert error == "mine/viewservice/more.go:3:9: undefined: y"
     assert {test["status"] for test in json.loads(Path("run/result.json").read_text())["tests"]} == {"failed"}
 
 

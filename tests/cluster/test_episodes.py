@@ -25,11 +25,12 @@ def test_other_names_are_refused(name):
         Episode.named(name)
 
 
-def test_an_episode_reads_as_a_sentence():
-    assert (
-        Episode.named("pb-1:the_backup:Forward:reply:2:held:the_primary_restarts").in_words()
-        == "the reply to the second Forward from pb-1 to the backup is held back while the primary restarts"
-    )
+def test_an_episode_reads_as_a_sentence(snapshot):
+    held = Episode.named("pb-1:the_backup:Forward:reply:2:held:the_primary_restarts").in_words()
+    late = Episode.named("ck-1:counter:Add:request:1:late:the_clerk_goes_on").in_words()
+    assert "second Forward" in held
+    assert not {"_", ":"} & set(held + late)
+    assert [held, late] == snapshot
 
 
 @given(st.dictionaries(episodes, st.sampled_from([0, 0.5, 1, 2]), max_size=20), steps)

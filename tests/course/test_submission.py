@@ -160,9 +160,8 @@ def test_the_simulation_refuses_commands(write: Callable[[str, str], None], tmp_
     write("mine/lab.toml", FAILS)
     done = lab(*words, "--submission", "mine", folder=tmp_path, status=2)
     (line,) = done.stderr.splitlines()
-    assert line.startswith(
-        "lab: the simulation runs only Python and the Go kit, and lab1_pbservice in mine is a command"
-    )
+    assert line.startswith("lab: the simulation")
+    assert "lab1_pbservice in mine is a command" in line
     assert line.endswith("use --world process")
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
+from syrupy.assertion import SnapshotAssertion
 
 from labs.course import inherited_course
 from labs.debugger import shrinking
@@ -215,13 +216,11 @@ def test_a_correct_solution_passes_the_same_schedule(small: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_seed_that_passes_cannot_be_shrunk(tmp_path: Path) -> None:
+def test_a_seed_that_passes_cannot_be_shrunk(tmp_path: Path, snapshot: SnapshotAssertion) -> None:
     done = lab("shrink", "viewservice::test_first_primary", "--seed", 1, "--out", tmp_path / "x.json")
-    assert (done.returncode, done.stderr) == (
-        2,
-        "lab: test_first_primary with seed 1 has passed, so there is no failure to shrink."
-        " Run the tests to find a seed that fails\n",
-    )
+    assert done.returncode == 2
+    assert "seed 1 has passed" in done.stderr
+    assert done.stderr == snapshot
     assert not (tmp_path / "x.json").exists()
 
 

@@ -5,6 +5,7 @@ from typing import Any
 
 import msgspec
 import pytest
+from syrupy.assertion import SnapshotAssertion
 
 from labs.debugger.divergence import nearest, owner, partings
 from labs.debugger.messages import RecordedRun
@@ -36,19 +37,14 @@ def timeline(events: Sequence[Event], status: str = "passed") -> Timeline:
     return Timeline(RecordedRun(Outcome(1, status), list(events)))  # type: ignore[arg-type]
 
 
-def test_events_with_the_same_time_are_one_moment() -> None:
+def test_events_with_the_same_time_are_one_moment(snapshot: SnapshotAssertion) -> None:
     run = timeline(RUN)
     assert [moment.time for moment in run.moments] == [0.0, 0.1, 0.2, 0.3, 0.35, 0.4, 0.5, 0.6]
-    assert [run.words(event) for event in run.moments[3].events] == [
-        'pb-1 > vs: Ping(me="pb-1", viewnum=0) arrives  #1',
-        "vs writes: view 1",
-        'vs > pb-1: View(viewnum=1, primary="pb-1", backup="") is sent, the reply to Ping(me="pb-1", viewnum=0)  #1',
-    ]
+    assert len(run.moments[3].events) == 3
     assert (
-        run.words(run.moments[5].events[0])
-        == 'vs > pb-1: View(viewnum=1, primary="pb-1", backup="") arrives, the reply to Ping(me="pb-1", viewnum=0)  #1'
+        "\n".join(f"{moment.time:.2f}  {run.words(event)}" for moment in run.moments for event in moment.events)
+        == snapshot
     )
-    assert run.words(run.moments[7].events[0]) == 'ck-1: Get("a") is answered: "x"'
     assert (run.time(0), run.at(0)) == (-1.0, None)
 
 

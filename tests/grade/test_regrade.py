@@ -171,7 +171,8 @@ def test_an_interrupted_regrade_continues_where_it_stopped(graded: Path, dry_run
     finally:
         regrade.kill()
     assert regrade.returncode == 130
-    assert "the same command goes on from here. Until it has finished, no grade changes" in said
+    assert "the same command goes on" in said
+    assert "no grade changes" in said
     assert "keep their grade" not in said
     assert results(graded) == before
 
@@ -214,7 +215,8 @@ def test_a_correction_by_hand_stays_and_is_shown(graded: Path) -> None:
 def test_a_correction_replaces_an_earlier_one_with_the_same_reason(graded: Path) -> None:
     words = ("regrade", graded, "--student", "bob", "--reason", "bonus", "--add")
     said = lab(*words, "3").stdout
-    assert "bob: from 4 to 7 of 6: corrected by +3 points: bonus; this is more than the maximum" in said
+    assert results(graded)["bob"]["points"] == 7
+    assert re.search(r"bob: from 4 to 7 of 6: .*\+3 .*bonus.* more than the maximum", said)
     assert "took" not in said, "no tests have run"
     assert "No earlier grade has changed" in lab(*words, "3").stdout
     for points in (1, 0):

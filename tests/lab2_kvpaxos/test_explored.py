@@ -51,11 +51,9 @@ def test_removing_spent_messages_does_not_change_the_outcomes(later, monkeypatch
     assert without.outcomes() == with_all.outcomes()
 
 
-def test_a_trace_is_as_short_as_possible_and_describes_each_step(edit):
+def test_a_trace_is_as_short_as_possible_and_describes_each_step(edit, snapshot):
     edit(MISTAKES["adopts nothing"])
     result = Exploration(SMALL["two proposers"]).run(SMALL_STATES)
     assert len(result.trace) == 8
-    assert result.trace[2] == "p0 -> p2  Prepare 1.p0 from 0, wants 0  =>  p2 -> p0  Promise 1.p0: nothing"
-    assert result.violation == (
-        'agreement: instance 0 was chosen by p0 and p1 under 1.p1 as "b", and chosen by p0 and p2 under 1.p0 as "a"'
-    )
+    assert result.violation.startswith("agreement:")
+    assert "\n".join([*result.trace, result.violation]) == snapshot

@@ -1,5 +1,7 @@
 """A failed check names the answers that it has compared, and its message agrees with them."""
 
+import re
+
 import pytest
 import shardmaster_helpers
 from kvpaxos_helpers import Service
@@ -104,7 +106,7 @@ def test_uneven_shares_name_the_configuration_before_the_change_and_the_one_afte
     assert trace[-1].body.subject.is_computation
 
 
-def test_a_peer_that_contradicts_itself_has_decided_before_its_restart(tmp_path):
+def test_a_peer_that_contradicts_itself_has_decided_before_its_restart(tmp_path, snapshot):
     async def test(cluster):
         peers = await Peers.start(cluster, 1)
         await peers.propose(0, 0, "old")
@@ -114,7 +116,8 @@ def test_a_peer_that_contradicts_itself_has_decided_before_its_restart(tmp_path)
         await peers.status("px-0", 0)
 
     trace = failure_of(test, "lab2_kvpaxos", tmp_path)
-    assert trace[-1].text == 'px-0 decided "new" for instance 0, but px-0 had decided "old" before its restart'
+    assert '"old" before its restart' in trace[-1].text
+    assert trace[-1].text == snapshot
 
 
 def test_requests_are_found_by_identity_and_large_ones_displace_only_each_other():
@@ -140,13 +143,13 @@ def test_an_ambiguous_answer_names_no_call_and_the_next_answer_does_not_take_its
         assert log.compared([first, once], events.Subject("server", "Join")) == (2, 0)
 
 
-def test_a_value_that_comes_later_is_not_called_replaced_and_all_times_have_the_same_digits():
+def test_a_value_that_comes_later_is_not_called_replaced_and_all_times_have_the_same_digits(snapshot):
     history = History()
     history.end(history.begin("ck", "put", "k", "x", 0.4318), None, 0.4324)
     history.end(history.begin("ck", "append", "k", "y", 0.5), None, 0.6)
     read = history.begin("ck", "get", "k", None, 1.0)
     history.end(read, "yx", 2.0)
-    assert dispute_of(read, history, "xy", ()).sentence == (
-        'Where the value of Put("k", "x") by ck (0.4318 s to 0.4324 s) was expected, '
-        'the result has the value of Append("k", "y") by ck (0.5000 s to 0.6000 s).'
-    )
+    sentence = dispute_of(read, history, "xy", ()).sentence
+    assert "replaced" not in sentence
+    assert re.findall(r"\d\.\d+", sentence) == ["0.4318", "0.4324", "0.5000", "0.6000"]
+    assert sentence == snapshot

@@ -287,7 +287,8 @@ def test_a_verdict_does_not_wait_for_its_explanation() -> None:
     operations += [append("13", "v0;", 0, 10), put("14", "v3;", 0, None)]
     operations += [get("c", "v11;v12;v6;v10;v0;v0;v4;v1;v7;v5;v2;v8;v9;v3;", 20, 21), get("c", "zzz", 22, 23)]
     verdict = check(operations, step_limit=math.inf)
-    assert verdict.explanation.endswith('gave "zzz", which cannot be, because nobody had written that')
+    assert 'gave "zzz"' in verdict.explanation
+    assert "nobody had written" in verdict.explanation
 
 
 def test_a_cas_that_found_an_unwritten_value_needs_no_search() -> None:

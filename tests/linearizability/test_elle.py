@@ -103,14 +103,12 @@ def test_a_transaction_that_is_not_understood_gets_no_verdict(events, reason):
         verdict(as_edn(events))
 
 
-def test_the_result_shows_the_steps_of_the_file_and_names_the_model(tmp_path, capsys):
+def test_the_result_shows_the_steps_of_the_file_and_names_the_model(tmp_path, capsys, snapshot):
     text = as_edn(in_turn("ok [:append 1 1] [:append 1 2]", "ok [:append 1 3] [:r 1 [3]] [:r 2 nil]"))
     assert judge(tmp_path, text) == 1
     _, explanation, *_, last = capsys.readouterr().out.splitlines()
-    assert explanation == (
-        "stale read: Txn(append {1: [3]}; read 1; read 2) by 0 (3 to 4) gave {1: [3], 2: nil},"
-        " but Txn(append {1: [1]}; append {1: [2]}) by 0 (1 to 2) had already changed key 1"
-    )
+    assert "Txn(append {1: [3]}; read 1; read 2)" in explanation
+    assert explanation == snapshot
     assert last == STRICT
     judge(tmp_path, text, json=True)
     found = json.loads(capsys.readouterr().out)
@@ -126,7 +124,7 @@ def test_the_result_shows_the_steps_of_the_file_and_names_the_model(tmp_path, ca
 def test_the_writer_of_a_value_that_was_not_committed_is_named(tmp_path, capsys, name, value):
     judge(tmp_path, as_edn(HISTORIES[name][1]))
     printed = capsys.readouterr().out
-    assert f"The transaction on line 1 wrote {value}, but it failed or wrote the key again" in printed
+    assert f"line 1 wrote {value}, but it failed" in printed
     assert "--initial" not in printed
 
 

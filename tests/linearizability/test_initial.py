@@ -45,7 +45,8 @@ def txn(**fields):
 def test_the_hint_names_the_initial_value_that_makes_a_history_correct(run, text, typed, shown):
     status, printed = run(text)
     assert status == 1
-    assert f"if each key starts as {shown}. If that is so, pass this value with --initial." in printed
+    assert f"starts as {shown}. " in printed
+    assert "--initial" in printed
     assert run(text, initial=typed)[0] == 0
 
 

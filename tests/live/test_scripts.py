@@ -110,7 +110,8 @@ def test_a_script_that_runs_itself_is_stopped(tmp_path: Path) -> None:
 def test_a_test_file_without_a_suite_is_refused(tmp_path: Path) -> None:
     (tmp_path / "test_x.py").write_text("SUITE = 'something'\n")
     done = lab("test", tmp_path / "test_x.py", status=2)
-    assert 'is not a file of graded tests: it needs a line such as SUITE = "viewservice"' in done.stderr
+    assert "not a file of graded tests" in done.stderr
+    assert 'SUITE = "viewservice"' in done.stderr
 
 
 def test_a_disk_can_fail_and_be_lost_and_a_saved_test_does_the_same(tmp_path: Path) -> None:

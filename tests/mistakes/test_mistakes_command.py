@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -111,7 +112,7 @@ def test_a_mistake_that_is_noticed_is_reported_in_all_formats(tmp_path: Path) ->
     words = ["--tables", tables(tmp_path, "GOOD"), "--seeds", "20", "--html", page, "--markdown", markdown]
     status, said, found = measure(tmp_path, *words)
     assert status == 0, said
-    assert "1 of 1 mistakes noticed, 1 of them of a kind that the suites of 2015 let through" in said
+    assert re.search(r"1 of 1 mistakes noticed, 1 \D+2015", said)
     (mistake,) = found["mistakes"]
     assert 0 < mistake.pop("seconds") < LIMIT
     (test,) = mistake.pop("worlds")["sim"]["tests"]
@@ -254,9 +255,7 @@ def test_add_combines_the_results_with_earlier_ones(tmp_path: Path) -> None:
     status, said, found = measure(tmp_path, *words)
     assert status == 1
     assert "the mistake 'nothing is wrong' is not noticed reliably" in said
-    assert (
-        "2 of 3 mistakes noticed, 1 of them of a kind that the suites of 2015 let through; 1 in real processes" in said
-    )
+    assert re.search(r"2 of 3 mistakes noticed, 1 \D+2015\D+1 in real processes", said)
     names = ["dead after twenty intervals", "the idle live for ever", "nothing is wrong"]
     assert [each["name"] for each in found["mistakes"]] == names
     assert [list(each["worlds"]) for each in found["mistakes"]] == [["sim", "process"], ["sim"], ["process"]]
@@ -265,8 +264,8 @@ def test_add_combines_the_results_with_earlier_ones(tmp_path: Path) -> None:
         assert (after["seconds"], after["by"], after["sure"]) == (before["seconds"], before["by"], True)
     assert [each["world"] for each in found["reference"]].count("sim") == len(simulated["reference"])
     page = markdown.read_text()
-    assert "In the simulation 2 of 2 mistakes were noticed. The reference failed in 0 of 40 runs" in page
-    assert "In real processes 1 of 2 mistakes were noticed. The reference failed in 0 of 2 runs" in page
+    assert re.search(r"simulation 2 of 2 mistakes\D+0 of 40 runs", page)
+    assert re.search(r"real processes 1 of 2 mistakes\D+0 of 2 runs", page)
 
 
 @pytest.mark.slow

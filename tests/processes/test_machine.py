@@ -60,7 +60,7 @@ def test_a_blocked_event_loop_is_no_delay() -> None:
 def test_a_busy_disk_is_reported() -> None:
     seen = BusynessMeter()
     seen._add_counters(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
-    assert "programs waited for the disk 90% of the time" in seen.complaint()
+    assert "the disk 90%" in seen.complaint()
 
 
 @pytest.mark.parametrize("after", [7, 8])

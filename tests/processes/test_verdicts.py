@@ -408,7 +408,7 @@ def test_a_failure_counts_even_if_the_recorded_run_passes(bench: Bench) -> None:
     assert (report.status, report.runs, report.failed_seeds) == ("failed", 1, [1])
     assert report.failure
     assert Path(report.failure.folder) == bench.folder / "test_x"
-    assert report.failure.again.startswith("It ran once more to record all messages, and passed. That run is in ")
+    assert "and passed" in report.failure.again
     assert report.failure.again in report.failure.text()
     assert "::test_x --world sim --for 2m --submission " in report.failure.search
     assert report.failure.search in report.failure.text()

@@ -3,6 +3,7 @@
 from typing import Final
 
 import pytest
+from syrupy.assertion import SnapshotAssertion
 
 from labs.debugger import shell
 from labs.prompt.grammar import Arguments, BadCommand, Command, complete, completions, explain, find, forms, read, split
@@ -113,12 +114,14 @@ def test_completion_begins_with_the_names_of_commands() -> None:
     assert complete(COMMANDS, ["kill"], {}) == []
 
 
-def test_help_lists_all_commands_or_explains_one() -> None:
-    assert "\n  join SRC DST              Does nothing.\n" in explain(COMMANDS)
+def test_help_lists_all_commands_or_explains_one(snapshot: SnapshotAssertion) -> None:
+    overview, details = explain(COMMANDS), explain(COMMANDS, "put")
+    assert "join SRC DST" in overview
+    assert "join" not in details
+    assert "put a 1" in details
     assert "End the session" in explain(COMMANDS, "quit")
-    assert explain(COMMANDS, "put") == (
-        "put KEY VALUE [by CLERK]\n  Does nothing.\n\n  It is an example.\n  For example: put a 1"
-    )
+    assert overview == snapshot(name="all")
+    assert details == snapshot(name="put")
 
 
 @pytest.mark.parametrize("command", shell.COMMANDS, ids=lambda command: command.usage)

@@ -7,6 +7,7 @@ from typing import Any, Final
 import msgspec
 import pytest
 from playwright.sync_api import Browser, Page
+from syrupy.assertion import SnapshotAssertion
 
 from labs.report.browser import settle, until
 from labs.report.gathering import FailedTest, ReportedRun, gather
@@ -211,7 +212,7 @@ def test_the_tests_own_calls_are_shown_if_there_are_no_others(opened: Open) -> N
     assert page.evaluate("report.diagram.painter.drawn.arrows") == 1
 
 
-def test_bands_show_faults_and_their_duration(opened: Open) -> None:
+def test_bands_show_faults_and_their_duration(opened: Open, snapshot: SnapshotAssertion) -> None:
     found = [
         *(Event(0.0, "start", name) for name in ("a", "b", "c")),
         Event(1.0, "cut", "a", "b"),
@@ -236,17 +237,19 @@ def test_bands_show_faults_and_their_duration(opened: Open) -> None:
         """() => report.diagram.trace.bands.map(({lane, kind, from, until, text}) =>
           [report.diagram.trace.lanes[lane].name, kind, from, until === Infinity ? null : until, text])"""
     )
-    assert sorted(bands, key=lambda band: (band[2], band[0])) == [
-        ["a", "cut", 1, 2, "is cut off from b"],
-        ["b", "cut", 1, 3, "is cut off from a"],
-        ["a", "cut", 2, 3, "is cut off from b, cannot call c"],
-        ["c", "cut", 2, 3, "cannot be called by a"],
-        ["c", "deaf", 4.001, None, "is deaf: its socket file is gone"],
-        ["c", "dead", 5, 6, "is dead"],
-        ["b", "paused", 6, 7, "is paused"],
-        ["a", "held", 8, None, "has requests held in its calls to b"],
-        ["b", "held", 8.5, None, "has replies held in its calls to a"],
+    bands.sort(key=lambda band: (band[2], band[0]))
+    assert [band[:4] for band in bands] == [
+        ["a", "cut", 1, 2],
+        ["b", "cut", 1, 3],
+        ["a", "cut", 2, 3],
+        ["c", "cut", 2, 3],
+        ["c", "deaf", 4.001, None],
+        ["c", "dead", 5, 6],
+        ["b", "paused", 6, 7],
+        ["a", "held", 8, None],
+        ["b", "held", 8.5, None],
     ]
+    assert "\n".join(f"{lane} {text}" for lane, *_, text in bands) == snapshot
 
 
 @pytest.mark.parametrize(("end", "marked"), [(0.906, 19), (0.91, None)])

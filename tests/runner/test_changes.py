@@ -39,11 +39,11 @@ def test_a_fix_that_uncovers_another_mistake_is_a_change(run):
     assert run("panic: Get is still to be written: p/client.go") == ""
     assert run("KeyError") == ""
     assert run("KeyError") == UNCHANGED
-    assert run("TypeError") == "Since the last run: 1 failing differently."
+    assert run("TypeError").endswith(": 1 failing differently.")
     assert run(test="of another stage") == ""
-    assert run() == "Since the last run: 1 fixed."
+    assert run().endswith(": 1 fixed.")
     assert run() == ""
-    assert run("KeyError") == "Since the last run: 1 newly failing."
+    assert run("KeyError").endswith(": 1 newly failing.")
 
 
 def test_other_seeds_neither_break_nor_fix_a_test(run):

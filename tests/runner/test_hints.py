@@ -1,5 +1,6 @@
 """A failed test shows a hint only if the hint fits what happened, and names the rules of the failed check."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -60,7 +61,8 @@ def test_a_failure_that_the_test_was_not_written_for_names_the_rules_of_the_suit
 
 def test_the_check_of_the_history_adds_the_rules_of_the_suite():
     hint = item(safety=("B1",), symptom="wrong").hint_for(Finding(symptom="wrong", proof=(2, 1)))
-    assert hint == "a lost vote. See rules B1, A1 and A2 of the assignment."
+    assert hint.startswith(GRADE.catches)
+    assert re.findall(r"[AB]\d+", hint) == ["B1", "A1", "A2"]
 
 
 @pytest.mark.parametrize(("rules", "named"), [((), "B1"), (("A12",), "A12")])
@@ -89,7 +91,9 @@ def test_a_check_of_other_rules_replaces_the_hint():
 
 
 def test_a_check_that_shares_a_rule_with_the_test_keeps_the_hint():
-    assert item().hint_for(breach("A2", "A12")) == "a lost vote. See rules A2 and A12 of the assignment."
+    hint = item().hint_for(breach("A2", "A12"))
+    assert hint.startswith(GRADE.catches)
+    assert re.findall(r"[AB]\d+", hint) == ["A2", "A12"]
 
 
 def test_in_a_sweep_the_rules_of_a_check_are_compared_with_those_of_the_episode():

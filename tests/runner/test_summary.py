@@ -21,12 +21,12 @@ def attempt(name, message="", points=1, essential=False):
     return made
 
 
-def test_the_points_show_the_limit_by_an_essential_test():
+def test_the_points_show_the_limit_by_an_essential_test(snapshot):
     results = [summarise([attempt("survives", "lost", essential=True)]), summarise([attempt("other", points=9)])]
-    assert [line.plain for line in summary.points_of_lab("lab0 total", results)] == [
-        "lab0 total 5/10 points",
-        's gives 5 points instead of 9, because the essential test "survives" fails, which limits it to half.',
-    ]
+    screen = "\n".join(line.plain for line in summary.points_of_lab("lab0 total", results))
+    assert "5/10" in screen
+    assert '"survives"' in screen
+    assert screen == snapshot
 
 
 def test_each_other_failure_of_the_stage_has_its_name_and_the_end_of_its_message():

@@ -7,6 +7,7 @@ import shutil
 
 import pytest
 
+from labs.cluster.episodes import Episode
 from tests.commands import ROOT, lab, refused
 
 pytestmark = pytest.mark.slow
@@ -54,10 +55,7 @@ def test_a_failure_names_an_episode_that_fails_alone_in_either_world(counter_swe
     wrong = mistaken(tmp_path / "wrong", COUNTER, "server.py", "number > newest", "number != newest")
     done = lab("test", counter_sweep, "--submission", wrong, "--world", world, status=1)
     said = " ".join(done.stdout.split())
-    assert (
-        "The episode's plan: ck-1 gives up on the Add from ck-1 to counter, which arrives after the clerk goes on."
-        in said
-    )
+    assert f"plan: {Episode.named(replay_of(done)[-1]).in_words()}." in said
     replay = replay_of(done)
     assert replay[-2:] == ["--episode", "ck-1:counter:Add:request:1:late:the_clerk_goes_on"]
     lab(*replay, status=1)

@@ -105,6 +105,7 @@ def test_lab_test_shows_the_limit_and_the_rule(tmp_path):
         assert text in " ".join(done.stdout.split())
 
 
-def test_a_hint_names_all_rules():
+def test_a_hint_names_all_rules(snapshot):
     info = GradingInfo("Title", "A", 1, 1.0, "a lost vote.", ("A1", "A2", "B3"))
-    assert info.hint == "a lost vote. See rules A1, A2 and B3 of the assignment."
+    assert all(rule in info.hint for rule in ("A1", "A2", "B3"))
+    assert info.hint == snapshot

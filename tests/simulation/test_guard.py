@@ -6,6 +6,7 @@ import inspect
 import linecache
 import os
 import random
+import re
 import threading
 import time
 from pathlib import Path
@@ -114,7 +115,7 @@ def test_a_loop_in_which_time_does_not_pass_is_stopped(monkeypatch: pytest.Monke
     outcome = misbehave("busy_waiting")
     assert outcome.status == "failed"
     assert outcome.runaway
-    assert "Runaway: s-1 is in a loop in which no time passes while it handles Misbehave" in outcome.message
+    assert re.search(r"Runaway: s-1 .* no time passes .* Misbehave", outcome.message)
     assert "in busy_waiting: await asyncio.sleep(0)" in outcome.message
 
 

@@ -5,6 +5,7 @@ import asyncio
 import pytest
 from echo_lab.roles import Echo, Lend, Relay
 from plays import play
+from syrupy.assertion import SnapshotAssertion
 
 from labs.cluster.stuck import summary
 from labs.simulation.sim_cluster import SimCluster
@@ -43,7 +44,7 @@ def test_a_paused_server_is_not_part_of_a_cycle() -> None:
     assert "cycle" not in report
 
 
-def test_a_timeout_says_what_each_server_did_last() -> None:
+def test_a_timeout_says_what_each_server_did_last(snapshot: SnapshotAssertion) -> None:
     async def scenario(cluster: SimCluster) -> None:
         for name in "abcd":
             await cluster.start("echo", name)
@@ -51,10 +52,10 @@ def test_a_timeout_says_what_each_server_did_last() -> None:
         await cluster.until(lambda: False, 1.0, "nothing")
 
     report = play(scenario).stuck
-    assert summary(report).splitlines()[1:] == ["  no line of the solution was found at which work is waiting"]
-    assert "last sent Echo to b at 0.01 s" in report
-    assert "last answered Echo from a at 0.01 s" in report
-    assert report.count("sent no message to the others") == 2
+    assert "last sent Echo to b" in report
+    assert "last answered Echo from a" in report
+    assert summary(report) == snapshot(name="summary")
+    assert report == snapshot(name="report")
 
 
 @pytest.mark.parametrize(("true_from", "status"), [(29.99, "passed"), (30.1, "failed")])

@@ -1,5 +1,7 @@
 """Authors can give their labs stages, and courses can name stages."""
 
+import re
+
 import pytest
 
 from labs.course import read_course
@@ -21,15 +23,11 @@ def course_with(folder, *stages):
     return read_course(str(folder))
 
 
-def test_the_narrowest_name_decides_and_a_misspelt_one_is_reported(tmp_path, capsys):
+def test_the_narrowest_name_decides_and_a_misspelt_one_is_reported(tmp_path, capsys, snapshot):
     course = course_with(tmp_path, ["toy"], ["toy::test_c", "toy::B", "toy::test_bb"])
-    assert titles(Options(course=course)) == [
-        "toy::stage1 (Step): 1 test",
-        "  A  Test b",
-        "toy::stage2 (Step): 2 tests",
-        "  A  Test c",
-        "  B  Test a",
-    ]
+    listing = "\n".join(titles(Options(course=course)))
+    assert re.findall(r"stage\d|Test \w", listing) == ["stage1", "Test b", "stage2", "Test c", "Test a"]
+    assert listing == snapshot
     assert "'toy::test_bb' in stage 2 names no test. Did you mean 'toy::test_b'?" in capsys.readouterr().err
 
 

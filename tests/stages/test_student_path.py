@@ -59,13 +59,10 @@ def test_a_handout_has_no_staged_solution(published):
     assert secret.isdisjoint(file.read_bytes() for file in published.rglob("*.py"))
 
 
-def test_the_skeleton_leads_to_a_file_and_a_finished_stage_to_the_next(project):
-    assert screen(project, "lab1").endswith(
-        "Next: First primary\n"
-        "  Write the view service in mine/lab1_pbservice/viewservice/server.py\n"
-        "read    stage 1 in mine/lab1_pbservice/README.md\n"
-        "replay  ./lab test viewservice -k test_first_primary --world sim --seed 1"
-    )
+def test_the_skeleton_leads_to_a_file_and_a_finished_stage_to_the_next(project, snapshot):
+    _, _, next_step = screen(project, "lab1").rpartition("Next: ")
+    assert "mine/lab1_pbservice/viewservice/server.py" in next_step
+    assert next_step == snapshot
     write_solution(course_of(), "lab1", 1, project / "mine")
     assert "Stage 1 passes" not in screen(project, "viewservice::test_first_primary")
     (line,) = re.findall("Stage 1 passes.*", screen(project, "lab1::stage1"))

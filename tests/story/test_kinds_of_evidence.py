@@ -1,5 +1,7 @@
 """A story has the four kinds of evidence, however much else has happened, and little else."""
 
+import re
+
 import pytest
 
 from labs.traces.events import HARNESS, Event, EventData
@@ -39,29 +41,28 @@ def test_a_needed_fault_is_shown_whatever_its_message_is_about():
     assert 'Forward(Key="other") → lost' in run.told(STALE, 3.1, faults=[LOST | {"call": 4, "is_needed": True}])
 
 
-def test_the_heading_warns_if_the_search_has_left_many_faults():
+def test_the_heading_warns_if_the_search_has_left_many_faults(snapshot):
     run = lost_write(-1)
     run.told(STALE, 3.1, faults=[LOST] * 39)
-    assert run.heading == 'What happened to key "a", in a run with many other faults'
+    assert "many other faults" in run.heading
+    assert run.heading == snapshot
 
 
-def test_a_needed_fault_of_a_storm_gets_a_line():
+def test_a_needed_fault_of_a_storm_gets_a_line(snapshot):
     fault = {"time": 1.5, "text": "pb-1 is cut off", "is_needed": True}
-    assert "1.5000  pb-1 is cut off\n        ^ The test passes without this.\n" in lost_write(None).told(
-        STALE, 3.1, faults=[fault]
-    )
+    story = lost_write(None).told(STALE, 3.1, faults=[fault])
+    assert re.search(r"pb-1 is cut off\n +\^", story)
+    assert story == snapshot
 
 
-def test_an_episode_shows_the_stopped_message_and_what_the_test_did_meanwhile():
+def test_an_episode_shows_the_stopped_message_and_what_the_test_did_meanwhile(snapshot):
     run = lost_write(2.5)
     run.events.append(Event(1.003, "note", subkind="stop message", data=EventData(call=2)))
     run.operation(3, 1.5, "ck-3", "put", "b", "x", None)
     run.events += [Event(1.6, "cut", "pb-2", "pb-1"), Event(2.4, "note", subkind="release messages")]
-    assert run.told(STALE, 3.1).splitlines()[1:4] == [
-        '1.0030  pb-1 → pb-2: Forward("a", "new") → held back by the episode',
-        '1.5000  meanwhile, the test asks for Put("b", "x")',
-        "1.6000  cut: pb-2 → pb-1",
-    ]
+    story = run.told(STALE, 3.1)
+    assert re.search(r'Forward.*held back.*\n.*meanwhile.*Put\("b", "x"\)', story)
+    assert story == snapshot
 
 
 def test_a_call_on_a_cut_link_dates_the_cut():
@@ -90,7 +91,7 @@ def test_a_restart_comes_before_its_ping_even_if_a_clerk_restarts_just_afterward
 # --- answers and values ----------------------------------------------------------------------------------------------
 
 
-def test_a_lost_put_of_the_empty_string_is_followed_and_other_keys_are_not():
+def test_a_lost_put_of_the_empty_string_is_followed_and_other_keys_are_not(snapshot):
     run = Run("pb-1", "pb-2")
     for number, (key, value) in enumerate([("a", "old"), ("a", ""), ("", "old"), ("long", "")], 1):
         run.operation(number, number, "ck-1", "put", key, value, None)
@@ -98,12 +99,9 @@ def test_a_lost_put_of_the_empty_string_is_followed_and_other_keys_are_not():
         run.message(number + 0.003, "pb-1", "pb-2", "Forward", [{"Key": key, "Value": value}])
     run.operation(5, 5.0, "ck-1", "get", "a", None, "old")
     run.message(5.001, "ck-1", "pb-2", "Read", ["a"], reply=["old"])
-    assert run.told("it failed", 6.0, subject={"operations": [5, 1, 2]}, symptom="wrong").splitlines() == [
-        '1.0010  ck-1 → pb-1: Write(Key="a", Value="old") → Done()',
-        '2.0010  ck-1 → pb-1: Write(Key="a", Value="") → Done()',
-        '2.0030  pb-1 → pb-2: Forward(Key="a", Value="") → Done()',
-        '5.0100  ck-1 gets "old" from pb-2 for Get("a")',
-    ]
+    story = run.told("it failed", 6.0, subject={"operations": [5, 1, 2]}, symptom="wrong")
+    assert re.findall(r'Key="(.*?)", Value="(.*?)"', story) == [("a", "old"), ("a", ""), ("a", "")]
+    assert story == snapshot
 
 
 def test_a_shard_that_arrives_between_two_tries_is_shown_because_of_its_table_of_clients():
@@ -280,16 +278,14 @@ def test_a_hang_shows_the_last_refusal_although_it_is_about_another_key():
     assert 'Forward(Key="b") → {"OK":false}' in hang(run)
 
 
-def test_an_endless_loop_shows_the_requests_up_to_the_unanswered_one():
+def test_an_endless_loop_shows_the_requests_up_to_the_unanswered_one(snapshot):
     run = Run("sm-0")
     for gid in (1, 2):
         run.message(gid, HARNESS, "sm-0", "Leave", [gid])
     del run.events[-2:]
-    assert run.told("a loop", 2.001, subject={"servers": ["sm-0"], "is_busy": True}, symptom="hang").splitlines() == [
-        "1.0000  the test → sm-0: Leave(gid=1) → Done()",
-        "2.0000  the test → sm-0: Leave(gid=2) → no reply",
-        "2.0010  the test fails; sm-0 is still busy",
-    ]
+    story = run.told("a loop", 2.001, subject={"servers": ["sm-0"], "is_busy": True}, symptom="hang")
+    assert re.findall(r"gid=(\d)\) → (.*)", story) == [("1", "Done()"), ("2", "no reply")]
+    assert story == snapshot
 
 
 def test_a_call_on_a_cut_link_says_when_the_link_returned():

@@ -1,5 +1,6 @@
 """Test the story of a failed run: which events it tells, and that it claims nothing that the trace does not show."""
 
+import re
 from typing import Any
 
 import pytest
@@ -149,12 +150,14 @@ def test_the_story_shows_what_a_waiting_client_tries() -> None:
     assert "ck-2 → pb-2: Where(), 20 times" in told
 
 
-def test_a_late_reply_is_told_when_it_arrives():
+def test_a_late_reply_is_told_when_it_arrives(snapshot):
     run = Run("a", "b")
     run.message(1.0, "a", "b", "Elect", [1])
     run.events[-1].t = 2.5
     run.message(2.0, "a", "b", "Elect", [2])
-    assert "2.5000  b's reply to the Elect of 1.0000 s arrives at a: Done()" in run.all_told(3.0)
+    story = run.all_told(3.0)
+    assert re.search(r"2\.5000 .*reply.* 1\.0000", story)
+    assert story == snapshot
 
 
 def test_a_link_that_is_cut_and_restored_at_once_has_not_changed():
@@ -356,28 +359,25 @@ def test_the_steps_of_the_test_keep_their_order():
     ]
 
 
-def test_the_reply_of_a_clerk_to_the_test_is_not_that_of_a_server():
+def test_the_reply_of_a_clerk_to_the_test_is_not_that_of_a_server(snapshot):
     run = Run("sm-1")
     run.events.append(Event(0.0, "start", "mck", text="masterclerk"))
     run.message(1.0, HARNESS, "mck", "Join", [1], 1.0)
     run.events[-2].t = run.events[-1].t = 1.01
     run.message(1.001, "mck", "sm-1", "Execute", [1])
     told = run.told("it failed", 2.0, subject={"asked": "mck", "request": "Join"}, symptom="wrong")
-    assert told.endswith("mck → sm-1: Execute(1) → Done()\n1.0100  mck answers the test's Join(gid=1) with Done()")
+    assert "mck answers" in told.splitlines()[-1]
+    assert told == snapshot
 
 
-def test_a_request_that_waits_through_a_quick_restart_arrives_after_it():
+def test_a_request_that_waits_through_a_quick_restart_arrives_after_it(snapshot):
     run = lost_write(1.008)
     fault = Event(0.5, "disk fault", "pb-2", text="syncs fail", subkind="faulty disk")
     sound = Event(1.004, "disk fault", "pb-2", subkind="sound disk")
     run.events += [fault, Event(1.004, "kill", "pb-2"), sound, Event(1.004, "start", "pb-2", text="pbserver")]
-    assert run.told(STALE, 3.1).splitlines()[:5] == [
-        "0.5000  pb-2: faulty disk: syncs fail until 1.0040 s",
-        '1.0010  ck-1 → pb-1: Write("a", "new") → Done()',
-        '1.0030  pb-1 → pb-2: Forward("a", "new") → delayed',
-        "1.0040  pb-2: killed and restarted",
-        "1.0080  pb-1's Forward of 1.0030 s arrives at pb-2 → Done()",
-    ]
+    story = run.told(STALE, 3.1)
+    assert story.index("delayed") < story.index("restarted") < story.index("arrives at pb-2")
+    assert story == snapshot
 
 
 def test_a_lost_request_counts_although_its_caller_still_waits():

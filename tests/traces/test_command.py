@@ -11,6 +11,7 @@ from typing import Any, Final
 import msgspec
 import pytest
 from click.testing import CliRunner
+from syrupy.assertion import SnapshotAssertion
 
 from labs import cli
 from labs.support.usage import BadUsage
@@ -77,18 +78,11 @@ def lab(*words: object) -> str:
     return result.stdout
 
 
-def test_a_trace_is_printed_in_columns(folder: Path) -> None:
+def test_a_trace_is_printed_in_columns(folder: Path, snapshot: SnapshotAssertion) -> None:
     lines = lab(folder).splitlines()
     assert len(lines) == len(EVENTS)
-    assert lines[3] == ('   0.300000  #1  pb-1        → vs           request      Ping(me="pb-1", viewnum=0)')
-    assert lines[5] == (
-        '   0.320000  #1  pb-1        ← vs           reply        Ping: View(viewnum=1, primary="pb-1", backup="")'
-    )
-    assert lines[7] == r"   0.400000      pb-1                       log          view 1 \x1b[31mred"
-    assert lines[12] == '   0.600000  o1  ck-1                       call         put("k", "v")'
-    assert lines[13].endswith('Write(17, 1, "k", "v", false)')
-    assert lines[15].endswith("Write: Done()")
-    assert lines[-1].endswith("verdict      failed; expected 1; at test_x.py:1: x; shown by o1")
+    assert r"\x1b[31m" in lines[7], "a server's control characters should be escaped"
+    assert "\n".join(lines) == snapshot
     assert {line.index("→") for line in lines if "→" in line} == {29}
 
 

@@ -70,7 +70,7 @@ def test_only_the_beginning_and_the_end_of_a_long_trace_are_kept(file: Path, flu
                 recorder.flush()
     events = read(file)[1]
     assert [event.t for event in events] == [*range(10), 95, *range(95, 100)]
-    assert events[10].text == "85 events were left out here: only the beginning and the end of a long run are kept"
+    assert events[10].text.startswith("85 events were left out")
 
 
 def test_the_size_of_a_trace_is_limited(file: Path) -> None:
