@@ -3,7 +3,7 @@
 import pytest
 
 from labs.grade.intake import dates
-from labs.grade.intake.downloads import brightspace
+from labs.grade.intake.platforms import brightspace
 
 NOON = "2026-03-09 12:00"
 

@@ -9,7 +9,7 @@ import pytest
 from labs import starter
 from labs.course import inherited_course
 from labs.grade.intake import dates
-from labs.grade.intake.downloads import gradescope
+from labs.grade.intake.platforms import gradescope
 from labs.grade.ledger import deadlines, hand_ins
 from labs.grade.ledger.facts import Deadline
 from labs.grade.running import grader, progress

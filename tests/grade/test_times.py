@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from labs.grade import receiving
-from labs.grade.intake.downloads import brightspace
+from labs.grade.intake.platforms import brightspace
 from tests.grade import platforms
 from tests.grade.office import DUE, GOOD, OUT, WEAK, column, hand_in, write
 from tests.grade.platforms import Upload

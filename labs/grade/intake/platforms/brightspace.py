@@ -11,7 +11,7 @@ from datetime import datetime
 from typing import Final
 
 from labs.grade.intake import dates
-from labs.grade.intake.downloads.part import Content, DownloadPart, full_matches
+from labs.grade.intake.platforms.download_format import Content, DownloadPart, full_matches
 
 _NAME: Final = re.compile(r"(?P<id>\d+-\d+) - (?P<name>.+?) ?- (?P<time>((?!- ).)*\d{4}\S* \d.*?)( - .*)?")
 

@@ -12,9 +12,9 @@ from typing import Final
 
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused, apart
-from labs.grade.intake.downloads import blackboard, brightspace, canvas, gradescope, moodle
-from labs.grade.intake.downloads.part import DownloadPart, Reader
 from labs.grade.intake.entry import StudentEntry, Upload
+from labs.grade.intake.platforms import blackboard, brightspace, canvas, gradescope, moodle
+from labs.grade.intake.platforms.download_format import DownloadPart, Reader
 from labs.support.usage import BadUsage
 
 READERS: Final[dict[str, Reader]] = {

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from labs.grade.intake.downloads.part import Content, DownloadPart, full_matches
+from labs.grade.intake.platforms.download_format import Content, DownloadPart, full_matches
 
 _NAME: Final = re.compile(r"(?P<name>.*?)(_(?P<id>\d+))?_assignsubmission_.*", re.ASCII)
 

@@ -9,7 +9,7 @@ from datetime import datetime
 from os.path import commonprefix
 from typing import Final
 
-from labs.grade.intake.downloads.part import Content, DownloadPart, full_matches
+from labs.grade.intake.platforms.download_format import Content, DownloadPart, full_matches
 
 _NAME: Final = re.compile(r"(?P<head>[^_]*_.+?)_[^\W\d_]+_(?P<time>\d{4}(-\d\d){5})(_.*|\.txt)")
 

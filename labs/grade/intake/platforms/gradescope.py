@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Any, Final, NamedTuple
 
-from labs.grade.intake.downloads.part import Content, DownloadPart
+from labs.grade.intake.platforms.download_format import Content, DownloadPart
 from labs.support.paths import how_to_install
 from labs.support.text import readable
 from labs.support.usage import BadUsage

@@ -1,0 +1,1 @@
+"""The gradebook platforms, one module for each."""
