@@ -2,7 +2,8 @@
 
 from msgspec.structs import replace
 
-from labs.grade.intake import dates
+from labs.grade.intake import dates, platforms
+from labs.grade.intake.platforms.download_format import LatenessSource
 from labs.grade.ledger import hand_ins
 from labs.grade.ledger.facts import Clues, Collected, ListedExtension, Work
 from labs.grade.ledger.rules import Ledger
@@ -96,12 +97,16 @@ def _with_list(clues: Clues, written: str, student: Student, number: int, may_co
     if clues.listed:
         return replace(clues, relisted=time)
     may_be_of_other_hand_in = any(_may_have_time(work, student.clues_of(work), time) for work in others)
-    is_from_moodle = student.history[number - 1].platform == "Moodle"
-    # We rely on the listed time only for a hand-in from Moodle, and only if it cannot belong to another hand-in.
-    is_time_of_this_hand_in = may_count and is_from_moodle and not may_be_of_other_hand_in
+    is_timed_by_list = _is_timed_by_list(student.history[number - 1])
+    is_time_of_this_hand_in = may_count and is_timed_by_list and not may_be_of_other_hand_in
     return replace(clues, listed=time, listed_counts=is_time_of_this_hand_in)
 
 
 def _may_have_time(work: Work, clues: Clues, time: str) -> bool:
     """Whether a time in the class list may be that of this hand-in."""
-    return time == clues.relisted or (work.platform == "Moodle" and not clues.listed)
+    return time == clues.relisted or (_is_timed_by_list(work) and not clues.listed)
+
+
+def _is_timed_by_list(work: Work) -> bool:
+    """Whether this hand-in is from a platform that has its times only in the class list."""
+    return platforms.named(work.platform).download.lateness is LatenessSource.TIME_IN_CLASS_LIST

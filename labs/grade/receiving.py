@@ -178,8 +178,8 @@ def _first_source(work: Work, student: Student) -> str:
 
 
 def _needs_time(work: Work) -> bool:
-    """Whether `--handed-in` applies to this work. Work that Canvas has not marked as late is taken as in time."""
-    return bool(work.digest) and not work.time and (work.late or work.platform != "Canvas")
+    """Whether `--handed-in` applies to this work. If a platform marks late work, the rest is taken as in time."""
+    return bool(work.digest) and not work.time and (work.late or not work.platform_marks_late)
 
 
 def _newest(attempts: list[Work]) -> Work:

@@ -4,21 +4,13 @@ import re
 from typing import Final, NamedTuple
 
 from labs.grade.intake.headings import FIRST_AND_LAST, IDS, NAMES, TEAMS, key, title
+from labs.grade.intake.platforms import PLATFORMS
+from labs.grade.intake.platforms.list_format import maximum_in_column
 from labs.grade.intake.roster import Roster
 from labs.grade.intake.spreadsheet import number
 from labs.support.usage import BadUsage
 
-END_OF_LINE: Final = "end-of-line indicator"
-"""The last column of a list from Brightspace."""
-AWAITS_GRADE: Final = re.compile(r"(?:needs grading|in progress) ?(?:\((.*)\))?", re.IGNORECASE)
-"""Blackboard writes this if there is a new attempt. The grade of an earlier one follows in parentheses."""
-_ASSIGNMENT_GRADE: Final = ("grade", "total score")
-"""The column of the grades in a list about one assignment, from Moodle or Gradescope."""
-_NO_GRADES: Final = (*IDS, *NAMES, *FIRST_AND_LAST, *TEAMS, "path", "section", "status", "maximum grade", END_OF_LINE)
-_NO_POINTS: Final = re.compile(
-    r"( - (Max Points|Submission Time|Lateness.*)|\((Feedback|Letter)\)| (Scheme|Grade) Symbol| Weighted Grade.*)$"
-)
-"""Matches the heading of a column that belongs to an assignment, but does not take its points."""
+_NO_GRADES: Final = (*IDS, *NAMES, *FIRST_AND_LAST, *TEAMS, "path", "section", "status", "maximum grade")
 _OTHER_WORK: Final = re.compile(
     r"check|milestone|report|write|quiz|part|bonus|extra|design|demo|review|survey|style|late|comment|pre\W?lab|\d[a-z]\b"
     r"|\d\.\d",
@@ -37,17 +29,26 @@ class Column(NamedTuple):
     """The number of the column, from 0. None if the column is added to the list."""
 
 
+def awaits_grade(cell: str) -> re.Match[str] | None:
+    """Return a match if the cell has a platform's text for work that is not graded yet, or else None."""
+    for platform in PLATFORMS:
+        pattern = platform.placeholders.awaits_grade
+        if pattern and (match := re.fullmatch(pattern, cell, re.IGNORECASE)):
+            return match
+    return None
+
+
 def grade_in(cell: str) -> str:
-    """Return the grade in a cell, or "". If there is none, Moodle and Blackboard write a text such as "-"."""
+    """Return the grade in a cell, or "". If there is none, a platform may write a text such as "-"."""
     grade = cell.strip()
-    if waiting := AWAITS_GRADE.fullmatch(grade):
-        earlier_grade = waiting[1] or ""
+    if waiting := awaits_grade(grade):
+        earlier_grade = waiting.groupdict().get("grade") or ""
         grade = earlier_grade.strip()
     return "" if grade == "-" else grade
 
 
 def number_in(cell: str, target: Column) -> float | None:
-    """Return the grade in a cell as a number, or None. In a column out of 100, Moodle may write 80 as "80.00 %"."""
+    """Return the grade in a cell as a number, or None. In a column out of 100, 80 may be written as "80.00 %"."""
     grade = grade_in(cell)
     return number(grade.removesuffix("%") if target.maximum == 100 else grade)
 
@@ -71,9 +72,9 @@ def column(table: Roster, lab: str, wanted: str | None = None) -> Column:
         problem = f"the columns {names} of the class list could each be meant for {lab}"
     elif not wanted and not _is_clear(table, candidates[0], lab):
         problem = f"the column {names} of the class list may be for other work than {lab}"
-    elif table.is_worksheet and table.column("scale") is not None:
-        raise BadUsage(f"this assignment uses a scale. Change it to points in Moodle, or pass --column {lab!r}")
     else:
+        for reader in table.readers:
+            reader.check_takes_points(lab)
         position = candidates[0]
         return Column(table.head[position], _maximum(table, position), position)
     choices = [repr(table.head[position]) for position in usable]
@@ -84,17 +85,13 @@ def column(table: Roster, lab: str, wanted: str | None = None) -> Column:
 
 def new_column(table: Roster, lab: str) -> Column:
     """Return a column that is added for a lab."""
-    is_from_brightspace = table.column(END_OF_LINE) is not None
-    name = f"{lab} Points Grade" if is_from_brightspace else lab
-    return Column(name, maximum=None, position=None)
+    return Column(table.writer.new_heading(lab), maximum=None, position=None)
 
 
 def _takes_points(table: Roster, position: int) -> bool:
     heading = table.head[position].strip()
-    if not heading or _NO_POINTS.search(heading):
+    if not heading or any(reader.excludes_column(position) for reader in table.readers):
         return False
-    if table.points_possible and "(" in table.points_possible.cells[position]:
-        return False  # Canvas marks a computed column with "(read only)"
     return all(table.column(name) != position for name in _NO_GRADES)
 
 
@@ -113,13 +110,8 @@ def _pattern(lab: str) -> re.Pattern[str]:
 
 
 def _assignment_column(table: Roster) -> int | None:
-    """Return the column of the grades if the list is about one assignment, or else None.
-
-    "Total Score" counts only if the list also has a maximum. In other lists, it is the sum of several assignments.
-    """
-    if table.column("maximum grade") is None:
-        return table.column("grade")
-    return table.column(*_ASSIGNMENT_GRADE)
+    """Return the column of the grades if the list is about one assignment, or else None."""
+    return table.column("grade")
 
 
 def _of_lab(table: Roster, usable: list[int], lab: str) -> list[int]:
@@ -138,17 +130,8 @@ def _is_clear(table: Roster, position: int, lab: str) -> bool:
 
 
 def _maximum(table: Roster, position: int) -> float | None:
-    heading = table.head[position].strip()
-    if table.points_possible:
-        return number(table.points_possible.cells[position]) or None
-    # Brightspace writes "MaxPoints:20" into the heading, and Blackboard "[Total Pts: 20".
-    if in_heading := re.search(r"(?:MaxPoints:|\[[^\[\]:]+: )(\d[\d.,]*)", heading, re.IGNORECASE):
-        digits = re.sub(r",(?=\d{3}$)", "", in_heading[1])  # 1,000 is a thousand
-        return number(digits) or None
-    if heading.endswith("(Percentage)"):
-        return 100
-    source = "maximum grade" if position == _assignment_column(table) else f"{heading} - max points"
-    for row in table.student_rows:
-        if maximum := number(table.cell(row, source)):
-            return maximum
-    return None
+    for reader in table.readers:
+        maximum = reader.maximum(position)
+        if maximum is not None:
+            return maximum or None
+    return maximum_in_column(table, "maximum grade") if position == _assignment_column(table) else None

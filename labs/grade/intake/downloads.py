@@ -1,6 +1,6 @@
 """Split the download of a whole class into the work of each student.
 
-Each platform has one module with a `part.Reader`. This module does what is the same for all of them.
+Each platform's `DownloadFormat` reads the names. This module does what is the same for all of them.
 """
 
 from collections import Counter, defaultdict
@@ -8,22 +8,14 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from os.path import isdir
 from pathlib import Path
-from typing import Final
 
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused, apart
 from labs.grade.intake.entry import StudentEntry, Upload
-from labs.grade.intake.platforms import blackboard, brightspace, canvas, gradescope, moodle
-from labs.grade.intake.platforms.download_format import DownloadPart, Reader
+from labs.grade.intake.platforms import PLATFORMS
+from labs.grade.intake.platforms.download_format import DownloadPart
+from labs.grade.intake.platforms.record import Platform
 from labs.support.usage import BadUsage
-
-READERS: Final[dict[str, Reader]] = {
-    "Gradescope": gradescope.read,
-    "Blackboard": blackboard.read,
-    "Brightspace": brightspace.read,
-    "Moodle": moodle.read,
-    "Canvas": canvas.read,  # last, because its pattern also fits some names from other platforms
-}
 
 
 @dataclass(frozen=True)
@@ -40,16 +32,17 @@ class Download:
 
     def read(self) -> tuple[list[StudentEntry], set[str]]:
         """Return an entry for each student or group, and the names that are not from the platform."""
-        readings = {platform: list(read(self.names, self._content)) for platform, read in READERS.items()}
-        platform = max(readings, key=lambda each: len(readings[each]))  # the one that recognises the most parts
+        readings = [(platform, list(platform.download.read(self.names, self._content))) for platform in PLATFORMS]
+        # Choose the platform that recognises the most parts, and among these the last.
+        platform, recognised = max(reversed(readings), key=lambda reading: len(reading[1]))
         owned = defaultdict(list)
-        for part in readings[platform]:
+        for part in recognised:
             if part.id:
                 owned[part.id].append(part)
         entries = []
         for same_id in owned.values():
             entries += [self._entry(platform, parts) for parts in self._by_owner(same_id)]
-        return entries, set(self.names) - {part.path for part in readings[platform]}
+        return entries, set(self.names) - {part.path for part in recognised}
 
     def _content(self, name: str) -> bytes:
         try:
@@ -80,11 +73,12 @@ class Download:
                 print(f"Left out, because it is not clear whose file this is: {part.path}")
         yield from named.values()
 
-    def _entry(self, platform: str, parts: list[DownloadPart]) -> StudentEntry:
+    def _entry(self, platform: Platform, parts: list[DownloadPart]) -> StudentEntry:
         first = parts[0]
-        folders = self._added_folders(parts) if platform == "Canvas" else []
+        folders = self._added_folders(parts) if platform.download.has_only_files else []
         kept, remarks = self._newest([part for part in parts if part not in folders])
-        remarks += [f"the archive counts, and not the folder {part.path}, which is not from Canvas" for part in folders]
+        for part in folders:
+            remarks.append(f"the archive counts, and not the folder {part.path}, which is not from {platform.name}")
         upload = self._upload(kept)
         unused = [part for part in parts if part not in kept and part not in folders]
         other_attempts = {part.attempt or 0 for part in unused if self.has_lab(part.path)}
@@ -104,7 +98,7 @@ class Download:
             late=any(part.late for part in parts),
             team=first.team,
             remark="; ".join(remarks),
-            platform=platform,
+            platform=platform.name,
             aliases=first.aliases,
         )
         doubt = _doubt(parts)

@@ -4,19 +4,10 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from enum import Enum
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from labs.grade.intake import spreadsheet
-from labs.grade.intake.columns import (
-    AWAITS_GRADE,
-    END_OF_LINE,
-    Column,
-    column,
-    grade_in,
-    is_blank,
-    new_column,
-    number_in,
-)
+from labs.grade.intake.columns import Column, awaits_grade, column, grade_in, is_blank, new_column, number_in
 from labs.grade.intake.roster import Index, Roster, canonical
 from labs.grade.intake.spreadsheet import Row, number
 from labs.grade.intake.typed_grades import TypedGrades
@@ -25,14 +16,6 @@ from labs.grade.ledger.grades import ClassResult, Grade
 from labs.support.usage import BadUsage
 
 __all__ = ["CellUpdate", "Column", "Plan", "column", "plan"]
-
-_CANVAS: Final = (
-    "student", "last name", "first name", "id", "sis user id", "sis login id", "integration id", "root account",
-    "section",
-)  # fmt: skip
-"""The columns about the student, in the order that Canvas requires."""
-_BLACKBOARD_GRADES: Final = re.compile(r"\|\d+$")
-"""In a list from Blackboard, the heading of each column with grades ends with a number such as "|4711"."""
 
 
 class CellUpdate(NamedTuple):
@@ -97,8 +80,8 @@ def plan(
     typed = TypedGrades(table, target, histories or {})
     changes, kept = _changes(table, target, typed, grades, bool(strays))
     lines = [_summary(target, result, changes)]
-    if target.position is None and _is_from_blackboard(table):
-        lines.append("Blackboard adds a new column as text, which counts in no total. Change it to a score there.")
+    if target.position is None and table.writer.new_column_advice:
+        lines.append(table.writer.new_column_advice)
     lines += [f"Replaced for {each.student}: {each.old} -> {each.new}" for each in changes if not is_blank(each.old)]
     for why, students in kept.items():
         message = f"Left unchanged ({why.value}): {'; '.join(students)}"
@@ -260,7 +243,7 @@ def _why_kept(
         return Kept.AMBIGUOUS
     if grade.is_awaited:
         return Kept.AWAITED
-    if is_missing and (AWAITS_GRADE.fullmatch(cell) or (may_have_work and not is_settled)):
+    if is_missing and (awaits_grade(cell) or (may_have_work and not is_settled)):
         return Kept.NOT_DOWNLOADED
     if has_grade_to_keep and not grade.has_work and not grade.points:
         return Kept.NO_WORK
@@ -293,52 +276,23 @@ def _files(table: Roster, target: Column, cells: dict[int, str], result: ClassRe
     if position is None:
         position = len(table.head)
         cells = cells | {sheet.rows[0].line: target.name}
-        if table.points_possible:
-            cells[table.points_possible.line] = f"{result.max_points:g}"
-    separator, encoding = sheet.separator, sheet.encoding
-    if table.points_possible:  # Canvas can read neither tabs nor UTF-16, nor a byte order mark before "LastName"
-        separator = separator.replace("\t", ",")
-        encoding = "utf-8" if table.column("student") is None else "utf-8-sig"
-    elif _is_from_blackboard(table):  # Blackboard takes tabs only in a file whose name ends in .xls
-        separator, encoding = ",", "utf-8-sig"
-    content = spreadsheet.as_csv(_rows(table, position, cells), separator, encoding, quoted=_is_from_blackboard(table))
+        if maximum_row := table.writer.maximum_row():
+            cells[maximum_row.line] = f"{result.max_points:g}"
+    content = table.writer.write(list(_rows(table, position, cells)), position)
     workbook = spreadsheet.as_workbook(sheet, position, cells, table.student_columns) if sheet.workbook else b""
     return content, workbook
 
 
-def _is_from_blackboard(table: Roster) -> bool:
-    if all(table.column(name) is not None for name in ("username", "last access", "availability")):
-        return True
-    return any(_BLACKBOARD_GRADES.search(heading) for heading in table.head)
-
-
 def _rows(table: Roster, position: int, cells: dict[int, str]) -> Iterator[list[str]]:
-    shown = _shown(table, position)
     for row in [table.sheet.rows[0], *table.rows]:
-        written = [*_with_names_as_text(table, row), ""]  # the last cell is for a new column
+        written = list(_with_names_as_text(table, row))
+        if position == len(written):  # a new column
+            written.append("")
         written[position] = cells.get(row.line, written[position])
-        yield [written[each] for each in shown]
+        yield written
 
 
 def _with_names_as_text(table: Roster, row: Row) -> Iterator[str]:
     for position, cell in enumerate(row.cells):
         is_formula = position in table.name_columns and re.search(r"(^|[;\t\r\n]) *[=+@-].", cell)
         yield spreadsheet.as_text(cell) if is_formula else cell
-
-
-def _shown(table: Roster, position: int) -> list[int]:
-    """Return the positions of the columns that the CSV file gets. `position` is that of the column with the points.
-
-    For Canvas, Brightspace and Blackboard, the grades of other assignments are left out. These platforms would import
-    them, too, although they may be out of date by then.
-    """
-    shown: list[int | None]
-    if table.points_possible and None not in (table.column("id"), table.column("section")):
-        shown = [table.column(name) for name in _CANVAS]
-        shown.append(position)
-    elif (end := table.column(END_OF_LINE)) is not None:
-        shown = [table.column("org defined id"), table.column("username"), position, end]
-    else:
-        others = {each for each, name in enumerate(table.head) if not _BLACKBOARD_GRADES.search(name)}
-        return sorted({*others, position})
-    return [each for each in shown if each is not None]

@@ -24,6 +24,7 @@ from labs.go import go_submission
 from labs.grade.intake import matching
 from labs.grade.intake.downloads import Download
 from labs.grade.intake.entry import StudentEntry
+from labs.grade.intake.platforms import PLATFORMS
 from labs.starter.update import HARNESS, LIST
 from labs.support.files import LEFT_OUT, is_system_file
 from labs.support.paths import root
@@ -154,8 +155,8 @@ def _in_folder(course: Course, folder: Path) -> list[StudentEntry]:
 
 
 def _is_export_folder(path: Path) -> bool:
-    """Whether this is the folder into which Gradescope puts a whole download."""
-    name_fits = re.fullmatch(r"assignment_\d+_export", readable(path.name)) is not None
+    """Whether this is the folder into which a platform puts a whole download."""
+    name_fits = any(re.fullmatch(platform.download.outer_folder, readable(path.name)) for platform in PLATFORMS)
     return name_fits and isdir(path) and not islink(path)
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from labs.archives import unpacking
 from labs.grade.intake import columns, dates, roster
 from labs.grade.intake.entry import StudentEntry
-from labs.grade.intake.owners import Owners, has_name_of, is_copy_for_member, similar_teams
+from labs.grade.intake.owners import Owners, similar_teams
 from labs.support.text import readable
 from labs.support.usage import BadUsage
 
@@ -41,14 +41,12 @@ def listed(
     works, unknown = _assigned(handed_in, rows, owners)
     if unknown and len(unknown) == len(handed_in) and not fits:
         names = ", ".join(each.id if each.name == each.id else f"{each.id} ({each.name})" for each in unknown)
-        advice = "If they are from teams, add a column 'team'"
-        if unknown[0].platform == "Brightspace" and not table.name_columns:
-            advice = "Brightspace's download has only names. Export the grades again, with Last Name and First Name"
+        advice = owners.matchers[unknown[0].platform].advice()
         raise BadUsage(f"{file} has no row for these submissions: {names}. {advice}")
     entries = {line: _matched(row, works[line]) for line, row in rows.items()}
     _share_in_teams(entries, works, table, owners)
     doubts = {line: f"it is not clear whose work {_place(work)} is" for work in unknown for line in owners.of(work)}
-    if not owners.teams and _is_from_canvas_groups(rows, works):
+    if not owners.teams and _seems_from_groups(rows, works, owners):
         for line in rows:
             doubts[line] = f"the download seems to be from groups. Staff can add a column 'team' to {file.name}"
     for line, doubt in doubts.items():
@@ -70,7 +68,7 @@ def _share_in_teams(entries: Lines, works: Works, table: roster.Roster, owners: 
     similar = similar_teams(team_of[members[0]] for members in teams)
     for members in teams:
         team = team_of[members[0]]
-        entries |= _as_team(team, {line: entries[line] for line in members}, works, similar.get(team, ""))
+        entries |= _as_team(team, {line: entries[line] for line in members}, works, owners, similar.get(team, ""))
 
 
 def _without_row(work: StudentEntry, file: Path, owners: Owners) -> StudentEntry:
@@ -170,7 +168,7 @@ def _matched(row: StudentEntry, submissions: list[StudentEntry]) -> StudentEntry
     return replace(entry, id=row.id, name=name, late=row.late or entry.late, listed_time=row.listed_time)
 
 
-def _as_team(team: str, members: Lines, works: Works, similar: str = "") -> Lines:
+def _as_team(team: str, members: Lines, works: Works, owners: Owners, similar: str = "") -> Lines:
     """Give the work of a team to all its members. If the team has several submissions, none of them is shared.
 
     `similar` is another team with nearly the same name, if there is one.
@@ -182,7 +180,8 @@ def _as_team(team: str, members: Lines, works: Works, similar: str = "") -> Line
     submissions = list(by_place.values())
     if not submissions:
         return _without_work(team, members, similar)
-    if len(submissions) == 1 or all(is_copy_for_member(work, team) for work in submissions):
+    are_copies = all(owners.matchers[work.platform].is_copy_for_member(work, team) for work in submissions)
+    if len(submissions) == 1 or are_copies:
         return _with_shared_work(team, members, submissions[0])
     return _with_several_works(team, members, submissions)
 
@@ -236,12 +235,12 @@ def _lateness(time: str) -> datetime:
         return datetime.max
 
 
-def _is_from_canvas_groups(rows: Lines, works: Works) -> bool:
-    """Whether a download from Canvas seems to be from groups: most files lack the name of the student with their id."""
-    fits = []
+def _seems_from_groups(rows: Lines, works: Works, owners: Owners) -> bool:
+    matches = defaultdict(list)
     for line, row in rows.items():
-        fits += [has_name_of(work, row.name) for work in works[line] if work.platform == "Canvas"]
-    return sum(fits) < len(fits) / 2
+        for work in works[line]:
+            matches[work.platform].append((work, row.name))
+    return any(owners.matchers[platform].seems_from_groups(pairs) for platform, pairs in matches.items())
 
 
 def _has_nothing(entry: StudentEntry | None) -> bool:

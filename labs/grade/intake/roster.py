@@ -6,45 +6,35 @@ import unicodedata
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
 from labs.grade.intake import headings, spreadsheet
 from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, NAMES, SUBMITTED, TEAMS, key
+from labs.grade.intake.name_comparison import LONGEST_ID
+from labs.grade.intake.platforms import PLATFORMS
+from labs.grade.intake.platforms.list_format import ListReader, ListWriter
 from labs.grade.intake.spreadsheet import Row, Sheet
 from labs.support import size_limit
 from labs.support.usage import BadUsage
 
 __all__ = ["IDS", "Index", "Roster", "Row", "canonical", "loose", "plain", "read"]
 
-LONGEST_ID: Final = 500
-"""Longer cells are not normalised. Students write some cells, and normalising can take quadratic time."""
-POINTS_POSSIBLE: Final = "Points Possible"
-"""In a class list from Canvas, the row below the column names begins with this text."""
-TEST_STUDENT: Final = ("Student, Test", "Test Student")
-"""Canvas adds this test student if staff have used the student view."""
+_PLACEHOLDERS: Final = [platform.placeholders for platform in PLATFORMS]
+_TEST_STUDENTS: Final = tuple(chain.from_iterable(each.test_students for each in _PLACEHOLDERS))
 _STAFF: Final = ("teacher", "instructor", "hta", "ta")
 """The roles of staff in Classroom 50."""
-_NO_WORK: Final = (
-    "missing", "no submission", "keine abgabe", "pas de travail remis", "sin entrega", "nenhum envio",
-    "nessuna consegna", "geen ingestuurde opdracht",
-)  # fmt: skip
-"""The statuses with which Gradescope and Moodle say that nothing was handed in."""
+_NO_WORK: Final = tuple(chain.from_iterable(each.no_work for each in _PLACEHOLDERS))
+"""The statuses which say that nothing was handed in."""
 _ENROLLED: Final = ("", "-", "active", "enrolled")
 """The statuses that are not about an assignment."""
-_LATENESS: Final = "lateness (h:m:s)"
 _SUMMARY: Final = re.compile(
     r"((grand |sub|class |overall )?(totals?|average)|sum|mean|median|count|summe|gesamt|mittelwert|moyenne)"
     r"( ?[:(].*)?",
     re.IGNORECASE,
 )
-_LATE: Final = re.compile(r"\b(late|später|zu spät|verspätet|retard|tarde?|ritardo|laat|atrasado)\b", re.IGNORECASE)
-_NO_TEAM: Final = (
-    "", "none", "n/a", "no team", "solo", "default group", "default team", "standard-gruppe", "groupe par défaut",
-    "grupo por defecto", "grupo predefinido", "grupo padrão", "gruppo di default", "standaardgroep", "standardgrupp",
-    "grup per defecte", "grup bawaan", "группа по умолчанию", "デフォルトグループ",
-)  # fmt: skip
-"""Moodle puts all students without a team into a default group."""
+_NO_TEAM: Final = ("", "none", "n/a", "no team", "solo", *chain.from_iterable(each.no_team for each in _PLACEHOLDERS))
 
 
 class Index:
@@ -75,40 +65,29 @@ class Roster:
         self._columns: dict[str, int] = {}
         for number, heading in enumerate(self.head):
             self._columns.setdefault(key(heading), number)
-        # Moodle translates the headings of its worksheet, so we may have to guess its columns from their content.
-        is_english = any(name.strip().lower() in (*IDS[1:], *NAMES, *FIRST_AND_LAST) for name in self.head)
-        has_maximum = self.column("maximum grade") is not None
-        guessed_maximum_column = None
-        if has_maximum or not is_english:
-            guessed_maximum_column = headings.worksheet_maximum(self.rows)
-        if guessed_maximum_column:
-            self._add_worksheet_columns(guessed_maximum_column)
-        # In a German worksheet, the identifier is called "ID".
-        is_german = has_maximum and any(heading.lower() == "bewertung" for heading in self.head)
-        self.is_worksheet = is_german or None not in (self.column("identifier"), self.column("grade"))
-        """Whether this is Moodle's grading worksheet."""
-        maximum_column = self.column("maximum grade") if self.is_worksheet else None
-        if maximum_column and (time := headings.worksheet_submission_time(self.rows, maximum_column)):
-            self._columns.setdefault(key("last modified (submission)"), time)
-        self._has_unknown_status = bool(guessed_maximum_column) and not is_english and self.column("status") is None
-        self.name_columns = {self.column(name) for name in (*NAMES, *FIRST_AND_LAST)} - {None}
-        self._team_column = self.column(*TEAMS, "group") if self.is_worksheet else self.column(*TEAMS)
+        self.readers: list[ListReader] = [platform.list_reader(self) for platform in PLATFORMS]
+        for reader in self.readers:
+            reader.find_columns()
+        self.name_columns: set[int | None] = {self.column(name) for name in (*NAMES, *FIRST_AND_LAST)} - {None}
+        self._team_column = self.column(*TEAMS, *chain.from_iterable(reader.team_headings for reader in self.readers))
         id_columns = [self.column(name) for name in (*IDS, "path")]
         self.label_columns = {*id_columns, *self.name_columns} - {None}
         """The columns that identify the student of a row."""
         self.student_columns = {each for each in (*self.label_columns, self._team_column) if each is not None}
 
-    def _add_worksheet_columns(self, maximum: int) -> None:
-        """Recognise the columns of Moodle's worksheet by their positions, unless their headings are known already.
+    @cached_property
+    def writer(self) -> ListWriter:
+        """The writer of the platform that this list is from, or else the default one."""
+        writers = (platform.list_writer(self) for platform in PLATFORMS)
+        return next((writer for writer in writers if writer.recognises_list()), ListWriter(self))
 
-        `maximum` is the position of the column with the maximum grade.
-        """
-        positions = {"identifier": 0, "grade": maximum - 1, "maximum grade": maximum}
-        is_second_column_taken = any(self.column(name) == 1 for name in ("status", *IDS))
-        if maximum > 3 and not is_second_column_taken:  # anonymous grading leaves out the names
-            positions["full name"] = 1
-        for name, position in positions.items():
-            self._columns.setdefault(key(name), position)
+    def add_alias(self, name: str, position: int) -> None:
+        """Give a column a further name, unless the list has a column with that name."""
+        self._columns.setdefault(key(name), position)
+
+    def has_english_headings(self) -> bool:
+        """Whether a column with ids or names has an English heading. "ID" is used in other languages, too."""
+        return any(name.strip().lower() in (*IDS[1:], *NAMES, *FIRST_AND_LAST) for name in self.head)
 
     def column(self, *names: str) -> int | None:
         """Return the number of the first column with one of these names (in any spelling), or None."""
@@ -130,7 +109,7 @@ class Roster:
     def ids(self, row: Row) -> list[str]:
         """Return all ids of a student, such as number, login and email address."""
         ids = []
-        for column in self._id_columns():
+        for column in self.id_columns():
             ids += self._ids([row], column)
         return [name for name in ids if name]
 
@@ -141,52 +120,43 @@ class Roster:
 
     @cached_property
     def assignments(self) -> list[str]:
-        """The assignments in Gradescope's export of a whole course, or [] for any other list."""
-        return [name for name in self.head if self.column(f"{name} - {_LATENESS}") is not None]
+        """The headings of the assignments that have late marks of their own. Most lists have none."""
+        return [name for reader in self.readers for name in reader.assignments()]
 
     def late(self, row: Row, assignment: str = "") -> bool:
-        """Whether Moodle or Gradescope marked the student's work as late. `assignment` is one of `assignments`."""
-        lateness = self.cell(row, f"{assignment} - {_LATENESS}", _LATENESS)
-        return bool(_LATE.search(self.cell(row, "status")) or re.search("[1-9]", lateness))
+        """Whether the list marks the student's work as late. `assignment` is one of `assignments`."""
+        return any(reader.is_late(row, assignment) for reader in self.readers)
 
     def handed_in(self, row: Row, assignment: str = "") -> str:
         """Return the time of a student's hand-in as it is written, or ""."""
-        time = self.cell(row, f"{assignment} - submission time", *HANDED_IN, *SUBMITTED)
+        columns = [reader.time_column(assignment) for reader in self.readers]
+        columns.append(self.column(*HANDED_IN, *SUBMITTED))
+        time = next((row.cells[column].strip() for column in columns if column is not None), "")
         return "" if is_empty(time) else time
 
     def extension(self, row: Row) -> str:
-        """Return a student's extension or own due date as it is written, or "".
-
-        Moodle adds remarks to the status. Of these, only "Extension granted until: DATE" contains a year.
-        """
-        for remark in self.cell(row, "status").split(" - ")[1:]:
-            if re.search(r"\d{4}", remark):
-                return re.sub(r"^\D*: ", "", remark).strip(" -")
-        names = (*EXTENSIONS, "due date") if self.is_worksheet else EXTENSIONS
-        extension = self.cell(row, *names)
+        """Return a student's extension or own due date as it is written, or ""."""
+        for reader in self.readers:
+            if extension := reader.extension(row):
+                return extension
+        other_headings = chain.from_iterable(reader.extension_headings for reader in self.readers)
+        extension = self.cell(row, *EXTENSIONS, *other_headings)
         return "" if is_empty(extension) else extension
 
     def may_have_work(self, row: Row, assignment: str = "") -> bool:
         """Whether the list leaves open that the student has handed in work, or may still do so.
 
-        Moodle translates the status, so any unknown text can mean "submitted". It adds remarks after " - ". Of these,
-        only an extension of the deadline contains a year.
+        The status may be translated, so any unknown text can mean "submitted". Remarks may follow it after " - ".
         """
-        status, _, remarks = self.cell(row, "status").casefold().partition(" -")
-        if self._has_unknown_status or status not in (*_NO_WORK, *_ENROLLED) or re.search(r"\d{4}", remarks):
+        status, _, _ = self.cell(row, "status").casefold().partition(" -")
+        if status not in (*_NO_WORK, *_ENROLLED):
             return True
-        names = [assignment] if assignment in self.assignments else self.assignments
-        return any(self.cell(row, f"{name} - submission time") for name in names)
+        return any(reader.may_have_work(row, assignment) for reader in self.readers)
 
     @cached_property
     def student_rows(self) -> list[Row]:
         """The rows about students, without those about the assignments or the whole class."""
         return [row for row in self.rows if self._is_student(row)]
-
-    @cached_property
-    def points_possible(self) -> Row | None:
-        """The row with the maxima in a list from Canvas. A student with the same name would also have an id."""
-        return next((row for row in self.rows if self._labels(row) == [POINTS_POSSIBLE]), None)
 
     def students(self, known: Iterable[Iterable[str]]) -> Iterator[tuple[Row, str]]:
         """Yield the row and the id of each student. `known` has the names of each submission, such as id and full name.
@@ -203,10 +173,12 @@ class Roster:
         """
         rows = self.student_rows
         submissions = [{loose(canonical(name)) for name in names} - {""} for names in known]
-        preferred = self._id_columns()
+        preferred = self.id_columns()
         others = [number for number in range(len(self.head)) if number not in (*preferred, self._team_column)]
         columns = [self._ids(rows, number) for number in [*preferred, *others, None]]
-        is_real = [self.name(row) not in TEST_STUDENT and self.cell(row, "role").lower() not in _STAFF for row in rows]
+        is_real = [
+            self.name(row) not in _TEST_STUDENTS and self.cell(row, "role").lower() not in _STAFF for row in rows
+        ]
 
         def rating(column: list[str]) -> float:
             everybody = set(map(loose, column))
@@ -254,7 +226,7 @@ class Roster:
         """
         return {name, *(plain(cell) for cell in row.cells if canonical(cell) == name)}
 
-    def _id_columns(self) -> list[int]:
+    def id_columns(self) -> list[int]:
         """Return the columns whose names are in `IDS`, the best first."""
         columns = [self.column(name) for name in IDS]
         return [column for column in columns if column is not None]
@@ -266,21 +238,22 @@ class Roster:
         unless most of the names are numbers.
         """
         ids = [canonical(self.name(row) if column is None else row.cells[column]) for row in rows]
-        if self.is_worksheet and column == self.column("identifier", "id"):
-            return [re.sub(r"^\D+(?=\d+$)", "", cell) for cell in ids]  # translations have no space: Deelnemer101
+        for reader in self.readers:
+            if bare_ids := reader.ids(column, ids):
+                return bare_ids
         if column is not None and column not in self.name_columns:
             return ids
         ids = [self.name(row) if cell.isdigit() else cell for row, cell in zip(rows, ids, strict=True)]
         are_numbers = sum(name.isdigit() for name in ids) > len(ids) / 2
         return [f"{name} (name)" if name.isdigit() and not are_numbers else name for name in ids]
 
-    def _labels(self, row: Row) -> list[str]:
+    def labels(self, row: Row) -> list[str]:
         """Return the cells that identify the student of a row, without the empty ones."""
         cells = [plain(row.cells[column]) for column in self.label_columns if column is not None]
         return [cell for cell in cells if cell]
 
     def _is_student(self, row: Row) -> bool:
-        labels = self._labels(row)
+        labels = self.labels(row)
         is_about_class = len(labels) == 1 and is_summary(labels[0])
         return bool(labels) and not is_about_class and row.cells != self.head
 
@@ -292,7 +265,7 @@ def is_empty(cell: str) -> bool:
 
 def is_summary(cell: str) -> bool:
     """Whether this is the label of a row about the whole class, such as "Total"."""
-    return cell == POINTS_POSSIBLE or bool(_SUMMARY.fullmatch(cell))
+    return any(cell in each.summary_rows for each in _PLACEHOLDERS) or bool(_SUMMARY.fullmatch(cell))
 
 
 def canonical(name: str) -> str:

@@ -57,8 +57,9 @@ def arrival(evidence: Evidence, deadline: Deadline, extension: Extension | None)
         return doubt
     if work.platform is None:
         return Arrival(doubt="is from an earlier release, and has no time. Grading its download again may be enough")
-    if work.platform == "Canvas":
-        return Arrival(source="taken as in time, because Canvas has not marked it", days_late=0, is_assumed=True)
+    if work.platform_marks_late:
+        source = f"taken as in time, because {work.platform} has not marked it"
+        return Arrival(source=source, days_late=0, is_assumed=True)
     if evidence.came_first:
         return Arrival(source="taken as in time", days_late=0, is_assumed=True)
     return Arrival(doubt="was first seen after the due date, but has no time", likely=_listed_time(clues, deadline))
@@ -85,7 +86,7 @@ def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
 
 
 def _from_list(arrived: Arrival, evidence: Evidence, deadline: Deadline, extension: Extension | None) -> Arrival:
-    """Check an arrival whose time comes from the class list (Moodle's grading worksheet) against other evidence."""
+    """Check an arrival whose time comes from the class list against other evidence."""
     if relisted := evidence.clues.relisted:
         # The same files may have been uploaded again, or the first list may have been that of another lab.
         changes_days_late = deadlines.days_late(relisted, deadline, extension) != arrived.days_late
@@ -94,7 +95,7 @@ def _from_list(arrived: Arrival, evidence: Evidence, deadline: Deadline, extensi
             doubt = f"has the time {arrived.time} in one class list, and {other} in a later one"
             return arrived._replace(doubt=doubt, likely=other)
     elif _is_marked(evidence.work, deadline, extension) and not arrived.days_late:
-        # The worksheet's times are in the zone of the person who downloaded it, and it does not name this zone.
+        # The list's times are in the zone of the person who downloaded it, and it does not name this zone.
         return Arrival(
             doubt=f"is marked as late, although the class list has the time {arrived.time}", likely=arrived.time
         )

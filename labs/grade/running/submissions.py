@@ -14,7 +14,9 @@ from labs.archives import commits, unpacking
 from labs.archives.apart import SubmissionRefused, apart
 from labs.course import Course
 from labs.course.submission import packages
+from labs.grade.intake import platforms
 from labs.grade.intake.entry import StudentEntry
+from labs.grade.intake.platforms.download_format import LatenessSource
 from labs.grade.ledger import deadlines, hand_ins
 from labs.grade.ledger.facts import Work, by_team
 from labs.grade.ledger.grades import joined
@@ -73,6 +75,7 @@ class Submission:
             unmatched=entry.unmatched,
             by=entry.by,
             platform=entry.platform,
+            platform_marks_late=platforms.named(entry.platform).download.lateness is LatenessSource.MARK_IN_DOWNLOAD,
             attempt=entry.upload.attempt % 2**63,  # so that it fits into a signed 64-bit integer
             time=entry.upload.time,
             part=PurePath(longest_part).name,
@@ -228,7 +231,7 @@ def _by_time(new: Work, student: Student, ledger: Ledger) -> hand_ins.Objection 
         is_earlier = deadlines.local(new_time, deadline) < deadlines.local(arrived.time, deadline)
         return hand_ins.Objection("was handed in earlier") if is_earlier else None
     is_first_download = new.platform and counting.platform is not None and _is_new_platform(new.platform, ledger)
-    is_punctual_after_late = new.platform == "Canvas" and not new.late and arrived.days_late
+    is_punctual_after_late = new.platform_marks_late and not new.late and arrived.days_late
     if is_first_download or is_punctual_after_late:
         return hand_ins.Objection("may be older than the work that counts", is_certain=False)
     return None

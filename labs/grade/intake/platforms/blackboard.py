@@ -1,4 +1,6 @@
-"""Blackboard: `Lab 1_alee_attempt_2026-03-02-21-14-03_lab1.zip` belongs to the user or group alee.
+"""The downloads and class lists of Blackboard.
+
+In a download, `Lab 1_alee_attempt_2026-03-02-21-14-03_lab1.zip` belongs to the user or group alee.
 
 Each attempt also has a receipt, whose name ends with the time and `.txt`.
 """
@@ -9,9 +11,26 @@ from datetime import datetime
 from os.path import commonprefix
 from typing import Final
 
-from labs.grade.intake.platforms.download_format import Content, DownloadPart, full_matches
+from labs.grade.intake.platforms.download_format import (
+    Content,
+    DownloadFormat,
+    DownloadPart,
+    full_matches,
+)
+from labs.grade.intake.platforms.list_format import (
+    Headings,
+    ListReader,
+    ListWriter,
+    Placeholders,
+    maximum_in_heading,
+    select_columns,
+)
+from labs.grade.intake.platforms.record import Platform
+from labs.grade.intake.spreadsheet import as_csv
 
 _NAME: Final = re.compile(r"(?P<head>[^_]*_.+?)_[^\W\d_]+_(?P<time>\d{4}(-\d\d){5})(_.*|\.txt)")
+_GRADES: Final = re.compile(r"\|\d+$")
+"""In a class list, the heading of each column with grades ends with a number such as "|4711"."""
 
 
 def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
@@ -43,3 +62,35 @@ def _time(text: str) -> str:
         return str(datetime.strptime(text, "%Y-%m-%d-%H-%M-%S"))
     except ValueError:
         return ""
+
+
+class _BlackboardReader(ListReader):
+    def maximum(self, position: int) -> float | None:
+        """The heading contains "[Total Pts: 20", or a translation of it."""
+        return maximum_in_heading(self.table.head[position], prefix=r"\[[^\[\]:]+: ")
+
+
+class _BlackboardWriter(ListWriter):
+    new_column_advice = "Blackboard adds a new column as text, which counts in no total. Change it to a score there."
+
+    def recognises_list(self) -> bool:
+        if all(self.table.column(name) is not None for name in ("username", "last access", "availability")):
+            return True
+        return any(_GRADES.search(heading) for heading in self.table.head)
+
+    def write(self, rows: list[list[str]], position: int) -> bytes:
+        without_grades = {each for each, heading in enumerate(self.table.head) if not _GRADES.search(heading)}
+        rows = select_columns(rows, sorted({*without_grades, position}))
+        # Blackboard takes tabs only in a file whose name ends in .xls.
+        return as_csv(rows, ",", "utf-8-sig", quoted=True)
+
+
+PLATFORM: Final = Platform(
+    name="Blackboard",
+    download=DownloadFormat(read),
+    headings=Headings(decoration=r" ?(\[[^\[\]]*\] ?)?\|\d+$| \[Total Pts.*"),
+    # Blackboard writes this if there is a new attempt. The grade of an earlier one follows in parentheses.
+    placeholders=Placeholders(awaits_grade=r"(?:needs grading|in progress) ?(?:\((?P<grade>.*)\))?"),
+    list_reader=_BlackboardReader,
+    list_writer=_BlackboardWriter,
+)

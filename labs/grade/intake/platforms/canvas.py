@@ -1,13 +1,35 @@
-"""Canvas: `leeann_LATE_123_45678_lab1.zip` is the file 45678 of the user 123.
+"""The downloads and class lists of Canvas.
+
+In a download, `leeann_LATE_123_45678_lab1.zip` is the file 45678 of the user 123.
 
 The file of a group has the name of the group, and the id of one member.
 """
 
 import re
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 from typing import Final
 
-from labs.grade.intake.platforms.download_format import Content, DownloadPart, full_matches
+from labs.grade.intake.entry import StudentEntry
+from labs.grade.intake.name_comparison import has_name_of
+from labs.grade.intake.platforms.download_format import (
+    Content,
+    DownloadFormat,
+    DownloadPart,
+    LatenessSource,
+    full_matches,
+)
+from labs.grade.intake.platforms.list_format import (
+    ClassList,
+    Headings,
+    ListReader,
+    ListWriter,
+    Placeholders,
+    select_columns,
+)
+from labs.grade.intake.platforms.matcher import Matcher
+from labs.grade.intake.platforms.record import Platform
+from labs.grade.intake.spreadsheet import Row, as_csv, number
 
 _NAME: Final = re.compile(
     r"(?P<name>.*?)_(?P<late>LATE_)?(?P<id>\d+)_((?P<upload>\d{5,30})_(?P<file>.*)|text\.html|link\.html)", re.ASCII
@@ -16,6 +38,13 @@ _ID: Final = re.compile(r"_\d+(?=_(?:\d{5,}_|text\.html|link\.html))", re.ASCII)
 """Matches each place in a name at which the id of the user could be."""
 _COPY: Final = re.compile(r"-\d+(?=(\.tar)?\.\w+$)")
 """Matches the number that Canvas adds to a repeated upload: the second `lab1.zip` is called `lab1-1.zip`."""
+_POINTS_POSSIBLE: Final = "Points Possible"
+"""In a class list, the row below the column names begins with this text."""
+_STUDENT_COLUMNS: Final = (
+    "student", "last name", "first name", "id", "sis user id", "sis login id", "integration id", "root account",
+    "section",
+)  # fmt: skip
+"""The columns about the student, in the order that Canvas requires."""
 
 
 def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
@@ -31,3 +60,58 @@ def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
             series=_COPY.sub("", match["file"] or ""),
             unclear=unclear,
         )
+
+
+class _CanvasMatcher(Matcher):
+    def seems_from_groups(self, matches: list[tuple[StudentEntry, str]]) -> bool:
+        """Whether most files lack the name of the student whose id they have."""
+        return sum(has_name_of(work, name) for work, name in matches) < len(matches) / 2
+
+
+def _points_possible(table: ClassList) -> Row | None:
+    """Return the row with the maxima. A student with the same name would also have an id."""
+    return next((row for row in table.rows if table.labels(row) == [_POINTS_POSSIBLE]), None)
+
+
+class _CanvasReader(ListReader):
+    @cached_property
+    def _maxima(self) -> Row | None:
+        return _points_possible(self.table)
+
+    def excludes_column(self, position: int) -> bool:
+        """Canvas marks a computed column with "(read only)"."""
+        return self._maxima is not None and "(" in self._maxima.cells[position]
+
+    def maximum(self, position: int) -> float | None:
+        if self._maxima is None:
+            return None
+        return number(self._maxima.cells[position]) or 0
+
+
+class _CanvasWriter(ListWriter):
+    def recognises_list(self) -> bool:
+        return self.maximum_row() is not None
+
+    def maximum_row(self) -> Row | None:
+        return _points_possible(self.table)
+
+    def write(self, rows: list[list[str]], position: int) -> bytes:
+        table = self.table
+        if None not in (table.column("id"), table.column("section")):
+            rows = select_columns(rows, [*map(table.column, _STUDENT_COLUMNS), position])
+        # Canvas can read neither tabs nor UTF-16, nor a byte order mark before "LastName".
+        separator = table.sheet.separator.replace("\t", ",")
+        encoding = "utf-8" if table.column("student") is None else "utf-8-sig"
+        return as_csv(rows, separator, encoding)
+
+
+PLATFORM: Final = Platform(
+    name="Canvas",
+    download=DownloadFormat(read, LatenessSource.MARK_IN_DOWNLOAD, has_only_files=True),
+    matcher=_CanvasMatcher,
+    headings=Headings(ids=("sis login id", "sis user id"), decoration=r" \(\d+\)$"),
+    # Canvas adds the test student if staff have used the student view.
+    placeholders=Placeholders(test_students=("Student, Test", "Test Student"), summary_rows=(_POINTS_POSSIBLE,)),
+    list_reader=_CanvasReader,
+    list_writer=_CanvasWriter,
+)

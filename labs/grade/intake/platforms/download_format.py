@@ -1,7 +1,8 @@
-"""The interface between the readers of the platforms and the rest of the grader."""
+"""The part of a `Platform` that describes the download of a whole class."""
 
 import re
 from collections.abc import Callable, Iterable, Sequence
+from enum import Enum, auto
 from typing import NamedTuple
 
 
@@ -37,6 +38,28 @@ Content = Callable[[str], bytes]
 """Returns the content of a file at the top of the download."""
 Reader = Callable[[Sequence[str], Content], Iterable[DownloadPart]]
 """Gets the names at the top of a download. Returns a part for each owner of each name that it recognises."""
+
+
+class LatenessSource(Enum):
+    """Where a platform shows whether a hand-in is late."""
+
+    TIME_IN_DOWNLOAD = auto()
+    """In `DownloadPart.time`, if at all. A time in the class list can only raise a question for staff."""
+    MARK_IN_DOWNLOAD = auto()
+    """All late work has `DownloadPart.late`, so work without this mark is taken as in time."""
+    TIME_IN_CLASS_LIST = auto()
+    """The download has no times, and the class list has the time of each student's newest upload."""
+
+
+class DownloadFormat(NamedTuple):
+    """The form of a platform's download."""
+
+    read: Reader
+    lateness: LatenessSource = LatenessSource.TIME_IN_DOWNLOAD
+    outer_folder: str = ""
+    """A regular expression for the name of a folder that contains the whole download, or ""."""
+    has_only_files: bool = False
+    """If true, a folder beside a student's archive is left out, because somebody has unpacked it there."""
 
 
 def full_matches(pattern: re.Pattern[str], names: Iterable[str]) -> list[re.Match[str]]:

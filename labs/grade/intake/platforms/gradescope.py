@@ -1,16 +1,31 @@
-"""Gradescope: each submission is a folder such as `submission_123`. A file of metadata names its students."""
+"""The downloads and class lists of Gradescope.
+
+In a download, each submission is a folder such as `submission_123`. A file of metadata names its students.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
+from functools import cached_property
 from typing import Any, Final, NamedTuple
 
-from labs.grade.intake.platforms.download_format import Content, DownloadPart
+from labs.grade.intake.platforms.download_format import Content, DownloadFormat, DownloadPart
+from labs.grade.intake.platforms.list_format import (
+    Headings,
+    ListReader,
+    Placeholders,
+    maximum_in_column,
+)
+from labs.grade.intake.platforms.record import Platform
+from labs.grade.intake.spreadsheet import Row
 from labs.support.paths import how_to_install
 from labs.support.text import readable
 from labs.support.usage import BadUsage
 
 METADATA: Final = "submission_metadata.yml"
+_LATENESS: Final = "lateness (h:m:s)"
+_NO_POINTS: Final = re.compile(r" - (Max Points|Submission Time|Lateness.*)$")
+"""Matches the heading of a column that belongs to an assignment, but does not take its points."""
 
 
 class _FolderMetadata(NamedTuple):
@@ -84,3 +99,48 @@ def _submissions(metadata: bytes) -> dict[str, _FolderMetadata]:
         return {folder: _submission(fields) for folder, fields in submissions.items()}
     except (yaml.YAMLError, AttributeError, TypeError):
         raise BadUsage(f"{METADATA} is damaged. Export the submissions from Gradescope again.") from None
+
+
+class _GradescopeReader(ListReader):
+    """Reads the list of one assignment, and that of a whole course, which has headings like "Lab 1 - Max Points"."""
+
+    def find_columns(self) -> None:
+        # In a list without a maximum, "Total Score" is the sum of several assignments.
+        total = self.table.column("total score")
+        if total is not None and self.table.column("max points") is not None:
+            self.table.add_alias("grade", total)
+
+    def excludes_column(self, position: int) -> bool:
+        return bool(_NO_POINTS.search(self.table.head[position].strip()))
+
+    def maximum(self, position: int) -> float | None:
+        if position == self.table.column("grade"):  # the list is about one assignment
+            return None
+        return maximum_in_column(self.table, f"{self.table.head[position].strip()} - max points")
+
+    @cached_property
+    def _assignments(self) -> list[str]:
+        return [name for name in self.table.head if self.table.column(f"{name} - {_LATENESS}") is not None]
+
+    def assignments(self) -> list[str]:
+        return self._assignments
+
+    def is_late(self, row: Row, assignment: str) -> bool:
+        lateness = self.table.cell(row, f"{assignment} - {_LATENESS}", _LATENESS)
+        return bool(re.search("[1-9]", lateness))
+
+    def time_column(self, assignment: str) -> int | None:
+        return self.table.column(f"{assignment} - submission time")
+
+    def may_have_work(self, row: Row, assignment: str) -> bool:
+        names = [assignment] if assignment in self._assignments else self._assignments
+        return any(self.table.cell(row, f"{name} - submission time") for name in names)
+
+
+PLATFORM: Final = Platform(
+    name="Gradescope",
+    download=DownloadFormat(read, outer_folder=r"assignment_\d+_export"),
+    headings=Headings(student_numbers=("sid",)),
+    placeholders=Placeholders(no_work=("missing",)),
+    list_reader=_GradescopeReader,
+)

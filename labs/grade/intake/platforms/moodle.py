@@ -1,4 +1,6 @@
-"""Moodle: `Ann Lee_123_assignsubmission_file` belongs to participant 123.
+"""The downloads and class lists of Moodle.
+
+In a download, `Ann Lee_123_assignsubmission_file` belongs to participant 123.
 
 Moodle writes `assignsubmission` in every language.
 
@@ -7,11 +9,44 @@ The folder of a group looks the same, but has the name and the id of the group. 
 
 import re
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 from typing import Final
 
-from labs.grade.intake.platforms.download_format import Content, DownloadPart, full_matches
+from labs.grade.intake.entry import StudentEntry
+from labs.grade.intake.name_comparison import letters_of, words_of
+from labs.grade.intake.platforms.download_format import (
+    Content,
+    DownloadFormat,
+    DownloadPart,
+    LatenessSource,
+    full_matches,
+)
+from labs.grade.intake.platforms.list_format import (
+    Headings,
+    ListReader,
+    Placeholders,
+)
+from labs.grade.intake.platforms.matcher import Matcher
+from labs.grade.intake.platforms.record import Platform
+from labs.grade.intake.spreadsheet import Row
+from labs.support.usage import BadUsage
 
 _NAME: Final = re.compile(r"(?P<name>.*?)(_(?P<id>\d+))?_assignsubmission_.*", re.ASCII)
+_HANDED_IN: Final = "last modified (submission)"
+_NO_WORK: Final = (
+    "no submission", "keine abgabe", "pas de travail remis", "sin entrega", "nenhum envio",
+    "nessuna consegna", "geen ingestuurde opdracht",
+)  # fmt: skip
+_LATE: Final = re.compile(r"\b(late|später|zu spät|verspätet|retard|tarde?|ritardo|laat|atrasado)\b", re.IGNORECASE)
+_NO_TEAM: Final = (
+    "default group", "default team", "standard-gruppe", "groupe par défaut",
+    "grupo por defecto", "grupo predefinido", "grupo padrão", "gruppo di default", "standaardgroep", "standardgrupp",
+    "grup per defecte", "grup bawaan", "группа по умолчанию", "デフォルトグループ",
+)  # fmt: skip
+"""Moodle puts all students without a team into a default group."""
+_LONGEST_TIME: Final = 99
+_FIRST_PLACE_OF_MAXIMUM: Final = 3
+"""In the worksheet, we look for the maximum from this column on."""
 
 
 def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
@@ -26,3 +61,172 @@ def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
         else:
             owner = path
         yield DownloadPart(path, owner, match["name"], unclear=unclear)
+
+
+class _MoodleMatcher(Matcher):
+    def known_as(self, work: StudentEntry) -> tuple[str, ...]:
+        return () if self.students.with_team(work.name) else super().known_as(work)
+
+    def lines(self, work: StudentEntry) -> list[int]:
+        """Return the lines for a submission.
+
+        Groups and participants are numbered separately, so the name must show which of the two this is.
+        """
+        if team := self.students.with_team(work.name):
+            return team
+        lines = self._participant(work) or self.students.with_name(work.name)
+        if not lines and self._are_participants:  # the list may have another form of this name
+            lines = self.students.with_id(work.id)
+        if not lines and not work.name.isdigit():
+            lines = self.students.with_id(work.name)
+        return lines
+
+    def _participant(self, work: StudentEntry) -> list[int]:
+        """Return the lines that fit both the number and the name of a submission."""
+        is_anonymous = work.name == work.id or self.students.namesakes[work.name] > 1
+        in_file = set(words_of(work.name))
+        lines = []
+        for line in self.students.with_id(work.id):
+            row = self.students.rows[line]
+            in_list = set(words_of(self.table.name(row)))
+            identifier = set(words_of(self.table.cell(row, "identifier")))
+            names_agree = in_list <= in_file or in_file <= (in_list | identifier)
+            is_listed_by_number = "".join(in_list).isdigit()
+            if is_anonymous or names_agree or is_listed_by_number:
+                lines.append(line)
+        return lines
+
+    @cached_property
+    def _are_participants(self) -> bool:
+        """Whether the numbers in the download are those of participants, and not of groups."""
+        of_participants = [work for work in self.works if self._participant(work)]
+        return not self.students.teams and len(of_participants) > len(self.works) / 2
+
+    def is_copy_for_member(self, work: StudentEntry, team: str) -> bool:
+        """Older versions of Moodle make a copy such as "Red-Ann Lee" for each member."""
+        before_dashes = (work.name[: dash.start()] for dash in re.finditer("-", work.name))
+        return any(letters_of(start) == letters_of(team) for start in before_dashes)
+
+
+class _MoodleReader(ListReader):
+    """Reads the grading worksheet of one assignment, and the gradebook of a whole course.
+
+    The worksheet adds remarks to a status, after " - ". Of these, only "Extension granted until: DATE" contains a year.
+    """
+
+    _is_worksheet = False
+    _has_unknown_status = False
+
+    @staticmethod
+    def recognises_rows(rows: list[Row]) -> bool:
+        return _worksheet_maximum(rows) is not None
+
+    def find_columns(self) -> None:
+        """Moodle translates the headings of its worksheet, so we may have to guess its columns from their content."""
+        table = self.table
+        is_english = table.has_english_headings()
+        has_maximum = table.column("maximum grade") is not None
+        if (has_maximum or not is_english) and (guessed_maximum := _worksheet_maximum(table.rows)):
+            self._add_worksheet_columns(guessed_maximum)
+            self._has_unknown_status = not is_english and table.column("status") is None
+        # In a German worksheet, the identifier is called "ID".
+        is_german = has_maximum and any(heading.lower() == "bewertung" for heading in table.head)
+        self._is_worksheet = is_german or None not in (table.column("identifier"), table.column("grade"))
+        if not self._is_worksheet:
+            return
+        self.team_headings = ("group",)
+        self.extension_headings = ("due date",)
+        maximum = table.column("maximum grade")
+        if maximum and (time := _worksheet_submission_time(table.rows, maximum)):
+            table.add_alias(_HANDED_IN, time)
+
+    def _add_worksheet_columns(self, maximum: int) -> None:
+        """Recognise the columns of the worksheet by their positions, unless their headings are known already.
+
+        `maximum` is the position of the column with the maximum grade.
+        """
+        positions = {"identifier": 0, "grade": maximum - 1, "maximum grade": maximum}
+        is_second_column_taken = 1 in (self.table.column("status"), *self.table.id_columns())
+        if maximum > 3 and not is_second_column_taken:  # anonymous grading leaves out the names
+            positions["full name"] = 1
+        for name, position in positions.items():
+            self.table.add_alias(name, position)
+
+    def ids(self, position: int | None, cells: list[str]) -> list[str] | None:
+        if self._is_worksheet and position == self.table.column("identifier", "id"):
+            return [re.sub(r"^\D+(?=\d+$)", "", cell) for cell in cells]  # translations have no space: Deelnemer101
+        return None
+
+    def excludes_column(self, position: int) -> bool:
+        return self.table.head[position].strip().endswith(("(Feedback)", "(Letter)"))
+
+    def check_takes_points(self, lab: str) -> None:
+        if self._is_worksheet and self.table.column("scale") is not None:
+            raise BadUsage(f"this assignment uses a scale. Change it to points in Moodle, or pass --column {lab!r}")
+
+    def maximum(self, position: int) -> float | None:
+        return 100 if self.table.head[position].strip().endswith("(Percentage)") else None
+
+    def is_late(self, row: Row, assignment: str) -> bool:
+        return bool(_LATE.search(self.table.cell(row, "status")))
+
+    def extension(self, row: Row) -> str:
+        for remark in self.table.cell(row, "status").split(" - ")[1:]:
+            if re.search(r"\d{4}", remark):
+                return re.sub(r"^\D*: ", "", remark).strip(" -")
+        return ""
+
+    def may_have_work(self, row: Row, assignment: str) -> bool:
+        _, _, remarks = self.table.cell(row, "status").partition(" -")
+        return self._has_unknown_status or bool(re.search(r"\d{4}", remarks))
+
+
+def _worksheet_maximum(rows: list[Row]) -> int | None:
+    """If these rows come from Moodle's grading worksheet, return its column with the maximum grade. Else return None.
+
+    Moodle translates the headings, but the order is the same in all languages: "Participant 101" comes first, the
+    maximum follows the grade, and the time of the last grading (or "-") comes later.
+    """
+    rows = [row for row in rows if re.fullmatch(r"\D{3,}\d+", row.cells[0].strip())]
+    words_before_number = {row.cells[0].strip().rstrip("0123456789") for row in rows}
+    if len(words_before_number) != 1:
+        return None
+    cells = rows[0].cells
+    times = [column for column, cell in enumerate(cells) if _is_time(cell)]
+    last_time = max(times, default=0)
+    for column in reversed(range(_FIRST_PLACE_OF_MAXIMUM, last_time)):
+        is_constant = all(row.cells[column : column + 1] == [cells[column]] for row in rows)
+        if is_constant and re.fullmatch(r"\d+[.,]\d\d+", cells[column]):
+            return column
+    return None
+
+
+def _worksheet_submission_time(rows: list[Row], maximum: int) -> int | None:
+    """Return the column in which Moodle's worksheet has the time of each submission, or None.
+
+    After the maximum come two columns of times: that of the submission, and then that of the grade.
+    """
+    if not rows:
+        return None
+    students = [row for row in rows if row.cells[maximum]]
+    columns = range(maximum + 1, len(rows[0].cells))
+    times = [column for column in columns if all(_is_time(row.cells[column]) for row in students)]
+    return times[0] if len(times) > 1 else None
+
+
+def _is_time(cell: str) -> bool:
+    return cell == "-" or bool(re.search(r"\d{4}.* \d+[:.h]\d\d", cell[:_LONGEST_TIME]))
+
+
+PLATFORM: Final = Platform(
+    name="Moodle",
+    download=DownloadFormat(read, LatenessSource.TIME_IN_CLASS_LIST),
+    matcher=_MoodleMatcher,
+    headings=Headings(
+        handed_in=(_HANDED_IN,),
+        synonyms={_HANDED_IN: ("zuletzt geändert (abgabe)", "dernière modification (travail remis)")},
+        decoration=r"^Assignment: | \(Real\)$",
+    ),
+    placeholders=Placeholders(no_team=_NO_TEAM, no_work=_NO_WORK),
+    list_reader=_MoodleReader,
+)

@@ -1,0 +1,27 @@
+"""Compare the names of students and teams, which platforms simplify in the names of files."""
+
+import re
+import unicodedata
+from typing import Final
+
+from labs.grade.intake.entry import StudentEntry
+
+LONGEST_ID: Final = 500
+"""Longer cells are not normalised. Students write some cells, and normalising can take quadratic time."""
+
+
+def words_of(name: str) -> list[str]:
+    """Split a name into words, without the accents and punctuation that platforms may remove from file names."""
+    text = unicodedata.normalize("NFKD", name[:LONGEST_ID]).casefold()
+    return re.sub(r"[^\w\s]", "", re.sub("[-_,]", " ", text)).split()
+
+
+def letters_of(name: str) -> str:
+    """Return the words of a name without spaces."""
+    return "".join(words_of(name))
+
+
+def has_name_of(work: StudentEntry, name: str) -> bool:
+    """Whether the name in a file, such as leeann from Canvas, can be that of this student."""
+    words = words_of(name)
+    return not words or work.name == work.id or any(word in letters_of(work.name) for word in words)

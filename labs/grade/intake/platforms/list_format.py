@@ -1,0 +1,189 @@
+"""The parts of a `Platform` that describe its class lists, and the file that it imports."""
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple, Protocol
+
+from labs.grade.intake import spreadsheet
+from labs.grade.intake.spreadsheet import Row, Sheet
+
+
+class Headings(NamedTuple):
+    """The headings that a platform adds to the common ones in `intake.headings`. Write them in lower case."""
+
+    ids: tuple[str, ...] = ()
+    """Columns that identify a student better than a username does, the best first."""
+    student_numbers: tuple[str, ...] = ()
+    """Columns that identify a student, too, but rank below a username."""
+    handed_in: tuple[str, ...] = ()
+    """Columns with the time of the hand-in."""
+    synonyms: Mapping[str, tuple[str, ...]] = {}
+    """Other words for known headings, such as `{"full name": ("learner",), "team": ("squad",)}`.
+
+    In a list about one assignment, the column "grade" gets the points, and "maximum grade" has their maximum.
+    """
+    decoration: str = ""
+    """A regular expression for the text around an assignment's title, such as the " (4711)" in "Lab 1 (4711)"."""
+
+
+class Placeholders(NamedTuple):
+    """The texts that a platform writes into cells in place of real data."""
+
+    test_students: tuple[str, ...] = ()
+    """The names of dummy students. Their rows count only if there is a submission for them."""
+    summary_rows: tuple[str, ...] = ()
+    """The labels of rows that are about the whole class."""
+    no_team: tuple[str, ...] = ()
+    """The team names of students who are in no team."""
+    no_work: tuple[str, ...] = ()
+    """The statuses of students who have handed in nothing, in lower case."""
+    awaits_grade: str = ""
+    """A regular expression for the cell of work that is not graded yet. A group `grade` may hold an earlier grade."""
+
+
+class ClassList(Protocol):
+    """The members of `roster.Roster` that a platform may use. The position of a column counts from 0."""
+
+    sheet: Sheet
+    head: list[str]
+    rows: list[Row]
+    """All rows below the headings."""
+    name_columns: set[int | None]
+
+    @property
+    def student_rows(self) -> list[Row]:
+        """The rows about students."""
+
+    def column(self, *names: str) -> int | None:
+        """Return the position of the first column with one of these names (in any spelling), or None."""
+
+    def cell(self, row: Row, *names: str) -> str:
+        """Return the cell of a row in the column with one of these names, or ""."""
+
+    def name(self, row: Row) -> str:
+        """Return the name of a student, or ""."""
+
+    def labels(self, row: Row) -> list[str]:
+        """Return the ids and names in a row."""
+
+    def id_columns(self) -> list[int]:
+        """Return the positions of the columns with ids."""
+
+    def has_english_headings(self) -> bool:
+        """Whether a column with ids or names has an English heading."""
+
+    def add_alias(self, name: str, position: int) -> None:
+        """Give a column a further name, unless the list has a column with that name."""
+
+
+class ListReader:
+    """Reads a platform's conventions in a class list. Override only the methods that the platform needs.
+
+    Every reader is asked about every list. So a method must return its default, which means "I see nothing here",
+    unless it finds the platform's own heading or text.
+    """
+
+    team_headings: tuple[str, ...] = ()
+    extension_headings: tuple[str, ...] = ()
+    """Ambiguous headings that mean a team or an extension in this one list. `find_columns` may set both."""
+
+    def __init__(self, table: ClassList) -> None:
+        self.table = table
+
+    @staticmethod
+    def recognises_rows(rows: list[Row]) -> bool:
+        """Whether these rows are those of a class list, although the headings above them are unknown."""
+        return False
+
+    def find_columns(self) -> None:
+        """Name columns with `table.add_alias`. This runs first, before the table knows its students and labels."""
+
+    def ids(self, position: int | None, cells: list[str]) -> list[str] | None:
+        """Return the ids in a column's cells, if the platform adds text to them. `position` is None for full names."""
+        return None
+
+    def excludes_column(self, position: int) -> bool:
+        """Whether a column cannot take points, for example because the platform computes it."""
+        return False
+
+    def check_takes_points(self, lab: str) -> None:
+        """Raise `BadUsage` if the list's assignment is not graded in points."""
+
+    def maximum(self, position: int) -> float | None:
+        """Return the maximum to which a column's points are scaled. 0 means that the column surely has none."""
+        return None
+
+    def assignments(self) -> list[str]:
+        """Return the headings of the assignments that have late marks of their own.
+
+        The parameter `assignment` of the methods below is the heading of the one that is being graded, or "".
+        """
+        return []
+
+    def is_late(self, row: Row, assignment: str) -> bool:
+        """Whether the student's work is marked as late."""
+        return False
+
+    def time_column(self, assignment: str) -> int | None:
+        """Return the position of the column with the times of this assignment's hand-ins."""
+        return None
+
+    def extension(self, row: Row) -> str:
+        """Return the student's extension as it is written, if it has no column of its own."""
+        return ""
+
+    def may_have_work(self, row: Row, assignment: str) -> bool:
+        """Whether the row suggests that work has come or may still come. If so, missing work is not exported as 0."""
+        return False
+
+
+class ListWriter:
+    """Writes `import.csv`. If no platform recognises the class list, this class keeps its columns and its format."""
+
+    new_column_advice = ""
+    """A line that staff see if a column is added for the lab."""
+
+    def __init__(self, table: ClassList) -> None:
+        self.table = table
+
+    def recognises_list(self) -> bool:
+        """Whether the class list is from this platform. Every subclass must override this."""
+        return False
+
+    def new_heading(self, lab: str) -> str:
+        """Return the heading of a column that is added for a lab."""
+        return lab
+
+    def maximum_row(self) -> Row | None:
+        """Return the row into which the maximum of an added column is written, or None."""
+        return None
+
+    def write(self, rows: list[list[str]], position: int) -> bytes:
+        """Return the file. `rows` are the headings and all rows of the list, with the points in column `position`.
+
+        Leave out the grades of other assignments if the platform would import them, too. They may be out of date.
+        """
+        return spreadsheet.as_csv(rows, self.table.sheet.separator, self.table.sheet.encoding)
+
+
+def select_columns(rows: list[list[str]], positions: Iterable[int | None]) -> list[list[str]]:
+    """Return the rows with only these columns, in this order. None stands for a column that the list lacks."""
+    present = [position for position in positions if position is not None]
+    return [[row[position] for position in present] for row in rows]
+
+
+def maximum_in_heading(heading: str, prefix: str) -> float | None:
+    """Return the number after the regular expression `prefix`. Return None if there is none, and 0 if unreadable."""
+    match = re.search(rf"(?:{prefix})(?P<number>\d[\d.,]*)", heading, re.IGNORECASE)
+    if not match:
+        return None
+    digits = re.sub(r",(?=\d{3}$)", "", match["number"])  # 1,000 is a thousand
+    return spreadsheet.number(digits) or 0
+
+
+def maximum_in_column(table: ClassList, name: str) -> float | None:
+    """Return the first number other than 0 that a student has in the column `name`, or None."""
+    for row in table.student_rows:
+        if maximum := spreadsheet.number(table.cell(row, name)):
+            return maximum
+    return None

@@ -1,0 +1,30 @@
+"""The record that describes a gradebook platform."""
+
+from typing import NamedTuple
+
+from labs.grade.intake.platforms.download_format import DownloadFormat
+from labs.grade.intake.platforms.list_format import Headings, ListReader, ListWriter, Placeholders
+from labs.grade.intake.platforms.matcher import Matcher
+
+
+class Platform(NamedTuple):
+    """All that is particular to one platform. The defaults suit a plain table with an id for each student.
+
+    Staff edit their class lists, and may combine a download from one platform with a list from another. So the
+    `headings`, `placeholders` and `list_reader` of every platform apply to every class list.
+    """
+
+    name: str
+    """The name in messages. Journals store it, so it must never change."""
+    download: DownloadFormat
+    """How the download of a class names the work of each student."""
+    matcher: type[Matcher] = Matcher
+    """Finds the row in the class list for each submission in that download."""
+    headings: Headings = Headings()
+    """The platform's names for the columns of a class list."""
+    placeholders: Placeholders = Placeholders()
+    """The texts in its class lists that stand for no student, team, work or grade."""
+    list_reader: type[ListReader] = ListReader
+    """Reads the facts for which a heading is not enough, such as maxima and late marks."""
+    list_writer: type[ListWriter] = ListWriter
+    """Recognises the platform's class list, and writes the file that the platform imports."""
