@@ -91,6 +91,8 @@ def pytest_configure(config: pytest.Config) -> None:
         examples = 100 if config.getoption("quick") else 500
         settings.register_profile("any machine", patient, derandomize=True, max_examples=examples)
         settings.load_profile("any machine")
+    if config.option.collectonly:  # no test runs, so syrupy would report all snapshots as unused, and fail
+        config.option.disable_unused_snapshots = True
     config.addinivalue_line("markers", "command(*names): the quick check's test of these commands, from end to end")
     config.addinivalue_line("markers", "long: takes a minute or more with `lab check --full`, so it starts first")
     config.addinivalue_line("markers", "sampled: only the first case runs without `lab check --full`")
