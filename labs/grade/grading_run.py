@@ -264,6 +264,11 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     journal = Journal(request.course, request.out)
     if journal.header and not (request.sources or request.roster or single):
         return [], False  # only go on with the work that the folder has
+    if journal.header and request.roster and not request.sources and roster.read(request.roster).column("path") is None:
+        raise BadUsage(
+            f"{request.roster} does not say where the submissions are. Name their folder or download, too. "
+            "Work that has been graded does not run again"
+        )
     lab = _lab_of(journal, request.out) or " ".join(request.lab)
     known = list(journal.ledger.works)
     column = request.column or journal.column

@@ -42,7 +42,8 @@ def facts(
     dropped_before = {name for name, student in ledger.students.items() if student.dropped}
     dropped = _dropped(received, ledger, dropped_before, earlier_list) if earlier_list else dropped_before
     found = _without_dropped(found, dropped, ledger)
-    works = submissions.current(found, ledger, sources, has_labels)
+    listed_sources = _listed_sources(ledger, earlier_list) if earlier_list and not sources else set()
+    works = submissions.current(found, ledger, sources, listed_sources, has_labels)
     known, time = ledger.works, now()
     _announce(found, works, ledger, sources)
 
@@ -210,6 +211,15 @@ def _dropped(received: list[Submission], ledger: Ledger, dropped_before: set[str
     if newly_dropped := sorted(dropped - dropped_before):
         print(visible(f"No longer in the class list, and so not exported: {', '.join(newly_dropped)}"))
     return dropped
+
+
+def _listed_sources(ledger: Ledger, earlier_list: Path) -> set[str]:
+    """Return the sources of the work of the students who had a path in the earlier class list."""
+    if not earlier_list.is_file():
+        return set()
+    table, known = roster.read(earlier_list), ledger.works
+    rows = table.students([name] for name in known)
+    return {known[name].source for row, name in rows if name in known and table.cell(row, "path")}
 
 
 def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Ledger) -> SetAside:

@@ -241,3 +241,22 @@ def test_a_journal_that_has_lost_lines_is_refused(office, lost):
     file.write_text("".join(line for line in file.read_text().splitlines(True) if f'"event":"{lost}"' not in line))
     with pytest.raises(BadUsage, match="has lost lines"):
         office.lab("regrade out --hand-ins")
+
+
+def test_a_fresh_class_list_without_the_submissions_is_refused(office):
+    Path("list.csv").write_text("id\nann\n")
+    hand_in(office, "class/ann", GOOD, "--roster list.csv")
+    with pytest.raises(BadUsage, match="Name their folder or download"):
+        office.lab("grade --out out --roster list.csv")
+    assert column() == ["10"]
+
+
+def test_a_list_of_paths_takes_away_only_the_work_that_it_has_named(office):
+    write(Path("class/ann"), GOOD)
+    write(Path("class/cy"), GOOD)
+    Path("list.csv").write_text("id,path\nann,class/ann\nbo,\ncy,class/cy\n")
+    office.lab(f"grade {OUT} --roster list.csv")
+    hand_in(office, "mailed/bo", WEAK, status=None)
+    Path("list.csv").write_text("id,path\nann,class/ann\nbo,\ncy,\n")
+    office.lab(f"grade {OUT} --roster list.csv", None)
+    assert column() == ["10", "6", "0"]

@@ -153,13 +153,16 @@ def with_platform_teams(found: Works, ledger: Ledger) -> dict[str, Work]:
     return works
 
 
-def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: bool = True) -> dict[str, Work]:
+def current(
+    found: Works, ledger: Ledger, sources: Sequence[Path], listed_sources: set[str], has_labels: bool
+) -> dict[str, Work]:
     """Return the work that counts from now on for each student in `found`, given what the ledger knows.
 
     A command may name only some of the submissions, such as the late ones. So a student who has no work in `found`
     keeps the earlier work. A command may also name the same submissions again, so `hand_ins` decides whether work
     replaces other work.
 
+    Work from `listed_sources` was named by a path in the class list. It stops counting if staff remove that path.
     `has_labels` is false if `found` lacks the students' names and teams, because the class list could not be used.
     """
     teams = {name: work.team for name, work in found.items()} if has_labels else {}
@@ -167,7 +170,7 @@ def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: b
     works = {}
     for name, new in found.items():
         old = known.get(name)
-        if old and _is_absent(new) and not _is_absent(old) and sources:
+        if old and _is_absent(new) and not _is_absent(old) and old.source not in listed_sources:
             is_gone = _is_reassigned(old, found, known, sources)
             works[name] = _without(new, ledger) if is_gone else _kept(old, new, known, teams)
         elif stays := staying(new, ledger, teams):
