@@ -1,8 +1,10 @@
-"""Check that a seed always leads to the same run, also in another process and with another Python version."""
+"""Check that a seed always leads to the same run, also in another process.
+
+Every version of Python must give the same saved digests. `.ci/other-pythons` checks that.
+"""
 
 import json
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -17,40 +19,15 @@ from labs.simulation.sim_cluster import SimCluster
 from labs.traces.events import FILE, HARNESS, read
 
 EXPECTED: Final = HERE / "digests.json"
-VERSIONS: Final = ("3.11", "3.12", "3.13")
-
-
-def pythons() -> list[str]:
-    """Return the interpreters in `LAB_PYTHONS`, which is written like PATH. If it is not set, find them on PATH."""
-    named = os.environ.get("LAB_PYTHONS")
-    if named is not None:
-        return named.split(os.pathsep)
-    return [found for version in VERSIONS if (found := shutil.which(f"python{version}"))]
-
-
-def digests_of(python: str, **environment: str) -> dict[str, str]:
-    """Return the digests of `repeated.py` with another Python."""
-    output = subprocess.run(
-        [python, str(HERE / "repeated.py")], env=os.environ | environment, capture_output=True, text=True, check=True
-    ).stdout
-    found: dict[str, str] = json.loads(output)
-    return found
 
 
 @pytest.mark.parametrize("hash_seed", ["random", "0", "1"])
 @pytest.mark.slow
 def test_runs_have_the_saved_digests_with_any_hash_seed(hash_seed: str) -> None:
     """If this fails because you changed the simulation on purpose, see `repeated.py` for how to update the file."""
-    assert digests_of(sys.executable, PYTHONHASHSEED=hash_seed) == json.loads(EXPECTED.read_text())
-
-
-@pytest.mark.parametrize("python", pythons())
-@pytest.mark.slow
-def test_runs_are_the_same_on_every_python(python: str) -> None:
-    can = subprocess.run([python, "-c", "import msgspec, msgpack, pytest"], capture_output=True, check=False)
-    if can.returncode != 0:
-        pytest.skip(f"{python} has not all of msgspec, msgpack and pytest")
-    assert digests_of(python) == json.loads(EXPECTED.read_text())
+    environment = os.environ | {"PYTHONHASHSEED": hash_seed}
+    output = subprocess.check_output([sys.executable, HERE / "repeated.py"], env=environment)
+    assert json.loads(output) == json.loads(EXPECTED.read_text())
 
 
 def test_each_seed_leads_to_a_different_run() -> None:

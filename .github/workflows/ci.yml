@@ -1,0 +1,52 @@
+# The project's own checks. actionlint accepts this file, but it has not run on GitHub.
+name: CI
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+permissions:
+  contents: read
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: true
+jobs:
+  # macOS gets only this job, because many tests of the harness need Linux.
+  python:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, macos-15]
+        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
+        dependencies: [newest]
+        include:
+          - {os: ubuntu-24.04, python: "3.11", dependencies: oldest}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ matrix.python }}
+      - run: .ci/test-python python ${{ matrix.dependencies }}
+      - name: Start as a student does, with the exact versions of requirements.txt
+        if: matrix.dependencies == 'newest'
+        run: ./lab test viewservice --world sim --seed 1
+
+  # The tests of the sandbox need root and namespaces, and the runner's user has neither. Also, .ci/run installs
+  # packages by their names in Debian.
+  full:
+    runs-on: ubuntu-24.04
+    container:
+      image: buildpack-deps:bookworm
+      options: --privileged --init
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v6
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: apt-get update -qq && apt-get install -y -qq python3-venv
+      - name: Own the checkout, or git refuses to read it
+        run: chown -R root .
+      - run: .ci/run
