@@ -1,6 +1,7 @@
 """Test the linearizability checker: its results, its explanations and its speed."""
 
 import math
+import os
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,8 +15,6 @@ from labs.linearizability.keys.search import Budget, search
 from labs.linearizability.phrases import describe
 from labs.traces.history import History, Operation, OperationKind
 from tests.linearizability.fuzz import compare, is_linearizable, random_history
-
-PORCUPINE = Path(__file__).parents[3] / "shared" / "data" / "porcupine"
 
 
 def operation(
@@ -409,14 +408,24 @@ def test_a_result_that_is_far_too_long_is_not_cut() -> None:
 # --- known histories -------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.skipif(not PORCUPINE.exists(), reason="the histories are not on this machine")
+@pytest.fixture
+def porcupine() -> Path:
+    """The folder in `LAB_PORCUPINE`, with histories from github.com/anishathalye/porcupine.
+
+    It has the files of `test_data/kv`. Its folder `etcd` has logs from `test_data/jepsen`, each renamed to show the
+    verdict that Porcupine's tests expect: `etcd_000-bad.log`, `etcd_002-ok.log`.
+    """
+    if not os.environ.get("LAB_PORCUPINE"):
+        pytest.skip("set LAB_PORCUPINE to a folder with Porcupine's histories (see CONTRIBUTING.md)")
+    return Path(os.environ["LAB_PORCUPINE"])
+
+
 @pytest.mark.parametrize("name", ["c01-ok", "c01-bad", "c10-ok", "c10-bad"])
-def test_porcupine(name: str) -> None:
-    assert check(read((PORCUPINE / f"{name}.txt").read_bytes())).ok == name.endswith("ok")
+def test_porcupine(porcupine: Path, name: str) -> None:
+    assert check(read((porcupine / f"{name}.txt").read_bytes())).ok == name.endswith("ok")
 
 
-@pytest.mark.skipif(not PORCUPINE.exists(), reason="the histories are not on this machine")
-def test_the_logs_of_etcd_need_few_steps() -> None:
-    verdicts = {file.name: check_lazily(read(file.read_bytes()), 5_000, False)[0] for file in PORCUPINE.glob("etcd/*")}
+def test_the_logs_of_etcd_need_few_steps(porcupine: Path) -> None:
+    verdicts = {file.name: check_lazily(read(file.read_bytes()), 5_000, False)[0] for file in porcupine.glob("etcd/*")}
     assert len(verdicts) > 50
     assert verdicts == {name: "ok" in name for name in verdicts}
