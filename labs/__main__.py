@@ -5,12 +5,12 @@ import os
 import signal
 import sys
 
-from labs.support.environment import drop_settings
+from labs.support.environment import drop_tool_variables
 
 
 def main() -> None:
     """Import the command and run it."""
-    drop_settings()  # environment variables such as PYTHONOPTIMIZE could change the results of tests
+    drop_tool_variables()  # environment variables such as PYTHONOPTIMIZE could change the results of tests
     # Ctrl-C sends SIGINT. During the command, Python's own handler turns this signal into a `KeyboardInterrupt`.
     # Before and after the command there is nothing to clean up, so the signal simply ends the process (SIG_DFL).
     # A background job ignores the signal from its start. Then Python has no handler, and the signal stays ignored.
@@ -18,12 +18,12 @@ def main() -> None:
     handler_outside_command = signal.SIG_DFL if callable(handler_in_command) else handler_in_command
     signal.signal(signal.SIGINT, handler_outside_command)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})  # ./lab blocks it while Python starts
-    from labs.support.garbage import long_lived
-    from labs.support.usage import BAD_USAGE, INTERRUPTED
+    from labs.support.garbage import gc_freeze_after
+    from labs.support.usage import EXIT_BAD_USAGE, EXIT_INTERRUPTED
 
     sys.unraisablehook = _unraisable
     try:
-        with long_lived():
+        with gc_freeze_after():
             from labs import cli
 
         try:
@@ -36,11 +36,11 @@ def main() -> None:
         raise
     except BaseException as error:
         if is_interruption(error):
-            sys.exit(INTERRUPTED)
+            sys.exit(EXIT_INTERRUPTED)
         try:
             sys.excepthook(type(error), error, error.__traceback__)
         finally:
-            sys.exit(BAD_USAGE)  # Python's own status 1 would mean that a test has failed
+            sys.exit(EXIT_BAD_USAGE)  # Python's own status 1 would mean that a test has failed
 
 
 def is_interruption(error: BaseException | None) -> bool:

@@ -15,13 +15,13 @@ from xml.etree import ElementTree
 from rich.console import Console
 from rich.text import Text
 
-from labs.course import built_in
+from labs.course import built_in_labs
 from labs.processes import quota
 from labs.report.showing import open_in_browser
-from labs.support.paths import root, short
-from labs.support.usage import FAILED, PASSED, BadUsage
+from labs.support.paths import display_path, root
+from labs.support.usage import EXIT_FAILED, EXIT_PASSED, BadUsage
 
-RESULTS: Final = "build/tests.xml"
+JUNIT_FILE: Final = "build/tests.xml"
 """The result and the duration of each test in the latest check, as JUnit XML."""
 
 
@@ -32,7 +32,7 @@ def steps(workers: int | None, seeds: int, quick: bool) -> dict[str, list[str]]:
     """
     if workers is None:  # quick tests compute all the time, but tests with real servers also wait
         workers = round(quota.cores()) + (1 if quick else 3)
-    tests = f"pytest -q -rfEs --durations 20 --junit-xml {RESULTS} -n {workers} --dist worksteal"
+    tests = f"pytest -q -rfEs --durations 20 --junit-xml {JUNIT_FILE} -n {workers} --dist worksteal"
     tests += f" --world both --seeds {seeds} tests"
     examples = [str(folder) for folder in _graded_folders() if folder.is_relative_to(root() / "examples")]
     commands = {
@@ -53,7 +53,7 @@ def steps(workers: int | None, seeds: int, quick: bool) -> dict[str, list[str]]:
 
 def _graded_folders() -> list[Path]:
     """Return the folders of graded tests that the check runs. The tutorial has its tests in `tests/examples`."""
-    return [lab.tests for lab in built_in() if lab.optional or lab.tests.is_relative_to(root() / "tests")]
+    return [lab.tests for lab in built_in_labs() if lab.optional or lab.tests.is_relative_to(root() / "tests")]
 
 
 def dropped_folders(results: Path) -> list[str]:
@@ -89,14 +89,14 @@ def run(workers: int | None, seeds: int, quick: bool) -> int:
             else:
                 console.print(Text(f"{name} failed after {seconds:.1f} s\n", "red"))
                 failed.append(name)
-    if "tests" not in failed and (dropped := dropped_folders(root() / RESULTS)):
+    if "tests" not in failed and (dropped := dropped_folders(root() / JUNIT_FILE)):
         console.print(Text(f"pytest selected no test in {', '.join(dropped)}. Check their marks.", "red"))
         failed.append("selection")
     if failed:
         console.print(Text(f"lab check: {', '.join(failed)} failed", "red"))
-        return FAILED
+        return EXIT_FAILED
     console.print(Text("lab check: all passed", "green"))
-    return PASSED
+    return EXIT_PASSED
 
 
 def manual(out: Path | None, opens: bool) -> int:
@@ -110,12 +110,12 @@ def manual(out: Path | None, opens: bool) -> int:
     console.print("building the manual")
     if not build_site(root(), site):
         console.print(Text("lab manual: failed (see above)", "red"))
-        return FAILED
-    print(f"manual  {short(site / 'index.html')}")
+        return EXIT_FAILED
+    print(f"manual  {display_path(site / 'index.html')}")
     print("It includes the code of a model answer, so do not publish it to students.")
     if opens and not open_in_browser(site / "index.html"):
         print("There is no screen here. Open the manual in a browser.")
-    return PASSED
+    return EXIT_PASSED
 
 
 def build_site(project: Path, site: Path) -> bool:

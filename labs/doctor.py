@@ -19,9 +19,9 @@ from typing import Final
 import psutil
 
 from common import platforms
-from labs.building import Announce, NotBuilt, announce_nothing
+from labs.building import NotBuilt, ProgressCallback, ignore_progress
 from labs.building.for_simulation import toolchain
-from labs.course.submission import own_code
+from labs.course.submission import default_submission
 from labs.go import go_submission, installation
 from labs.processes import busyness, quota
 from labs.sandbox import layers
@@ -32,21 +32,21 @@ PRESSURE_SECONDS: Final = 0.2
 """The check of the machine's load measures for this many seconds."""
 RUNTIMES: Final = {"node": "--version", "go": "version"}
 """Programs for servers in other languages, with the argument that makes each print its version."""
-NEEDED: Final = ("Python", "Memory", "Open files", "Go")
+REQUIRED_CHECKS: Final = ("Python", "Memory", "Open files", "Go")
 """The checks that matter for every lab. The other checks concern the speed, the sandbox, or other languages."""
-ENOUGH_FILES: Final = 4096
+MIN_OPEN_FILES: Final = 4096
 """The number of open files that a run with several workers may need."""
 GIB: Final = 2**30
-ENOUGH_MEMORY: Final = 1 * GIB
+MIN_FREE_MEMORY_BYTES: Final = 1 * GIB
 """The check of the memory passes if more than this many bytes are free."""
-SLEEPS: Final = 100
+TIMER_SAMPLES: Final = 100
 """The check of the timers sleeps this many times, for a millisecond each."""
-MOST_DELAY: Final = 0.02
+MAX_TIMER_DELAY: Final = 0.02
 """The check of the timers passes if every sleep ends less than this many seconds late."""
 
 
 @dataclass(frozen=True, slots=True)
-class MachineFact:
+class MachineCheck:
     """One line of the doctor's report."""
 
     what: str
@@ -59,7 +59,7 @@ class MachineFact:
     """The consequence for a run, if there is one."""
 
 
-def examine(announce: Announce = announce_nothing) -> list[MachineFact]:
+def run_checks(announce: ProgressCallback = ignore_progress) -> list[MachineCheck]:
     """Run all checks. This takes about half a second, plus the time to try Go in the simulation."""
     return [
         _python(),
@@ -78,71 +78,71 @@ def examine(announce: Announce = announce_nothing) -> list[MachineFact]:
     ]
 
 
-def conclusion(facts: list[MachineFact]) -> str:
+def conclusion(facts: list[MachineCheck]) -> str:
     """Say in one sentence whether the labs will work here."""
-    lacking = [fact.what for fact in facts if fact.what in NEEDED and not fact.good]
+    lacking = [fact.what for fact in facts if fact.what in REQUIRED_CHECKS and not fact.good]
     if lacking:
         return "The labs need more than this machine has: " + ", ".join(lacking)
     return "Everything that you need for the labs is here."
 
 
-def _fact(what: str, found: str, good: bool, if_bad: str) -> MachineFact:
-    """Make a `MachineFact`. `if_bad` is the consequence, which is only shown if `good` is false."""
-    return MachineFact(what, found, good, "" if good else if_bad)
+def _fact(what: str, found: str, good: bool, if_bad: str) -> MachineCheck:
+    """Make a `MachineCheck`. `if_bad` is the consequence, which is only shown if `good` is false."""
+    return MachineCheck(what, found, good, "" if good else if_bad)
 
 
-def _python() -> MachineFact:
+def _python() -> MachineCheck:
     name = f"{platform.python_implementation()} {platform.python_version()}"
-    return MachineFact("Python", f"{name} ({sys.executable})", sys.version_info >= (3, 11))
+    return MachineCheck("Python", f"{name} ({sys.executable})", sys.version_info >= (3, 11))
 
 
-def _system() -> MachineFact:
+def _system() -> MachineCheck:
     name = f"{platform.system()} {platform.release()}, {platform.machine()}"
     advice = "if the harness is killed with SIGKILL, its servers keep running: look for them and kill them"
     return _fact("System", name, platforms.LINUX, advice)
 
 
-def _cores() -> MachineFact:
+def _cores() -> MachineCheck:
     usable = quota.cores()
     return _fact("Cores", f"{usable:g}", usable > 1, "use --patience 2 in the process world")
 
 
-def _memory() -> MachineFact:
+def _memory() -> MachineCheck:
     total = quota.memory()
     free = min(total, psutil.virtual_memory().available)
     found = f"{free / GIB:.1f} of {total / GIB:.1f} GiB free"
-    return _fact("Memory", found, free > ENOUGH_MEMORY, "use fewer workers (-n)")
+    return _fact("Memory", found, free > MIN_FREE_MEMORY_BYTES, "use fewer workers (-n)")
 
 
-def _files() -> MachineFact:
+def _files() -> MachineCheck:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     most = sys.maxsize if hard == resource.RLIM_INFINITY else hard
     most_in_words = "no limit" if most == sys.maxsize else str(most)
-    return _fact("Open files", f"{soft} ({most_in_words} at most)", most >= ENOUGH_FILES, "use fewer workers (-n)")
+    return _fact("Open files", f"{soft} ({most_in_words} at most)", most >= MIN_OPEN_FILES, "use fewer workers (-n)")
 
 
-def _folder(folder: Path) -> list[MachineFact]:
+def _folder(folder: Path) -> list[MachineCheck]:
     """Check the folder that gets the files of runs. Return [] if it is an ordinary one."""
     if "microsoft" in platform.release().lower() and re.match(r"/mnt/[a-z](/|$)", str(folder)):
         advice = "each call between servers is slower here: work in your Linux home folder"
-        return [MachineFact("Folder", f"{folder} is on a drive of Windows", False, advice)]
+        return [MachineCheck("Folder", f"{folder} is on a drive of Windows", False, advice)]
     with suppress(OSError):  # the doctor also works in a read-only folder
         if not allows_symlinks(folder):
             advice = "lab up --data does not work here: use your home folder"
-            return [MachineFact("Folder", f"{folder} allows no symbolic links", False, advice)]
+            return [MachineCheck("Folder", f"{folder} allows no symbolic links", False, advice)]
     return []
 
 
-def _uvloop() -> MachineFact:
+def _uvloop() -> MachineCheck:
     try:
-        return MachineFact("uvloop", importlib.metadata.version("uvloop"), True)
+        return MachineCheck("uvloop", importlib.metadata.version("uvloop"), True)
     except importlib.metadata.PackageNotFoundError:
-        return MachineFact(
+        return MachineCheck(
             "uvloop", "not installed", False, "servers run on asyncio's own loop: slower, otherwise the same"
         )
 
 
-def _runtimes() -> MachineFact:
+def _runtimes() -> MachineCheck:
     versions = [_version(program, argument) for program, argument in RUNTIMES.items()]
     installed = ", ".join(version for version in versions if version)
     missing = [program for program in RUNTIMES if shutil.which(program) is None]
@@ -150,9 +150,9 @@ def _runtimes() -> MachineFact:
     return _fact("Other languages", installed or "none", not missing, consequence)
 
 
-def _go() -> list[MachineFact]:
+def _go() -> list[MachineCheck]:
     """Check the compiler, if the student's code is in Go."""
-    mine = own_code()
+    mine = default_submission()
     if mine is None or not go_submission.is_root(mine):
         return []
     missing = go_submission.missing_compiler(mine, chosen_in=mine)
@@ -160,18 +160,18 @@ def _go() -> list[MachineFact]:
     return [_fact("Go", version, not missing, f"install {missing}")]
 
 
-def _go_simulation(announce: Announce) -> list[MachineFact]:
+def _go_simulation(announce: ProgressCallback) -> list[MachineCheck]:
     """Build and run a small program for the simulation, if Go is installed and the student's code is not in Python."""
-    mine = own_code()
+    mine = default_submission()
     is_other_language = mine is not None and not go_submission.is_root(mine)
     if is_other_language or go_submission.missing_compiler(mine or Path(), chosen_in=mine):
         return []
     try:
         with TemporaryDirectory() as builds:
             version = toolchain(Path(builds), announce, mine).version
-            return [MachineFact("Go in the simulation", f"works with {version}", True)]
+            return [MachineCheck("Go in the simulation", f"works with {version}", True)]
     except NotBuilt as error:
-        return [MachineFact("Go in the simulation", "does not work", False, str(error))]
+        return [MachineCheck("Go in the simulation", "does not work", False, str(error))]
 
 
 def _version(program: str, argument: str) -> str:
@@ -186,46 +186,48 @@ def _version(program: str, argument: str) -> str:
     return f"{program} {number[0]}" if number else program
 
 
-def _sandbox() -> list[MachineFact]:
+def _sandbox() -> list[MachineCheck]:
     """Test the layers of the sandbox."""
     try:
         probed = layers.probe(Path())
     except layers.NoSandbox as error:
         return [
-            MachineFact("Sandbox", error.why, False, "lab grade needs --no-sandbox: grade only code that you trust")
+            MachineCheck("Sandbox", error.why, False, "lab grade needs --no-sandbox: grade only code that you trust")
         ]
     missing = {layer.name for layer in probed.layers if not layer.works}
 
-    def consequence(name: layers.Name) -> str:
-        if name in layers.KEEP_FILES_APART:  # for these layers, the consequence depends on which others are missing
-            return layers.consequence(missing & layers.KEEP_FILES_APART, probed.exposed)
-        return layers.consequence({name}, probed.exposed)
+    def consequence(name: layers.LayerName) -> str:
+        if (
+            name in layers.FILE_ISOLATION_LAYERS
+        ):  # for these layers, the consequence depends on which others are missing
+            return layers.explain_missing_layers(missing & layers.FILE_ISOLATION_LAYERS, probed.exposed)
+        return layers.explain_missing_layers({name}, probed.exposed)
 
     return [
-        MachineFact(f"Sandbox: {layer.name}", layer.found, layer.works, "" if layer.works else consequence(layer.name))
+        MachineCheck(f"Sandbox: {layer.name}", layer.found, layer.works, "" if layer.works else consequence(layer.name))
         for layer in probed.layers
     ]
 
 
-def _timers() -> MachineFact:
+def _timers() -> MachineCheck:
     millisecond = 0.001
     delays = []
-    for _ in range(SLEEPS):
+    for _ in range(TIMER_SAMPLES):
         started = time.perf_counter()
         time.sleep(millisecond)
         delays.append(time.perf_counter() - started - millisecond)
     typical, worst = statistics.median(delays), max(delays)
     found = f"a sleep of 1 ms ends {typical * 1000:.2f} ms late, {worst * 1000:.2f} ms at worst"
-    return _fact("Timers", found, worst < MOST_DELAY, "this machine is busy or slow: use --patience 2")
+    return _fact("Timers", found, worst < MAX_TIMER_DELAY, "this machine is busy or slow: use --patience 2")
 
 
-def _pressure() -> MachineFact:
+def _pressure() -> MachineCheck:
     """Measure how busy the machine is: the share of time that other virtual machines take, and that tasks wait."""
     before = busyness.read_counters()
     time.sleep(PRESSURE_SECONDS)
     after = busyness.read_counters()
     if not Path("/proc/stat").exists():
-        return MachineFact("Load", "unknown", False, "only delays of the harness itself show that the machine is busy")
+        return MachineCheck("Load", "unknown", False, "only delays of the harness itself show that the machine is busy")
     seconds = after.clock - before.clock
     stolen_share = (after.stolen - before.stolen) / seconds / (os.cpu_count() or 1)
     waiting_share = min(1.0, (after.pressed - before.pressed) / seconds)
@@ -234,4 +236,4 @@ def _pressure() -> MachineFact:
         waiting = f"tasks wait {waiting_share:.0%} of the time"
     found = f"{stolen_share:.0%} stolen by other virtual machines, {waiting}"
     consequence = "tests that fail here are repeated, and may be inconclusive"
-    return _fact("Load", found, stolen_share <= busyness.MOST_STEAL, consequence)
+    return _fact("Load", found, stolen_share <= busyness.MAX_STEAL_FRACTION, consequence)

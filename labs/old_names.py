@@ -11,7 +11,7 @@ from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 
-from labs.support.old_modules import MODULES, RENAMED
+from labs.support.old_modules import MOVED_MODULES, RENAMED_NAMES
 
 
 def content(old: str, modules: str) -> dict[str, object]:
@@ -31,7 +31,9 @@ def content(old: str, modules: str) -> dict[str, object]:
             is_only_module = module == modules
             if error.name != module or is_only_module:
                 raise
-    renamed = {old_name: names[new_name] for old_name, new_name in RENAMED.get(old, {}).items() if new_name in names}
+    renamed = {
+        old_name: names[new_name] for old_name, new_name in RENAMED_NAMES.get(old, {}).items() if new_name in names
+    }
     return names | renamed
 
 
@@ -50,17 +52,17 @@ class OldModules:
     """A finder and loader for `sys.meta_path`. It fills an old module with the content of the current ones."""
 
     def find_spec(self, fullname: str, path: object = None, target: object = None) -> "ModuleSpec | None":
-        if fullname not in MODULES:
+        if fullname not in MOVED_MODULES:
             return None
         # mypy expects a subclass of `importlib.abc.Loader` here. But then every process would have to import the large
         # module `importlib.abc`.
-        return ModuleSpec(fullname, self, is_package=not MODULES[fullname])  # type: ignore[arg-type]
+        return ModuleSpec(fullname, self, is_package=not MOVED_MODULES[fullname])  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         """Let Python create an ordinary empty module."""
 
     def exec_module(self, module: ModuleType) -> None:
-        vars(module).update(content(module.__name__, MODULES[module.__name__]))
+        vars(module).update(content(module.__name__, MOVED_MODULES[module.__name__]))
 
 
 def install() -> None:

@@ -10,7 +10,7 @@ from typing import Final
 import pytest
 from playwright.sync_api import Browser, ConsoleMessage, Dialog, Page, Request
 
-from labs.report.browser import MISSING, chromium, program
+from labs.report.browser import NOT_INSTALLED_MESSAGE, chromium, find_executable
 
 LOCAL: Final = ("file:", "data:", "blob:", "about:", "http://127.0.0.1:", "ws://127.0.0.1:")
 
@@ -18,10 +18,10 @@ LOCAL: Final = ("file:", "data:", "blob:", "about:", "http://127.0.0.1:", "ws://
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
     """One browser for all tests of a file. It is closed afterwards, because other tests need their own event loop."""
-    if not program():
+    if not find_executable():
         if os.environ.get("CI") == "true":
-            pytest.fail(MISSING)
-        pytest.skip(MISSING)
+            pytest.fail(NOT_INSTALLED_MESSAGE)
+        pytest.skip(NOT_INSTALLED_MESSAGE)
     with chromium() as started:
         yield started
 

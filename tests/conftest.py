@@ -20,7 +20,7 @@ from typing import Any
 import pytest
 
 from common.main import new_event_loop
-from labs.cluster.grading import grade_of
+from labs.cluster.grading import grading_info_of
 from labs.runner.order import long_first
 from labs.runner.pytest_plugin import variant_of
 from tests import commands
@@ -40,7 +40,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Func
     """Before `-m` selects tests, mark graded tests in real processes as slow, and later cases of `sampled` tests."""
     sampled = set()
     for item in items:
-        if item.function in sampled or (grade_of(item.function) and variant_of(item).world == "process"):
+        if item.function in sampled or (grading_info_of(item.function) and variant_of(item).world == "process"):
             item.add_marker("slow")
         if item.get_closest_marker("sampled") and not item.get_closest_marker("slow"):
             sampled.add(item.function)
@@ -65,7 +65,7 @@ def pytest_start_the_longest_tests_first(config: pytest.Config, items: list[pyte
 
 
 def _is_long(item: pytest.Function) -> bool:
-    if grade := grade_of(item.function):
+    if grade := grading_info_of(item.function):
         return bool(grade.long or grade.episodes)
     return bool(item.get_closest_marker("long"))
 

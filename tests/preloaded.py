@@ -58,8 +58,8 @@ if __name__ == "__main__":
         import_module(f"labs.{name}")
     for name in ("pdb", "unittest"):  # pytest imports these when it starts
         import_module(name)
-    for template in html.LABS.rglob("*.html"):  # each failed run and each grading writes some pages
-        html._environment().get_template(str(template.relative_to(html.LABS)))
+    for template in html.HARNESS_FOLDER.rglob("*.html"):  # each failed run and each grading writes some pages
+        html._environment().get_template(str(template.relative_to(html.HARNESS_FOLDER)))
     gc.freeze()
     while line := sys.stdin.buffer.readline():
         seconds, until, *command, streams = json.loads(line)

@@ -14,8 +14,8 @@ from typing import Final
 from playwright.sync_api import Browser, ViewportSize
 
 from labs.course import inherited_course
-from labs.live.layouts import shape
-from labs.report.browser import MISSING, chromium, program
+from labs.live.layouts import load_layout
+from labs.report.browser import NOT_INSTALLED_MESSAGE, chromium, find_executable
 
 FOLDER: Final = Path(__file__).parents[1] / "pictures"
 SIZE: Final[ViewportSize] = {"width": 1280, "height": 900}
@@ -50,8 +50,8 @@ SCENES: Final = (
 
 def main(names: list[str]) -> None:
     """Take the named screenshots, or all."""
-    if not program():
-        raise SystemExit(MISSING)
+    if not find_executable():
+        raise SystemExit(NOT_INSTALLED_MESSAGE)
     FOLDER.mkdir(exist_ok=True)
     with chromium() as browser:
         for scene in SCENES:
@@ -70,7 +70,7 @@ def take(browser: Browser, scene: Scene) -> None:
         page.goto(url)
         page.wait_for_selector(".node")
         (experiment,) = (
-            each for each in shape(inherited_course(), scene.lab).experiments if each.name == scene.experiment
+            each for each in load_layout(inherited_course(), scene.lab).experiments if each.name == scene.experiment
         )
         for step in experiment.steps[: scene.steps]:
             page.evaluate("(line) => panel._do(line)", step.line)

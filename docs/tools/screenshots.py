@@ -14,7 +14,7 @@ from playwright.sync_api import Browser, FloatRect, Page
 
 from labs.course import mistakes
 from labs.mistakes import demo
-from labs.report.browser import MISSING, chromium, program, settle, until
+from labs.report.browser import NOT_INSTALLED_MESSAGE, chromium, find_executable, wait_for_redraw, wait_until
 
 ROOT: Final = Path(__file__).parents[2]
 FOLDER: Final = ROOT / "docs" / "pictures"
@@ -92,7 +92,7 @@ def picture(
 
 def area(opened: Page, first: str, last: str) -> FloatRect:
     """Return the area of the page from one visible element to another."""
-    settle(opened)
+    wait_for_redraw(opened)
     top, bottom = (opened.locator(each).filter(visible=True).bounding_box() for each in (first, last))
     assert top
     assert bottom
@@ -116,7 +116,7 @@ def story(opened: Page) -> FloatRect:
     """Show the headline, the story and the table of the failed test that docs/students/report.md explains."""
     if opened.is_visible("#overview"):
         opened.get_by_role("link", name="Old primary does not serve Gets (").click()
-    until(opened, lambda: opened.evaluate("report.diagram?.trace.length > 0"), "the picture of the failure")
+    wait_until(opened, lambda: opened.evaluate("report.diagram?.trace.length > 0"), "the picture of the failure")
     return area(opened, "header", ".account")
 
 
@@ -134,8 +134,8 @@ def timeline(opened: Page) -> FloatRect:
 
 def main() -> None:
     """Take all screenshots."""
-    if not program():
-        raise SystemExit(MISSING)
+    if not find_executable():
+        raise SystemExit(NOT_INSTALLED_MESSAGE)
     FOLDER.mkdir(exist_ok=True)
     (ROOT / "runs").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="for-pictures-", dir=ROOT / "runs") as place:

@@ -11,16 +11,16 @@ from typing import Any, Final, TypeVar
 
 from common import platforms
 from labs.processes import system
-from labs.support.text import shortened, visible
+from labs.support.text import printable_line, truncate_middle
 from labs.support.usage import BadUsage
 
 T = TypeVar("T")
 
-PROCESSOR_SECONDS: Final = 30
+MAX_CPU_SECONDS: Final = 30
 """The limit on the processor time of the process."""
-MEMORY: Final = 2**30
+MAX_EXTRA_MEMORY_BYTES: Final = 2**30
 """The bytes that the process may add to the memory that it inherits."""
-WALL_CLOCK_SECONDS: Final = 600
+WALL_CLOCK_TIMEOUT: Final = 600
 """The limit on the real time of the process. It is high, because the machine may be busy."""
 MACHINE_ERRORS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO, errno.ENFILE)
 
@@ -38,12 +38,12 @@ class MachineFailed(BadUsage):
     """This machine cannot read submissions. Grading stops, so that nobody loses points for it."""
 
 
-def is_fault_of_machine(error: Exception) -> bool:
+def is_machine_error(error: Exception) -> bool:
     """Whether an error has nothing to do with the submission, such as a full disk."""
     return isinstance(error, OSError) and error.errno in MACHINE_ERRORS
 
 
-def apart(work: Callable[..., T], *arguments: object) -> T:
+def run_with_limits(work: Callable[..., T], *arguments: object) -> T:
     """Return the result of `work(*arguments)`.
 
     If it fails or exceeds a limit, raise `SubmissionRefused` with the reason. If the submission is not to blame, raise
@@ -72,20 +72,20 @@ def _run(sender: Connection, work: Callable[..., object], arguments: tuple[Any, 
     try:
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C, the grader ends this process itself
         system.die_with_parent(os.getppid())
-        signal.alarm(WALL_CLOCK_SECONDS)
-        system.lower_limits({resource.RLIMIT_CPU: PROCESSOR_SECONDS, **platforms.memory_limits(MEMORY)})
+        signal.alarm(WALL_CLOCK_TIMEOUT)
+        system.lower_limits({resource.RLIMIT_CPU: MAX_CPU_SECONDS, **platforms.memory_limits(MAX_EXTRA_MEMORY_BYTES)})
     except Exception as error:
         sender.send((None, _machine_failed(error)))
         return
     try:
         sender.send((work(*arguments), None))
     except MemoryError:
-        return  # `apart` sees that the pipe is closed, and refuses the submission
+        return  # `run_with_limits` sees that the pipe is closed, and refuses the submission
     except SubmissionRefused as error:
         sender.send((None, error))
     except Exception as error:  # damaged archives can cause many kinds of errors
         refused = SubmissionRefused(f"it cannot be read ({_why(error)})", "hand in a new .zip of the lab's folder")
-        sender.send((None, _machine_failed(error) if is_fault_of_machine(error) else refused))
+        sender.send((None, _machine_failed(error) if is_machine_error(error) else refused))
 
 
 def _machine_failed(error: Exception) -> MachineFailed:
@@ -98,4 +98,4 @@ def _machine_failed(error: Exception) -> MachineFailed:
 def _why(error: Exception) -> str:
     """Describe an error in one short line: by the system's text, or else by its message, or else by its type."""
     why = getattr(error, "strerror", None) or str(error) or type(error).__name__
-    return visible(shortened(why.partition("\n")[0]))
+    return printable_line(truncate_middle(why.partition("\n")[0]))

@@ -8,11 +8,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from labs.archives import unpacking
-from labs.archives.apart import SubmissionRefused, apart
+from labs.archives.apart import SubmissionRefused, run_with_limits
 from labs.course import Course
 from labs.course.submission import packages
-from labs.support.paths import runs_folder, short
-from labs.support.text import visible
+from labs.support.paths import display_path, runs_folder
+from labs.support.text import printable_line
 from labs.support.usage import BadUsage
 
 
@@ -25,18 +25,18 @@ def unpack(course: Course, archive: Path) -> Path:
             files = Path(scratch, "files")
             remark = _take(course, archive, files)
             fingerprint = unpacking.fingerprint(files)
-            folder = short(_keep(files, parent / fingerprint))
+            folder = display_path(_keep(files, parent / fingerprint))
     except OSError as error:
-        raise BadUsage(f"cannot unpack {archive} into {short(parent)}: {error.strerror}") from None
+        raise BadUsage(f"cannot unpack {archive} into {display_path(parent)}: {error.strerror}") from None
     line = f"{archive}: files {fingerprint}, unpacked into {folder}"
-    print(visible(f"{line}; {remark}" if remark else line), flush=True)
+    print(printable_line(f"{line}; {remark}" if remark else line), flush=True)
     return Path(folder)
 
 
 def _take(course: Course, archive: Path, files: Path) -> str:
     """Unpack an archive into the new folder `files`, and return the grader's remark."""
     try:
-        remark = apart(unpacking.take, course, archive, files)
+        remark = run_with_limits(unpacking.unpack_submission, course, archive, files)
         packages(course, files)
     except (SubmissionRefused, BadUsage) as error:
         raise BadUsage(f"cannot use {archive}: {str(error).replace(str(files), archive.name)}") from None

@@ -15,29 +15,32 @@ from typing import Final
 
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused
-from labs.course.submission import FILE
+from labs.course.submission import CONFIG_FILE
 
-_NEEDED: Final = re.compile(
+_NEEDED_GIT_FILES: Final = re.compile(
     r"(?P<repository>(.*/)?\.git)/(?P<file>HEAD|packed-refs|refs/heads/.+|objects/(pack|[0-9a-f]{2})/[\w.-]+)"
 )
 """Matches the files that git needs to find the last commit."""
-_SKIPPED: Final = re.compile(r"(^|/)(\.venv|venv|__pycache__|__MACOSX|\.builds|\.git/(hooks|logs|lfs|modules))(/|$)")
+_SKIPPED_PATHS: Final = re.compile(
+    r"(^|/)(\.venv|venv|__pycache__|__MACOSX|\.builds|\.git/(hooks|logs|lfs|modules))(/|$)"
+)
 
 
-def last_commit(source: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
+def last_commit_time(source: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
     """Return the time of a submission's last commit in ISO format, or "" if it has none. Raises `SubmissionRefused`.
 
-    `unpacking.take` explains the arguments. If the submission has several repositories, the latest time counts.
+    `unpacking.unpack_submission` explains the arguments. If the submission has several repositories, the latest time
+    counts.
     """
     trusted = trusted or source.parent
     if not only and (clone := _clone_around(source, trusted)):
         source = clone
     with (
         tempfile.TemporaryDirectory(prefix="lab-commit-") as folder,
-        unpacking.opened(source, source if only else trusted) as opened,
+        unpacking.open_safely(source, source if only else trusted) as opened,
     ):
-        copies = _Copies(Path(folder))
-        copies.add(opened, only, unpacking.MOST_NESTED)
+        copies = _RepositoryCopier(Path(folder))
+        copies.add(opened, only, unpacking.MAX_ARCHIVE_DEPTH)
         times = [_time(copy) for copy in copies.repositories.values() if (copy / "objects").is_dir()]
     if copies.has_pointer and not times:
         raise SubmissionRefused(".git is only a file that names another folder")
@@ -55,7 +58,7 @@ def _clone_around(source: Path, trusted: Path) -> Path | None:
     return None
 
 
-class _Copies:
+class _RepositoryCopier:
     """Copies the references and objects of a submission's git repositories into a scratch folder."""
 
     def __init__(self, folder: Path) -> None:
@@ -74,33 +77,33 @@ class _Copies:
         """
         inner_archives = []
         has_code = False
-        for item in unpacking.entries(source, only, _SKIPPED):
+        for item in unpacking.entries(source, only, _SKIPPED_PATHS):
             if not item.is_regular_file:
                 continue
-            has_code = has_code or item.name.endswith((".py", ".go", FILE))
+            has_code = has_code or item.name.endswith((".py", ".go", CONFIG_FILE))
             if item.name.rpartition("/")[2] == ".git":
                 self.has_pointer = True
-            elif needed := _NEEDED.fullmatch(item.name):
+            elif needed := _NEEDED_GIT_FILES.fullmatch(item.name):
                 new_folder = self._folder / f"repository-{len(self.repositories)}"
                 repository = self.repositories.setdefault((source, needed["repository"]), new_folder)
                 self._copy(item, repository / needed["file"])
-            elif depth and item.name.lower().endswith(unpacking.ENDINGS):
+            elif depth and item.name.lower().endswith(unpacking.ARCHIVE_SUFFIXES):
                 inner_archives.append(item.name)
         if inner_archives and not has_code:
-            for item in unpacking.items(source, only):
+            for item in unpacking.file_entries(source, only):
                 if item.name in inner_archives:
                     self._archive_count += 1
                     archive = self._folder / f"archive-{self._archive_count}"
                     self._copy(item, archive)
                     self.add(archive, (), depth - 1)
 
-    def _copy(self, item: unpacking.Item, target: Path) -> None:
+    def _copy(self, item: unpacking.FileEntry, target: Path) -> None:
         if content := item.open():
             with content:
-                data = content.read(unpacking.MOST_BYTES - self._bytes + 1)
+                data = content.read(unpacking.MAX_UNPACKED_BYTES - self._bytes + 1)
             self._bytes += len(data)
-            if self._bytes > unpacking.MOST_BYTES:
-                raise SubmissionRefused(f"it has more than {unpacking.MOST_BYTES // 2**20} MiB")
+            if self._bytes > unpacking.MAX_UNPACKED_BYTES:
+                raise SubmissionRefused(f"it has more than {unpacking.MAX_UNPACKED_BYTES // 2**20} MiB")
             target.parent.mkdir(parents=True, exist_ok=True)
             target.write_bytes(data)
 

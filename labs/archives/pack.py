@@ -13,22 +13,22 @@ from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 from labs.archives import products, unpacking
-from labs.archives.apart import SubmissionRefused, apart
-from labs.building import BuildFailed, NotBuilt, built, diagnosis, sources
+from labs.archives.apart import SubmissionRefused, run_with_limits
+from labs.building import BuildFailed, NotBuilt, build_submission, diagnosis, sources
 from labs.course import Course
-from labs.course.submission import SubmissionCommand, check_offered, code_of, commands, packages, unused_changes
+from labs.course.submission import SubmissionCommand, check_runnable, code_folder, commands, packages, unused_changes
 from labs.go import go_submission
 from labs.rehearsal import checks
 from labs.rehearsal.file_names import quoted_paths
 from labs.rehearsal.python_modules import imported_names, parse
 from labs.starter import official
-from labs.support.files import LEFT_OUT
-from labs.support.paths import root, short
-from labs.support.text import readable
-from labs.support.usage import FAILED, PASSED, BadUsage
+from labs.support.files import EXCLUDED_PATHS
+from labs.support.paths import display_path, root
+from labs.support.text import printable_filename
+from labs.support.usage import EXIT_FAILED, EXIT_PASSED, BadUsage
 
 GUIDE: Final = "docs/students/hand-in.md"
-_MAKES_PATH: Final = re.compile(r"""__file__|__import__|import_module|\bpath\.|Path\(|joinpath|/ *["']""")
+_PATH_EXPRESSION: Final = re.compile(r"""__file__|__import__|import_module|\bpath\.|Path\(|joinpath|/ *["']""")
 """Matches a line in which a word in quotes may name a file. In other lines, "backup" is just a word."""
 
 
@@ -67,20 +67,20 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
         print(f"Check the warnings before you hand in {out}. {GUIDE} explains them.")
     else:
         print(f"Only lab test shows your points. Hand in this file: {out}")
-    return FAILED if warnings else PASSED
+    return EXIT_FAILED if warnings else EXIT_PASSED
 
 
 def _check_has_lab(course: Course, folder: Path, package: str) -> None:
-    """Like `check_offered`, but a missing compiler is no reason to pack nothing."""
+    """Like `check_runnable`, but a missing compiler is no reason to pack nothing."""
     if package not in packages(course, folder):
-        check_offered(course, folder, package, "process")
+        check_runnable(course, folder, package, "process")
 
 
 def _make_archive(course: Course, package: str, original: Path, out: Path, unpacked: Path) -> _Contents:
     """Write the archive `out`, unpack it into the new folder `unpacked`, and print what it has. Raises `BadUsage`."""
-    code = code_of(course, original, package) or original
+    code = code_folder(course, original, package) or original
     top_names = {
-        path.name for path in code.iterdir() if not LEFT_OUT.search(path.name) and path.resolve() != out.resolve()
+        path.name for path in code.iterdir() if not EXCLUDED_PATHS.search(path.name) and path.resolve() != out.resolve()
     }
     command = commands(course, original).get(package)
     if command:
@@ -90,7 +90,7 @@ def _make_archive(course: Course, package: str, original: Path, out: Path, unpac
     parts, warnings = contents.parts, contents.warnings
     has_own_build = bool(command and command.build and not command.kit)  # from lab.toml, and not from our kit for Go
     if has_own_build:
-        items: Iterable[unpacking.Item] = (item for item in unpacking.entries(code) if item.name in parts)
+        items: Iterable[unpacking.FileEntry] = (item for item in unpacking.entries(code) if item.name in parts)
     else:
         items = _files(code, parts)
     archive = unpacked.with_name(out.name)
@@ -121,7 +121,7 @@ def _contents_for_command(command: SubmissionCommand, package: str, top_names: s
     try:
         if missing := command.missing_program(is_trusted=True):
             raise NotBuilt(f"it needs {missing}, which this machine lacks")
-        program = built(command, announce=print)
+        program = build_submission(command, announce=print)
         code = program.folder
         warning = "" if command.kit else diagnosis.warning(program)
     except BuildFailed as error:
@@ -129,20 +129,20 @@ def _contents_for_command(command: SubmissionCommand, package: str, top_names: s
     except NotBuilt as error:
         warning = f"{package} was not checked, because {error}"
     if command.kit:
-        parts = {str(file) for file in go_submission.own_files(command.kit, command.folder)}
+        parts = {str(file) for file in go_submission.submission_files(command.kit, command.folder)}
     elif command.build:
-        copy = products.without_products(command, code) if code else sources.read(command)
-        parts = {readable(str(name)) for name in (*copy.files, *copy.empty_folders)}
+        copy = products.without_artifacts(command, code) if code else sources.read(command)
+        parts = {printable_filename(str(name)) for name in (*copy.files, *copy.empty_folders)}
     else:  # we cannot know which files a program in another language needs
         parts = top_names
     return _Contents(parts, [warning] if warning else [], can_run=not warning)
 
 
-def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.Item]:
+def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.FileEntry]:
     """Return the files in these parts. A part is a file or a folder, at any depth."""
     wanted = tuple(f"{part}/" for part in parts)
     tops = {part.partition("/")[0] + "/" for part in wanted}
-    return (item for item in unpacking.items(submission, tuple(tops)) if f"{item.name}/".startswith(wanted))
+    return (item for item in unpacking.file_entries(submission, tuple(tops)) if f"{item.name}/".startswith(wanted))
 
 
 def _contents_for_python(course: Course, submission: Path, package: str, top_names: set[str]) -> _Contents:
@@ -162,7 +162,9 @@ def _contents_for_python(course: Course, submission: Path, package: str, top_nam
                 try:
                     used.update(name.lower().removesuffix(".py") for name in _names_used_by(file))
                 except (SyntaxError, ValueError) as error:
-                    errors.append(f"Python cannot read {short(file)}: {error}. Files that it imports may be missing.")
+                    errors.append(
+                        f"Python cannot read {display_path(file)}: {error}. Files that it imports may be missing."
+                    )
     return _Contents(parts, errors)
 
 
@@ -172,11 +174,11 @@ def _names_used_by(file: Path) -> Iterator[str]:
         yield from (name.partition(".")[0] for name in imported_names(node))
     lines = file.read_text(errors="replace").split("\n")
     for number, path in quoted_paths(file):
-        if not path.endswith(".log") and ("." in path or _MAKES_PATH.search(lines[number - 1])):
+        if not path.endswith(".log") and ("." in path or _PATH_EXPRESSION.search(lines[number - 1])):
             yield from path.split("/")
 
 
-def _write(files: Iterable[unpacking.Item], archive: Path) -> list[str]:
+def _write(files: Iterable[unpacking.FileEntry], archive: Path) -> list[str]:
     """Write a zip archive. Return a warning for each file that is left out."""
     warnings = []
     with zipfile.ZipFile(archive, "w") as zipped:
@@ -188,17 +190,17 @@ def _write(files: Iterable[unpacking.Item], archive: Path) -> list[str]:
             if content is None:
                 warnings.append(f"{item.name} is left out, because it is a link or a device. Replace it by a copy.")
                 continue
-            changed_at = min(max(item.time, sources.EPOCH), time.time())  # neither very old nor in the future
+            changed_at = min(max(item.time, sources.BASE_MTIME), time.time())  # neither very old nor in the future
             info = zipfile.ZipInfo(item.name, time.localtime(changed_at)[:6])
             info.external_attr = item.mode << unpacking.ZIP_MODE_SHIFT
             with content:  # a huge file is cut off just above the limit, so `_unpack` still refuses the archive
-                zipped.writestr(info, content.read(unpacking.MOST_BYTES + 1), zipfile.ZIP_DEFLATED)
+                zipped.writestr(info, content.read(unpacking.MAX_UNPACKED_BYTES + 1), zipfile.ZIP_DEFLATED)
     return warnings
 
 
 def _unpack(course: Course, archive: Path, folder: Path, package: str) -> list[str]:
     """Read an archive as `lab grade` does, and return its remarks. Raises `SubmissionRefused` or `BadUsage`."""
-    remark = apart(unpacking.take, course, archive, folder)
+    remark = run_with_limits(unpacking.unpack_submission, course, archive, folder)
     try:
         _check_has_lab(course, folder, package)
     except BadUsage as error:

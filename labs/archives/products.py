@@ -6,11 +6,11 @@ from tempfile import TemporaryDirectory
 
 from pathspec import GitIgnoreSpec
 
-from labs.building import BuildFailed, NotBuilt, built, sources
+from labs.building import BuildFailed, NotBuilt, build_submission, sources
 from labs.course.submission import SubmissionCommand
 
 
-def without_products(command: SubmissionCommand, code: Path) -> sources.SourceFiles:
+def without_artifacts(command: SubmissionCommand, code: Path) -> sources.SourceFiles:
     """Return a submission's files without the products of its build. `code` is the folder in which it was built.
 
     Compiled files and those in `.gitignore` are suspected to be products. But the build may need such a file, for
@@ -62,7 +62,7 @@ def _made_from(command: SubmissionCommand, copy: sources.SourceFiles) -> set[Pat
         source = Path(scratch, "source")
         copy.write(source)
         try:
-            code = built(command._replace(folder=source), Path(scratch, "builds")).folder
+            code = build_submission(command._replace(folder=source), Path(scratch, "builds")).folder
         except (BuildFailed, NotBuilt):
             return None
         return {path.relative_to(code) for path in code.rglob("*")}

@@ -21,28 +21,28 @@ from shutil import rmtree
 from typing import IO, Final, NamedTuple, NoReturn
 
 from common import platforms
-from labs.archives.apart import SubmissionRefused, is_fault_of_machine
+from labs.archives.apart import SubmissionRefused, is_machine_error
 from labs.course import Course, given
-from labs.course.submission import FILE
+from labs.course.submission import CONFIG_FILE
 from labs.go import go_submission
-from labs.starter.update import HARNESS, LIST
-from labs.support.files import LEFT_OUT
-from labs.support.text import readable, shown_part
+from labs.starter.update import CHECKSUM_FILE, HARNESS_PATHS
+from labs.support.files import EXCLUDED_PATHS
+from labs.support.text import printable_filename, shown_part
 from labs.support.usage import BadUsage
 
-MOST_BYTES: Final = 100 * 2**20
+MAX_UNPACKED_BYTES: Final = 100 * 2**20
 """The greatest total size of an unpacked submission."""
-MOST_FILES: Final = 5000
+MAX_FILES: Final = 5000
 """The greatest number of files and folders in an unpacked submission."""
-LONGEST_NAME: Final = 500
+MAX_PATH_BYTES: Final = 500
 """The greatest length of a path, in bytes. This also limits how deeply folders are nested."""
-MOST_NESTED: Final = 3
+MAX_ARCHIVE_DEPTH: Final = 3
 """How many archives may be nested in each other."""
-MOST_SHOWN: Final = 3
+MAX_NAMES_SHOWN: Final = 3
 """A message contains at most this many names of files or folders."""
 
-ENDINGS: Final = (".zip", ".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
-OTHER_ENDINGS: Final = (".rar", ".7z", ".tar.zst")
+ARCHIVE_SUFFIXES: Final = (".zip", ".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
+UNSUPPORTED_SUFFIXES: Final = (".rar", ".7z", ".tar.zst")
 """Archives that cannot be unpacked here. They are recognised so that students get a clear message."""
 EVERY_PART: Final = ("",)
 """Pass this as `only` to `items` or `entries` to get the files of all students in the download of a class."""
@@ -56,7 +56,7 @@ _LAST_CHARACTER: Final = "\U0010ffff"
 _IMPORT: Final = re.compile(r"^[ \t]*(?:from|import) (\w+)", re.MULTILINE)
 
 
-class Item(NamedTuple):
+class FileEntry(NamedTuple):
     """A file or a folder, in an archive or in another folder."""
 
     name: str
@@ -75,19 +75,21 @@ class Item(NamedTuple):
 
 def is_archive(file: Path) -> bool:
     """Whether the file has the name of an archive."""
-    return file.name.lower().endswith(ENDINGS + OTHER_ENDINGS) and os.path.isfile(file)
+    return file.name.lower().endswith(ARCHIVE_SUFFIXES + UNSUPPORTED_SUFFIXES) and os.path.isfile(file)
 
 
 def stem(file: Path) -> str:
     """Return the name of a file. For an archive, leave out its ending."""
     if not is_archive(file):
         return file.name
-    endings = [ending for ending in ENDINGS + OTHER_ENDINGS if file.name.lower().endswith(ending)]
+    endings = [ending for ending in ARCHIVE_SUFFIXES + UNSUPPORTED_SUFFIXES if file.name.lower().endswith(ending)]
     longest = max(endings, key=len)
     return file.name[: -len(longest)]
 
 
-def take(course: Course, source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
+def unpack_submission(
+    course: Course, source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path | None = None
+) -> str:
     """Copy or unpack `source` into the new folder `target`.
 
     If `source` is the download of a class, `only` names the parts of one student: the paths of files and folders in the
@@ -99,10 +101,10 @@ def take(course: Course, source: Path, target: Path, only: tuple[str, ...] = (),
     Return a remark that names left-out files and second copies of a lab, or "". Raises `SubmissionRefused`.
     """
     trusted = trusted or source.parent
-    with opened(source, source if only else trusted) as place:
-        tree = _Tree(target.with_name(f"{target.name}.tree"))
+    with open_safely(source, source if only else trusted) as place:
+        tree = _TreeBuilder(target.with_name(f"{target.name}.tree"))
         tree.add(entries(place, only))
-    for _ in range(MOST_NESTED):
+    for _ in range(MAX_ARCHIVE_DEPTH):
         archives = [file for file in tree.folder.rglob("*") if is_archive(file)]
         if not archives or _labs_in(course, tree.folder):
             break
@@ -121,7 +123,7 @@ def take(course: Course, source: Path, target: Path, only: tuple[str, ...] = (),
 
 def read_file(source: Path, name: str) -> bytes:
     """Return the content of one file in a download."""
-    for item in items(source, (f"{name}/",)):
+    for item in file_entries(source, (f"{name}/",)):
         if file := item.open():
             with file:
                 return file.read()
@@ -129,15 +131,15 @@ def read_file(source: Path, name: str) -> bytes:
 
 
 def extract(archive: Path, target: Path) -> None:
-    """Unpack an archive into the new folder `target`. Unlike `take`, this moves nothing and opens no inner archives.
+    """Unpack an archive into the new folder `target`. Unlike `unpack_submission`, this moves nothing and opens no inner archives.
 
     Backslashes stay in the names, so that the files are exactly those that were packed.
     """
-    _Tree(target).add(entries(archive, EVERY_PART))
+    _TreeBuilder(target).add(entries(archive, EVERY_PART))
 
 
 def digest(folder: Path) -> str:
-    """Return the SHA-256 of the names, contents and executable bits of all files, except those in `LEFT_OUT`."""
+    """Return the SHA-256 of the names, contents and executable bits of all files, except those in `EXCLUDED_PATHS`."""
     return _checksum(folder, with_modes=True)
 
 
@@ -152,7 +154,7 @@ def fingerprint(folder: Path) -> str:
 def _checksum(folder: Path, with_modes: bool) -> str:
     checksum = hashlib.sha256()
     for file in sorted(path for path in folder.rglob("*") if path.is_file()):
-        if LEFT_OUT.search(str(file.relative_to(folder))):  # a file manager or Python may have added it since
+        if EXCLUDED_PATHS.search(str(file.relative_to(folder))):  # a file manager or Python may have added it since
             continue
         name = os.fsencode(file.relative_to(folder))
         status = file.stat()
@@ -172,7 +174,7 @@ def discard(folder: Path) -> None:
 
 
 @contextmanager
-def opened(source: Path, trusted: Path) -> Iterator[Path]:
+def open_safely(source: Path, trusted: Path) -> Iterator[Path]:
     """Open `source` without following links below `trusted`. Yield a path that keeps leading to the same file.
 
     A student could replace a part of the path by a link to the work of another student, even while we read.
@@ -189,12 +191,12 @@ def opened(source: Path, trusted: Path) -> Iterator[Path]:
         yield Path(f"/proc/self/fd/{descriptor}") if platforms.LINUX else source
 
 
-def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
+def file_entries(source: Path, only: tuple[str, ...] = ()) -> Iterator[FileEntry]:
     """Like `entries`, but without folders."""
     return (item for item in entries(source, only) if not stat.S_ISDIR(item.mode))
 
 
-def entries(source: Path, only: tuple[str, ...] = (), skipped: re.Pattern[str] = LEFT_OUT) -> Iterator[Item]:
+def entries(source: Path, only: tuple[str, ...] = (), skipped: re.Pattern[str] = EXCLUDED_PATHS) -> Iterator[FileEntry]:
     """Return the files and folders in a folder or an archive. If `only` is not empty, return only those in these parts.
 
     Paths that match `skipped` are left out.
@@ -234,12 +236,12 @@ def _safe_name(name: str) -> str:
 
     In the download of a class, `..` could lead into the folder of another student.
     """
-    return readable("/".join(part for part in name.split("/") if part not in ("", ".", "..")))
+    return printable_filename("/".join(part for part in name.split("/") if part not in ("", ".", "..")))
 
 
 def _in_folder(
     path: str, only: tuple[str, ...], skipped: re.Pattern[str], above: str = "", parent: int | None = None
-) -> Iterator[Item]:
+) -> Iterator[FileEntry]:
     """Yield the files and folders below a folder. `above` is put before each of their names.
 
     `parent` is the descriptor of the folder that contains `path`, or None for the top folder.
@@ -251,21 +253,21 @@ def _in_folder(
     try:
         folder = os.open(path, flags, dir_fd=parent)
     except OSError as error:
-        yield Item(above or Path(path).name, stat.S_IFREG, partial(_fail, error))
+        yield FileEntry(above or Path(path).name, stat.S_IFREG, partial(_fail, error))
         return
     try:
         is_top = not above
         for entry in _names_in(folder, only if is_top else ()):
-            name = above + readable(entry)
+            name = above + printable_filename(entry)
             if not _is_wanted(name, only, skipped):
                 continue
             status = os.lstat(entry, dir_fd=folder)
             if stat.S_ISDIR(status.st_mode) and not _is_too_long(name):
                 yield from _in_folder(entry, only, skipped, f"{name}/", folder)
             else:
-                yield Item(name, status.st_mode, partial(_read, entry, folder), status.st_mtime)
+                yield FileEntry(name, status.st_mode, partial(_read, entry, folder), status.st_mtime)
         if not is_top:
-            yield Item(above.removesuffix("/"), stat.S_IFDIR, lambda: None)
+            yield FileEntry(above.removesuffix("/"), stat.S_IFDIR, lambda: None)
     finally:
         os.close(folder)
 
@@ -278,7 +280,9 @@ def _names_in(folder: int, only: tuple[str, ...]) -> list[str]:
     wanted = {part.partition("/")[0] for part in only}
     if wanted and all(os.access(name, os.F_OK, dir_fd=folder) for name in wanted):
         return sorted(wanted)
-    return sorted(os.listdir(folder))  # a wanted name may seem to be missing because `readable` has changed it
+    return sorted(
+        os.listdir(folder)
+    )  # a wanted name may seem to be missing because `printable_filename` has changed it
 
 
 def _read(name: str, folder: int) -> IO[bytes]:
@@ -289,7 +293,7 @@ def _fail(error: OSError) -> NoReturn:
     raise error
 
 
-def _in_tar(file: Path, separator: str) -> Iterator[Item]:
+def _in_tar(file: Path, separator: str) -> Iterator[FileEntry]:
     files = set()
     with tarfile.open(file) as archive:
         for member in archive:
@@ -305,7 +309,7 @@ def _in_tar(file: Path, separator: str) -> Iterator[Item]:
                 kind = stat.S_IFLNK
             mode = kind | (member.mode & 0o777)
             name = _safe_name(member.name.replace(separator, "/"))
-            yield Item(name, mode, partial(archive.extractfile, member), member.mtime)
+            yield FileEntry(name, mode, partial(archive.extractfile, member), member.mtime)
         while archive.fileobj and archive.fileobj.read(2**20):  # read to the end, where the checksum is checked
             pass
 
@@ -331,11 +335,11 @@ class _ZipIndex:
 
 
 _indexes: Final[dict[tuple[int, ...], _ZipIndex]] = {}
-"""The table of contents that `remember` has kept, under the identity of its zip file."""
+"""The table of contents that `cache_zip_index` has kept, under the identity of its zip file."""
 
 
-def remember(download: Path) -> None:
-    """Keep the table of contents of a zip file, so that `take` does not read it again for each student.
+def cache_zip_index(download: Path) -> None:
+    """Keep the table of contents of a zip file, so that `unpack_submission` does not read it again for each student.
 
     The processes that `apart` forks inherit the table. This function reads the file without any limits, so call it only
     after one of those processes has read the file successfully.
@@ -350,7 +354,7 @@ def _identity(file: Path) -> tuple[int, ...]:
     return status.st_dev, status.st_ino, status.st_size, status.st_ctime_ns
 
 
-def _in_zip(file: Path, separator: str, only: tuple[str, ...]) -> Iterator[Item]:
+def _in_zip(file: Path, separator: str, only: tuple[str, ...]) -> Iterator[FileEntry]:
     is_for_one_student = bool(only) and only != EVERY_PART
     index = _indexes.get(_identity(file)) if is_for_one_student else None
     with file.open("rb") as content:
@@ -366,7 +370,7 @@ def _in_zip(file: Path, separator: str, only: tuple[str, ...]) -> Iterator[Item]
                 mode = stat.S_IFDIR
             month = info.date_time[1]
             time = calendar.timegm(info.date_time) if 1 <= month <= 12 else 0
-            yield Item(_safe_name(name), mode, partial(archive.open, info), time)
+            yield FileEntry(_safe_name(name), mode, partial(archive.open, info), time)
 
 
 def _name_of(info: zipfile.ZipInfo) -> str:
@@ -378,13 +382,13 @@ def _name_of(info: zipfile.ZipInfo) -> str:
 
 
 def _is_too_long(name: str) -> bool:
-    return len(name.encode()) > LONGEST_NAME
+    return len(name.encode()) > MAX_PATH_BYTES
 
 
 # --- writing ---------------------------------------------------------------------------------------------------------
 
 
-class _Tree:
+class _TreeBuilder:
     """Collects the files of a submission in a folder."""
 
     def __init__(self, folder: Path) -> None:
@@ -397,7 +401,7 @@ class _Tree:
         discard(folder)
         folder.mkdir(parents=True)
 
-    def add(self, new_items: Iterable[Item], below: str = "") -> None:
+    def add(self, new_items: Iterable[FileEntry], below: str = "") -> None:
         """Write these files, with `below` before their names. Note the files that are left out.
 
         Raises `SubmissionRefused` if there are too many, or if they are too large.
@@ -407,7 +411,7 @@ class _Tree:
             try:
                 reason = self._write(name, item)
             except OSError as error:
-                if is_fault_of_machine(error):
+                if is_machine_error(error):
                     raise
                 reason = error.strerror or str(error)
             if reason:
@@ -423,7 +427,7 @@ class _Tree:
             path = self.folder / self._folders.pop()
             with suppress(OSError):
                 missing = sum(not folder.exists() for folder in (path, *path.parents))
-                if self._empty_folder_count + missing <= MOST_FILES:
+                if self._empty_folder_count + missing <= MAX_FILES:
                     path.mkdir(parents=True)
                     self._empty_folder_count += missing
 
@@ -435,27 +439,27 @@ class _Tree:
         else:
             self._left_out.append(note)
 
-    def _write(self, name: str, item: Item) -> str | None:
+    def _write(self, name: str, item: FileEntry) -> str | None:
         """Write a file, or return the reason why it is left out."""
         if _is_too_long(name):
             return "its name is too long"
         if name.startswith("/") or ".." in name.split("/"):  # `_safe_name` prevents this, but a mistake would be fatal
             return "its name leads out of the submission"
         if stat.S_ISDIR(item.mode):
-            if len(self._folders) < MOST_FILES:
+            if len(self._folders) < MAX_FILES:
                 self._folders.append(name)
             return None
         content = item.open() if item.is_regular_file else None
         if content is None:
             return "a link or a device"
         with content:
-            data = content.read(MOST_BYTES - self._bytes + 1)
+            data = content.read(MAX_UNPACKED_BYTES - self._bytes + 1)
         path = self.folder / name
         new_folders = itertools.takewhile(lambda folder: not folder.exists(), path.parents)
         self._file_count += 1 + len(list(new_folders))  # a folder also takes space
         self._bytes += len(data)
-        if self._file_count > MOST_FILES or self._bytes > MOST_BYTES:
-            most = f"{MOST_FILES:,} files and folders or {MOST_BYTES // 2**20} MiB"
+        if self._file_count > MAX_FILES or self._bytes > MAX_UNPACKED_BYTES:
+            most = f"{MAX_FILES:,} files and folders or {MAX_UNPACKED_BYTES // 2**20} MiB"
             raise SubmissionRefused(f"it has more than {most}", "hand in only the lab's folder")
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(data)
@@ -473,13 +477,13 @@ class _Tree:
 
     def remark(self) -> str:
         """Describe the files that were left out, or return "" if there are none."""
-        return f"left out: {first_few(self._left_out)}" if self._left_out else ""
+        return f"left out: {abbreviated_list(self._left_out)}" if self._left_out else ""
 
 
-def first_few(names: list[str]) -> str:
+def abbreviated_list(names: list[str]) -> str:
     """Return a list for a message, such as "a, b, c and 4 more"."""
-    shown = ", ".join(names[:MOST_SHOWN])
-    more = len(names) - MOST_SHOWN
+    shown = ", ".join(names[:MAX_NAMES_SHOWN])
+    more = len(names) - MAX_NAMES_SHOWN
     return f"{shown} and {more} more" if more > 0 else shown
 
 
@@ -516,18 +520,18 @@ def _candidates(course: Course, tree: Path) -> dict[Path, str]:
         if package := _own_package(course, file):
             candidates[file.parent] = package
     candidates |= {file.parent.parent: "" for file in roles if file.parent.name in course.packages}
-    candidates |= {file.parent: "" for file in tree.rglob(FILE) if file.is_file()}
+    candidates |= {file.parent: "" for file in tree.rglob(CONFIG_FILE) if file.is_file()}
     above_go_files: set[Path] = set()
     for file in tree.rglob("*.go"):
         above_go_files.update(folder for folder in file.parents if folder.is_relative_to(tree))
     candidates |= {folder: "" for folder in above_go_files if go_submission.is_root(folder)}
     # The top of a handout does not count. The labs there are official solutions.
-    return {folder: name for folder, name in candidates.items() if not (folder / LIST).is_file()}
+    return {folder: name for folder, name in candidates.items() if not (folder / CHECKSUM_FILE).is_file()}
 
 
 def _listed(folders: list[Path], tree: Path) -> str:
     """Return the first few of these folders for a message, with their paths in the submission."""
-    return ", ".join(shown_part(str(folder.relative_to(tree))) for folder in folders[:MOST_SHOWN])
+    return ", ".join(shown_part(str(folder.relative_to(tree))) for folder in folders[:MAX_NAMES_SHOWN])
 
 
 def _with_given_labs(course: Course, tree: Path) -> set[Path]:
@@ -536,7 +540,7 @@ def _with_given_labs(course: Course, tree: Path) -> set[Path]:
     The labs are found in the same way as by `lab test`. Raises `SubmissionRefused`.
     """
     try:
-        files_by_package = given.own_files(course.given, tree)
+        files_by_package = given.submission_files(course.given, tree)
     except BadUsage as error:
         raise SubmissionRefused(str(error)) from None
     tops = set()
@@ -570,13 +574,13 @@ def _other_copies(course: Course, tree: Path, labs: list[tuple[Path, str]]) -> s
 def _official_folders(course: Course, tree: Path) -> list[Path]:
     """Return the parts of each handout in a submission that do not contain the student's work."""
     handouts: list[Path] = []
-    for file in tree.rglob(str(LIST)):
-        handouts += [folder for folder in file.parents if folder / LIST == file]
-    names = (*HARNESS, *course.packages, "examples", "runs")
+    for file in tree.rglob(str(CHECKSUM_FILE)):
+        handouts += [folder for folder in file.parents if folder / CHECKSUM_FILE == file]
+    names = (*HARNESS_PATHS, *course.packages, "examples", "runs")
     return [handout / name for handout in handouts for name in names]
 
 
-def _check_unused(course: Course, tree: _Tree, parts: Iterable[str], used: list[Path]) -> None:
+def _check_unused(course: Course, tree: _TreeBuilder, parts: Iterable[str], used: list[Path]) -> None:
     """Check those of a student's `parts` of a download that contain none of the folders `used` for grading.
 
     If such a part has a lab, refuse the submission. If it has an archive, note that this is left out. Somebody else

@@ -10,14 +10,14 @@ import tempfile
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from labs.benchmark.figures import BenchmarkOptions, Figure, command
-from labs.benchmark.timing import timed
+from labs.benchmark.figures import BenchmarkOptions, Metric, command
+from labs.benchmark.timing import time_command
 from labs.course import Course, read_course
 from labs.course.manifest import Lab
 from labs.grade.running.budget import SUBMISSIONS_PER_CORE
 
-STUDENTS: Final = 100
-CORES: Final = (2, 8, 32)
+CLASS_SIZE: Final = 100
+CORE_COUNTS: Final = (2, 8, 32)
 SMALL_TEST: Final = "viewservice::test_first_primary"
 
 
@@ -33,10 +33,10 @@ class GradingCost(NamedTuple):
     def class_minutes(self, cores: int) -> float:
         """Compute the time for a class. Either the processors limit it, or the number of tests that run at once."""
         core_seconds = max(self.processor_seconds, self.test_seconds / SUBMISSIONS_PER_CORE)
-        return STUDENTS * core_seconds / cores / 60
+        return CLASS_SIZE * core_seconds / cores / 60
 
 
-def measure(options: BenchmarkOptions) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Metric]:
     """Grade one submission of each lab in each round."""
     course = read_course("")
     figures = []
@@ -45,13 +45,13 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
         options.say(f"grading {tests}")
         costs = [_grade(course, lab, tests) for _ in range(options.rounds)]
         figures += [
-            Figure(f"{tests}: one submission", "s", [cost.seconds for cost in costs]),
-            Figure(f"  its processor time in {tests}", "s", [cost.processor_seconds for cost in costs]),
-            Figure(f"  points lost in {tests}", "points", [cost.lost_points for cost in costs], at_most=0),
+            Metric(f"{tests}: one submission", "s", [cost.seconds for cost in costs]),
+            Metric(f"  its processor time in {tests}", "s", [cost.processor_seconds for cost in costs]),
+            Metric(f"  points lost in {tests}", "points", [cost.lost_points for cost in costs], at_most=0),
         ]
-        for cores in CORES:
-            title = f"  computed: {STUDENTS} of {tests} on {cores} cores"
-            figures.append(Figure(title, "min", [cost.class_minutes(cores) for cost in costs]))
+        for cores in CORE_COUNTS:
+            title = f"  computed: {CLASS_SIZE} of {tests} on {cores} cores"
+            figures.append(Metric(title, "min", [cost.class_minutes(cores) for cost in costs]))
     return figures
 
 
@@ -61,7 +61,7 @@ def _grade(course: Course, lab: Lab, tests: str) -> GradingCost:
         submission, out = Path(folder, "student"), Path(folder, "grades")
         for used in course.used_labs(lab.package):
             shutil.copytree(used.solution / used.package, submission / used.package)
-        run = timed(["grade", str(submission), "--lab", tests, "--out", str(out)])
+        run = time_command(["grade", str(submission), "--lab", tests, "--out", str(out)])
         (grade,) = json.loads((out / "results.json").read_bytes())["submissions"]
     test_seconds = sum(test["seconds"] for test in grade["tests"])
     return GradingCost(run.seconds, run.processor_seconds, test_seconds, grade["max_points"] - grade["points"])

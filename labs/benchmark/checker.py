@@ -19,24 +19,24 @@ from typing import Final
 
 import msgspec
 
-from labs.benchmark.figures import BenchmarkOptions, Figure, command
+from labs.benchmark.figures import BenchmarkOptions, Metric, command
 from labs.linearizability import STEP_LIMIT, by_key, check
 from labs.linearizability.files.reading import read
 from labs.linearizability.keys.search import Budget, search
 from labs.linearizability.micro_operations import MicroOperation, transaction
-from labs.linearizability.values import encoded
+from labs.linearizability.values import encode_value
 from labs.traces.history import Operation
 
-CHECK_MS: Final = 300.0
+TARGET_CHECK_MS: Final = 300.0
 """The target for checking 100,000 operations, in milliseconds."""
-FILE_MS: Final = 500.0
+TARGET_FILE_MS: Final = 500.0
 """The target for `lab linearizable`, in milliseconds. The file has 100,000 operations."""
-GROWTH: Final = 15.0
+MAX_GROWTH_FACTOR: Final = 15.0
 """The target: if a history has ten times as many transactions, its check takes at most this many times as long."""
-PORCUPINE: Final = Path(os.environ["LAB_PORCUPINE"]) if "LAB_PORCUPINE" in os.environ else None
+PORCUPINE_FOLDER: Final = Path(os.environ["LAB_PORCUPINE"]) if "LAB_PORCUPINE" in os.environ else None
 PORCUPINE_MS: Final = {"c10-ok.txt": 0.75, "c50-ok.txt": 182.0, "c50-bad.txt": 38.0}
 """How long Porcupine took for these files, in milliseconds."""
-LONG_ENOUGH: Final = 0.1
+MIN_MEASUREMENT_SECONDS: Final = 0.1
 """A measurement takes at least this many seconds. Shorter actions are repeated."""
 WORKLOADS: Final = (("appends, some puts", 10, 0.5, 0.05), ("appends", 1000, 0.5, 0.0), ("puts", 10, 0.5, 0.5))
 """Each workload is a description, the number of keys, the share of gets, and the share of puts.
@@ -45,9 +45,9 @@ The other operations are appends.
 """
 LISTS_IN_USE: Final = 10
 """In a history of list-append transactions, each key holds a list. This many keys are in use at a time."""
-LONGEST_LIST: Final = 32
+MAX_LIST_LENGTH: Final = 32
 """When a list has this many items, a new key replaces its key."""
-ANSWERED_SHARE: Final = 0.99
+ANSWERED_FRACTION: Final = 0.99
 """The share of list-append transactions that get an answer."""
 
 
@@ -99,17 +99,17 @@ def list_appends(random: Random, clients: int, count: int) -> Iterator[Operation
         steps = []
         for key in random.choices(list(lists), k=random.randint(1, 4)):
             if random.random() < 0.5:
-                steps.append(MicroOperation("read", encoded(key), list(lists[key])))
+                steps.append(MicroOperation("read", encode_value(key), list(lists[key])))
             else:
                 new_item = len(lists[key])
                 lists[key].append(new_item)
-                steps.append(MicroOperation("append", encoded(key), new_item))
-        full_keys = [key for key, items in lists.items() if len(items) >= LONGEST_LIST]
+                steps.append(MicroOperation("append", encode_value(key), new_item))
+        full_keys = [key for key, items in lists.items() if len(items) >= MAX_LIST_LENGTH]
         for key in full_keys:
             new_key = max(lists) + 1
             lists[new_key] = []
             del lists[key]
-        answered_at = end if random.random() < ANSWERED_SHARE else None
+        answered_at = end if random.random() < ANSWERED_FRACTION else None
         yield transaction(str(client), steps, call, answered_at, {step.key for step in steps})
 
 
@@ -132,19 +132,21 @@ def linearizable_history(
             yield Operation(str(client), "append", key, value, None, call, end)
 
 
-def measure(options: BenchmarkOptions) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Metric]:
     """Check each history with the whole checker, and some of them also with its search alone."""
     count = 1000 if options.small else 100_000
     operations: list[Operation] = []
-    figures: list[Figure] = []
+    figures: list[Metric] = []
 
     def add_figure(title: str, action: Callable[[], object], limit: float | None = None) -> None:
         options.say(title)
-        figures.append(Figure(title, "ms", _milliseconds(action, options.rounds), at_most=limit))
+        figures.append(Metric(title, "ms", _milliseconds(action, options.rounds), at_most=limit))
 
     for title, keys, gets, puts in WORKLOADS:
         operations = list(linearizable_history(Random(keys), clients=50, count=count, keys=keys, gets=gets, puts=puts))
-        add_figure(f"{count:,} operations, 50 clients, {keys:,} keys, {title}", partial(check, operations), CHECK_MS)
+        add_figure(
+            f"{count:,} operations, 50 clients, {keys:,} keys, {title}", partial(check, operations), TARGET_CHECK_MS
+        )
     data = b"\n".join(map(msgspec.json.encode, operations))
     add_figure(f"to read these {count:,} from JSON lines", partial(read, data))
     with tempfile.NamedTemporaryFile(suffix=".jsonl") as file:
@@ -153,7 +155,7 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
         words = [sys.executable, "-m", "labs", "linearizable", file.name]
         options.say("lab linearizable")
         values = [_processor_ms(words) for _ in range(options.rounds)]
-        figures.append(Figure("the same from a file, by lab linearizable", "ms", values, at_most=FILE_MS))
+        figures.append(Metric("the same from a file, by lab linearizable", "ms", values, at_most=TARGET_FILE_MS))
     for clients in (3, 10):
         operations = list(linearizable_history(Random(clients), clients, count // 10, keys=1, gets=0.3, puts=0.0))
         size = f"{len(operations):,} operations, {clients} clients, one key"
@@ -170,8 +172,10 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
         add_figure(f"{length:,} list-append transactions, 10 clients", partial(check, operations))
     shorter, longer = figures[-2:]
     ratios = [long / short for short, long in zip(shorter.values, longer.values, strict=True)]
-    figures.append(Figure("ten times as many list-append transactions take", "times", ratios, at_most=GROWTH))
-    porcupine_files = sorted(PORCUPINE.glob("c*.txt")) if PORCUPINE else []
+    figures.append(
+        Metric("ten times as many list-append transactions take", "times", ratios, at_most=MAX_GROWTH_FACTOR)
+    )
+    porcupine_files = sorted(PORCUPINE_FOLDER.glob("c*.txt")) if PORCUPINE_FOLDER else []
     for path in porcupine_files:
         operations = read(path.read_bytes())
         add_figure(f"{path.name}, checked", partial(check, operations), PORCUPINE_MS.get(path.name))
@@ -191,7 +195,7 @@ def _milliseconds(action: Callable[[], object], rounds: int) -> list[float]:
     for _ in range(rounds):
         began = time.process_time()
         repetitions = 0
-        while repetitions == 0 or time.process_time() - began < LONG_ENOUGH:
+        while repetitions == 0 or time.process_time() - began < MIN_MEASUREMENT_SECONDS:
             action()
             repetitions += 1
         values.append(1000 * (time.process_time() - began) / repetitions)

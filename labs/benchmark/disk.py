@@ -18,35 +18,35 @@ from common import platforms
 from common.links import DISK
 from common.main import new_event_loop
 from common.workload import RunLoad
-from labs.benchmark.figures import BenchmarkOptions, Figure, command
+from labs.benchmark.figures import BenchmarkOptions, Metric, command
 from labs.benchmark.kvpaxos import KVPAXOS
 from labs.benchmark.load import KEYS, VALUE_SIZE, RunningService, System
-from labs.benchmark.peers import Etcd, NotInstalled, Peer
+from labs.benchmark.peers import BaselineSystem, Etcd, NotInstalled
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
+from labs.processes.servers import ForkServerClient
 from labs.support.paths import runs_folder
 
 CLERKS: Final = 128
-SECONDS: Final = 1.0
+MEASUREMENT_SECONDS: Final = 1.0
 """The length of each measurement, in seconds."""
-SYNCS: Final = 50
+SYNC_SAMPLES: Final = 50
 """The time of one sync is the median of this many syncs."""
-MANY_KEYS: Final = 100_000
+RESTART_KEYS: Final = 100_000
 """The number of keys that a restarted server has to restore."""
 
-PUTS: Final = f"puts with {CLERKS} clerks"
-LATENCY: Final = "latency of a put with one clerk"
-RESTART: Final = f"restart of a server with {MANY_KEYS:,} keys"
-TARGETS: Final = {f"{LATENCY}, times that of etcd": 1.0, RESTART: 2.0}
+PUTS_TITLE: Final = f"puts with {CLERKS} clerks"
+LATENCY_TITLE: Final = "latency of a put with one clerk"
+RESTART_TITLE: Final = f"restart of a server with {RESTART_KEYS:,} keys"
+TARGETS: Final = {f"{LATENCY_TITLE}, times that of etcd": 1.0, RESTART_TITLE: 2.0}
 """The greatest value that each of these figures should have."""
 
-Values = defaultdict[tuple[str, str], list[float]]
+MetricValues = defaultdict[tuple[str, str], list[float]]
 """The measured values. Each key is a pair of a figure's title and its unit."""
 
 
-def measure(options: BenchmarkOptions) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Metric]:
     """Measure everything in each round."""
-    keeper = ServerStarter(KVPAXOS.package, f"benchmark-{uuid.uuid4().hex}")
+    keeper = ForkServerClient(KVPAXOS.package, f"benchmark-{uuid.uuid4().hex}")
     runs_folder().mkdir(exist_ok=True)
     try:
         with (
@@ -56,11 +56,11 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
             values = runner.run(_measure(keeper, Path(folder), options))
     finally:
         keeper.close()
-    return [Figure(title, unit, series, at_most=TARGETS.get(title)) for (title, unit), series in values.items()]
+    return [Metric(title, unit, series, at_most=TARGETS.get(title)) for (title, unit), series in values.items()]
 
 
-async def _measure(keeper: ServerStarter, folder: Path, options: BenchmarkOptions) -> Values:
-    values = Values(list)
+async def _measure(keeper: ForkServerClient, folder: Path, options: BenchmarkOptions) -> MetricValues:
+    values = MetricValues(list)
     async with AsyncExitStack() as stack:
         await keeper.open()
         cluster = await stack.enter_async_context(ProcessCluster(keeper.package, keeper, folder=folder))
@@ -72,7 +72,7 @@ async def _measure(keeper: ServerStarter, folder: Path, options: BenchmarkOption
         systems: list[System] = [kvpaxos]
         if options.peers:
             systems += await _etcd(stack, folder, options)
-        seconds = 0.1 if options.small else SECONDS
+        seconds = 0.1 if options.small else MEASUREMENT_SECONDS
         for number in range(options.rounds):
             options.say(f"round {number + 1} of {options.rounds}")
             values["one sync", "ms"].append(1000 * _sync_time(folder))
@@ -85,10 +85,10 @@ async def _measure(keeper: ServerStarter, folder: Path, options: BenchmarkOption
                 options.say(platforms.MEMORY_UNKNOWN)
             values["kvpaxos: files of a server", "MB"].append(_size(_disk(cluster, KVPAXOS.servers[0])) / 1e6)
         options.say("restarts")
-        keys = KEYS if options.small else MANY_KEYS
+        keys = KEYS if options.small else RESTART_KEYS
         await kvpaxos.run(RunLoad(CLERKS, 0.1, "put", VALUE_SIZE, keys))  # the load begins by writing every key once
         for _ in range(options.rounds):
-            values[RESTART, "s"].append(await _restart(cluster))
+            values[RESTART_TITLE, "s"].append(await _restart(cluster))
         assert _size(_disk(cluster, KVPAXOS.servers[0])), "the restarts have restored nothing"
     return values
 
@@ -99,7 +99,7 @@ def _unshared_memory(system: System) -> list[int]:
     return [size for size in sizes if size]
 
 
-async def _etcd(stack: AsyncExitStack, folder: Path, options: BenchmarkOptions) -> list[Peer]:
+async def _etcd(stack: AsyncExitStack, folder: Path, options: BenchmarkOptions) -> list[BaselineSystem]:
     """Start etcd. If it is not installed, say so, and return an empty list."""
     try:
         return [await stack.enter_async_context(Etcd(options.say, folder))]
@@ -108,7 +108,7 @@ async def _etcd(stack: AsyncExitStack, folder: Path, options: BenchmarkOptions) 
         return []
 
 
-async def _compare(systems: list[System], seconds: float, values: Values) -> None:
+async def _compare(systems: list[System], seconds: float, values: MetricValues) -> None:
     """Add the throughput and the latency of each system to `values`. If there are two systems, add their ratios."""
     puts, latency = {}, {}
     for system in systems:
@@ -117,11 +117,11 @@ async def _compare(systems: list[System], seconds: float, values: Values) -> Non
         puts[system.name] = many_clerks.operations / many_clerks.seconds
         latency[system.name] = 1000 * one_clerk.median
     for name in sorted(puts, reverse=True):
-        values[f"{name}: {PUTS}", "1/s"].append(puts[name])
-        values[f"{name}: {LATENCY}", "ms"].append(latency[name])
+        values[f"{name}: {PUTS_TITLE}", "1/s"].append(puts[name])
+        values[f"{name}: {LATENCY_TITLE}", "ms"].append(latency[name])
     if len(systems) == 2:
-        values[f"{PUTS}, times those of etcd", ""].append(puts["kvpaxos"] / puts["etcd"])
-        values[f"{LATENCY}, times that of etcd", ""].append(latency["kvpaxos"] / latency["etcd"])
+        values[f"{PUTS_TITLE}, times those of etcd", ""].append(puts["kvpaxos"] / puts["etcd"])
+        values[f"{LATENCY_TITLE}, times that of etcd", ""].append(latency["kvpaxos"] / latency["etcd"])
 
 
 async def _restart(cluster: ProcessCluster) -> float:
@@ -136,7 +136,7 @@ def _sync_time(folder: Path) -> float:
     """Return the median time of a sync, in seconds, when a few bytes were added to a file."""
     times = []
     with (folder / "synced").open("ab", buffering=0) as file:
-        for _ in range(SYNCS):
+        for _ in range(SYNC_SAMPLES):
             file.write(b"x" * 100)
             began = time.perf_counter()
             platforms.sync(file.fileno())

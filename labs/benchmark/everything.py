@@ -13,7 +13,7 @@ import click
 import msgspec
 
 from labs.benchmark import MEASUREMENTS, loadpage
-from labs.support.usage import FAILED, PASSED, BadUsage
+from labs.support.usage import EXIT_FAILED, EXIT_PASSED, BadUsage
 
 
 def run(words: Sequence[str]) -> int:
@@ -26,7 +26,7 @@ def run(words: Sequence[str]) -> int:
     with suppress(click.exceptions.Exit):
         status: int = _everything.main(list(words), prog_name="lab bench", standalone_mode=False)
         return status
-    return PASSED  # click printed the help and raised `Exit`
+    return EXIT_PASSED  # click printed the help and raised `Exit`
 
 
 def _run(name: str, options: Sequence[str]) -> int:
@@ -60,4 +60,4 @@ def _everything(rounds: int | None, peers: bool, json_file: Path | None, html_fi
                 json_file.write_bytes(msgspec.json.format(json.dumps(combined).encode(), indent=1))
             if html_file is not None and reports:
                 html_file.write_text(loadpage.page(*reports))
-    return FAILED if any(statuses) else PASSED
+    return EXIT_FAILED if any(statuses) else EXIT_PASSED

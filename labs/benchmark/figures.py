@@ -19,13 +19,13 @@ from rich.console import Console
 from rich.table import Table
 
 from labs.benchmark import loadpage
-from labs.benchmark.load import WIDTH, machine
+from labs.benchmark.load import TABLE_WIDTH, machine
 
 NEW_FILE: Final = click.Path(dir_okay=False, writable=True, path_type=Path)
 
 
 @dataclass(frozen=True, slots=True)
-class Figure:
+class Metric:
     """A measured quantity, with a value for each round."""
 
     what: str
@@ -79,7 +79,7 @@ class BenchmarkOptions:
     """Prints a line about the progress."""
 
 
-def command(name: str, doc: str, measure: Callable[[BenchmarkOptions], list[Figure]], rounds: int = 3) -> click.Command:
+def command(name: str, doc: str, measure: Callable[[BenchmarkOptions], list[Metric]], rounds: int = 3) -> click.Command:
     """Make the command for a measurement. `doc` is its help text, and `rounds` is the default of `--rounds`."""
 
     @click.command(name=name, help=doc, context_settings={"help_option_names": ["-h", "--help"]})
@@ -91,7 +91,7 @@ def command(name: str, doc: str, measure: Callable[[BenchmarkOptions], list[Figu
     def run(rounds: int, peers: bool, small: bool, json_file: Path | None, html_file: Path | None) -> None:
         facts = machine()
         figures = measure(BenchmarkOptions(rounds, peers, small, partial(click.echo, err=True)))
-        console = Console(width=WIDTH)
+        console = Console(width=TABLE_WIDTH)
         console.print(tabulate(figures))
         console.print(", ".join(f"{key} {value}" for key, value in facts.items()))
         report = {
@@ -110,12 +110,12 @@ def command(name: str, doc: str, measure: Callable[[BenchmarkOptions], list[Figu
     return run
 
 
-def tabulate(figures: Sequence[Figure]) -> Table:
+def tabulate(figures: Sequence[Metric]) -> Table:
     """Make the table for the terminal."""
     table = Table("", "median", "range", "unit", "target")
     for column in table.columns[1:3]:
         column.justify = "right"
     for figure in figures:
-        value_range = loadpage.reach(min(figure.values), max(figure.values))
+        value_range = loadpage.format_range(min(figure.values), max(figure.values))
         table.add_row(figure.what, loadpage.number(figure.median), value_range, figure.unit, figure.target)
     return table

@@ -6,16 +6,16 @@ import zipfile
 from pathlib import Path
 from typing import Final
 
-from labs.benchmark.figures import BenchmarkOptions, Figure, command
-from labs.benchmark.timing import timed
+from labs.benchmark.figures import BenchmarkOptions, Metric, command
+from labs.benchmark.timing import time_command
 from labs.support.paths import root
-from labs.support.usage import PASSED
+from labs.support.usage import EXIT_PASSED
 
-SECONDS_PER_STUDENT: Final = 0.1
+TARGET_SECONDS_PER_STUDENT: Final = 0.1
 """The target: half a minute for 300 students."""
 
 
-def measure(options: BenchmarkOptions) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Metric]:
     """Measure the time and memory for each size of the class."""
     figures = []
     sizes = [3] if options.small else [300, 3000]
@@ -25,11 +25,13 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
             _make_class(Path(folder), size)
             words = ["grade", f"{folder}/download.zip", "--lab", "lab1", "--dry-run"]
             words += ["--roster", f"{folder}/class.csv", "--out", f"{folder}/out"]
-            runs = [timed(words, statuses=[PASSED]) for _ in range(options.rounds)]
+            runs = [time_command(words, statuses=[EXIT_PASSED]) for _ in range(options.rounds)]
         seconds = [run.seconds for run in runs]
         memory = [run.peak_mib for run in runs]
-        figures.append(Figure(f"dry run for {size:,} students", "s", seconds, at_most=size * SECONDS_PER_STUDENT))
-        figures.append(Figure(f"  memory for {size:,} students", "MiB", memory))
+        figures.append(
+            Metric(f"dry run for {size:,} students", "s", seconds, at_most=size * TARGET_SECONDS_PER_STUDENT)
+        )
+        figures.append(Metric(f"  memory for {size:,} students", "MiB", memory))
     return figures
 
 

@@ -29,11 +29,11 @@ from common import platforms
 from common.main import event_loop_maker, new_event_loop
 from common.workload import Kind, LoadDone, RunLoad
 from labs.benchmark import loadpage
-from labs.benchmark.peers import NotInstalled, Peer
+from labs.benchmark.peers import BaselineSystem, NotInstalled
 from labs.course import read_course
-from labs.course.submission import check_offered, commands, module_path
+from labs.course.submission import check_runnable, commands, module_path
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
+from labs.processes.servers import ForkServerClient
 from labs.support.usage import BadUsage
 
 OPERATIONS: Final[tuple[Kind, ...]] = ("put", "append", "get")
@@ -45,7 +45,7 @@ MEMORY_OPERATIONS: Final = 1_000_000
 """With `--memory`, the servers' memory is measured until this many operations are done."""
 MEMORY_CLERKS: Final = 128
 """The number of clerks while the memory is measured."""
-WIDTH: Final = 120
+TABLE_WIDTH: Final = 120
 """The width of the table in characters."""
 
 
@@ -78,7 +78,7 @@ class Service:
     servers: tuple[str, ...]
     start: Callable[[ProcessCluster], Awaitable[None]]
     """Starts the servers, and also the load generator: a process with the role and the name `load`."""
-    peers: tuple[type[Peer], ...] = ()
+    peers: tuple[type[BaselineSystem], ...] = ()
     """Other systems to compare with. The table shows the ratio to the first of them."""
 
 
@@ -160,7 +160,7 @@ class LoadRow:
 
 
 @dataclass(frozen=True, slots=True)
-class Memory:
+class MemorySample:
     """The memory of each server, in megabytes, after a number of operations."""
 
     operations: int
@@ -221,7 +221,7 @@ def _processor_seconds(pids: Sequence[int]) -> float:
     return sum(each.user + each.system for each in times)
 
 
-async def measure_memory(system: System, say: Callable[[str], None]) -> list[Memory]:
+async def measure_memory(system: System, say: Callable[[str], None]) -> list[MemorySample]:
     """Measure the memory of the servers while the same keys are written again and again."""
     curve = [_memory(system, 0)]
     while curve[-1].operations < MEMORY_OPERATIONS:
@@ -231,11 +231,11 @@ async def measure_memory(system: System, say: Callable[[str], None]) -> list[Mem
     return curve
 
 
-def _memory(system: System, operations: int) -> Memory:
+def _memory(system: System, operations: int) -> MemorySample:
     resident = [psutil.Process(pid).memory_info().rss / 1e6 for pid in system.servers()]
     unshared = [platforms.unshared_memory(pid) for pid in system.servers()]
     own = [size / 1e6 for size in unshared if size is not None]
-    return Memory(operations, resident, own)
+    return MemorySample(operations, resident, own)
 
 
 # --- results ---------------------------------------------------------------------------------------------------------
@@ -340,8 +340,13 @@ def tabulate(rows: Sequence[LoadRow]) -> Table:
 
 
 async def _measure(
-    service: Service, keeper: ServerStarter, plan: LoadSettings, peers: bool, memory: bool, say: Callable[[str], None]
-) -> tuple[list[Sample], list[Memory]]:
+    service: Service,
+    keeper: ForkServerClient,
+    plan: LoadSettings,
+    peers: bool,
+    memory: bool,
+    say: Callable[[str], None],
+) -> tuple[list[Sample], list[MemorySample]]:
     async with AsyncExitStack() as stack:
         await keeper.open()
         cluster = await stack.enter_async_context(ProcessCluster(service.package, keeper))
@@ -363,7 +368,7 @@ def _code_folders(submission: Path | None, package: str) -> list[Path]:
     """Return the folders with the code of the measured servers. Raises `click.UsageError`."""
     if submission is not None:
         try:
-            check_offered(read_course(""), submission, package, "process")
+            check_runnable(read_course(""), submission, package, "process")
         except BadUsage as error:
             raise click.UsageError(str(error)) from None
         if package in commands(read_course(""), submission):
@@ -394,10 +399,10 @@ def command(service: Service) -> click.Command:
         html_file: Path | None,
     ) -> None:
         plan = LoadSettings(clerks, rounds, seconds)
-        console = Console(width=WIDTH)
+        console = Console(width=TABLE_WIDTH)
         facts = machine()
         folders = _code_folders(submission, service.package)
-        keeper = ServerStarter(service.package, f"benchmark-{uuid.uuid4().hex}", folders)
+        keeper = ForkServerClient(service.package, f"benchmark-{uuid.uuid4().hex}", folders)
         say = partial(click.echo, err=True)
         try:
             with asyncio.Runner(loop_factory=new_event_loop) as runner:

@@ -12,11 +12,11 @@ WIDTH, HEIGHT = 560, 340
 """The size of a plot, in pixels."""
 LEFT, RIGHT, TOP, BOTTOM = 70, 110, 16, 44
 """The margins around the axes, in pixels."""
-LOGARITHMIC_ROOM: Final = 1.3
+LOG_AXIS_PADDING: Final = 1.3
 """A logarithmic vertical axis reaches beyond the smallest and the largest value by this factor."""
-LINEAR_ROOM: Final = 1.15
+LINEAR_AXIS_PADDING: Final = 1.15
 """A linear vertical axis begins at 0, and reaches beyond the largest value by this factor."""
-NAME_HEIGHT: Final = 13
+LABEL_HEIGHT: Final = 13
 """The height of the label that names a plotted line, in pixels."""
 
 
@@ -87,9 +87,9 @@ class Plot:
         """The vertical axis."""
         ys = [y for line in self.lines for _, y in line.points]
         if self.logarithmic:
-            least, most = min(ys) / LOGARITHMIC_ROOM, max(ys) * LOGARITHMIC_ROOM
+            least, most = min(ys) / LOG_AXIS_PADDING, max(ys) * LOG_AXIS_PADDING
         else:
-            least, most = 0.0, max(ys) * LINEAR_ROOM
+            least, most = 0.0, max(ys) * LINEAR_AXIS_PADDING
         return Axis(least, most, self.logarithmic, HEIGHT - BOTTOM, TOP)
 
     @property
@@ -97,11 +97,11 @@ class Plot:
         """The label of each line: its name, and the x and y at which the name is drawn, near the line's end."""
         ends = [line.points[-1] for line in self.lines]
         xs = [self.across.place(x) for x, _ in ends]
-        ys = apart([self.up.place(y) for _, y in ends], NAME_HEIGHT)
+        ys = spread_positions([self.up.place(y) for _, y in ends], LABEL_HEIGHT)
         return [(line.name, x, y) for line, x, y in zip(self.lines, xs, ys, strict=True)]
 
 
-def apart(places: Sequence[float], least: float) -> list[float]:
+def spread_positions(places: Sequence[float], least: float) -> list[float]:
     """Increase positions where necessary, so that any two differ by `least` or more. Their order stays the same."""
     moved = list(places)
     previous = -math.inf
@@ -120,7 +120,7 @@ def number(value: float) -> str:
     return f"{value:.3g}"
 
 
-def reach(least: float, most: float) -> str:
+def format_range(least: float, most: float) -> str:
     """Format a range of values, such as `1.5-2.25`. Empty if both ends are the same."""
     return "" if least == most else f"{number(least)}-{number(most)}"
 
@@ -141,7 +141,7 @@ def page(*reports: dict[str, Any]) -> str:
         title=f"Measured: {', '.join(report['service'] for report in reports)}",
         reports=[(report, _plots(report)) for report in reports],
         number=number,
-        reach=reach,
+        reach=format_range,
         short=_short,
     )
 

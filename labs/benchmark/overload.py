@@ -14,30 +14,30 @@ import psutil
 
 from common.main import new_event_loop
 from common.workload import RunLoad
-from labs.benchmark.figures import BenchmarkOptions, Figure, command
+from labs.benchmark.figures import BenchmarkOptions, Metric, command
 from labs.benchmark.kvpaxos import KVPAXOS
 from labs.benchmark.load import VALUE_SIZE, RunningService, Sample, sample
 from labs.cluster.faults import Faults
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
+from labs.processes.servers import ForkServerClient
 
 CLERKS: Final = 128
 """The usual number of clerks, which is enough to keep two cores busy."""
-TOO_MANY_CLERKS: Final = 10 * CLERKS
+OVERLOAD_CLERKS: Final = 10 * CLERKS
 KEYS: Final = 2560
-SECONDS: Final = 1.0
+MEASUREMENT_SECONDS: Final = 1.0
 """The length of each measurement, in seconds."""
-REMAINING_SHARE: Final = 0.9
+MIN_THROUGHPUT_RATIO: Final = 0.9
 """The target: the share of the usual throughput that should remain."""
-MORE_MEMORY: Final = 64.0
+MAX_MEMORY_GROWTH_MB: Final = 64.0
 """The target: a server may grow by at most this many megabytes. Each waiting clerk needs about 10 KB."""
-DELAY: Final = 0.05
+SLOW_FOLLOWER_DELAY: Final = 0.05
 """The delay of each message to the slow follower, in seconds."""
 
 
-def measure(options: BenchmarkOptions) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Metric]:
     """In each round, measure the service before, during and after each problem."""
-    keeper = ServerStarter("lab2_kvpaxos", f"benchmark-{uuid.uuid4().hex}")
+    keeper = ForkServerClient("lab2_kvpaxos", f"benchmark-{uuid.uuid4().hex}")
     try:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:
             return runner.run(_measure(keeper, options))
@@ -45,8 +45,8 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
         keeper.close()
 
 
-async def _measure(keeper: ServerStarter, options: BenchmarkOptions) -> list[Figure]:
-    seconds = 0.1 if options.small else SECONDS
+async def _measure(keeper: ForkServerClient, options: BenchmarkOptions) -> list[Metric]:
+    seconds = 0.1 if options.small else MEASUREMENT_SECONDS
     throughput_shares: dict[str, list[float]] = {}
     memory_growth: list[float] = []
     await keeper.open()
@@ -74,7 +74,7 @@ async def _measure(keeper: ServerStarter, options: BenchmarkOptions) -> list[Fig
                 cluster.resume(follower)
 
         async def slow() -> Sample:
-            cluster.tap(follower, Faults(delay=DELAY))
+            cluster.tap(follower, Faults(delay=SLOW_FOLLOWER_DELAY))
             try:
                 return await run(CLERKS)
             finally:
@@ -86,16 +86,16 @@ async def _measure(keeper: ServerStarter, options: BenchmarkOptions) -> list[Fig
         for number in range(options.rounds):
             options.say(f"round {number + 1} of {options.rounds}")
             usual_memory = (await run(CLERKS)).server_megabytes
-            overloaded = await compare(f"with {TOO_MANY_CLERKS:,} clerks", lambda: run(TOO_MANY_CLERKS))
+            overloaded = await compare(f"with {OVERLOAD_CLERKS:,} clerks", lambda: run(OVERLOAD_CLERKS))
             memory_growth.append(overloaded.server_megabytes - usual_memory)
             await compare("with a paused follower", paused)
-            await compare(f"with a follower to which messages take {1000 * DELAY:g} ms", slow)
+            await compare(f"with a follower to which messages take {1000 * SLOW_FOLLOWER_DELAY:g} ms", slow)
     figures = [
-        Figure(f"{title}, of the throughput of {CLERKS} clerks", "times", values, at_least=REMAINING_SHARE)
+        Metric(f"{title}, of the throughput of {CLERKS} clerks", "times", values, at_least=MIN_THROUGHPUT_RATIO)
         for title, values in throughput_shares.items()
     ]
-    memory_title = f"memory of a server with {TOO_MANY_CLERKS:,} clerks, more than usual"
-    figures.append(Figure(memory_title, "MB", memory_growth, at_most=MORE_MEMORY))
+    memory_title = f"memory of a server with {OVERLOAD_CLERKS:,} clerks, more than usual"
+    figures.append(Metric(memory_title, "MB", memory_growth, at_most=MAX_MEMORY_GROWTH_MB))
     return figures
 
 

@@ -26,11 +26,11 @@ from common.workload import Kind, LoadDone, RunLoad
 from labs.processes.system import die_with_parent
 
 NODES: Final = 3
-START_LIMIT: Final = 30.0
+START_TIMEOUT: Final = 30.0
 """Seconds to wait until the servers are ready."""
-CHECK_EVERY: Final = 0.1
+POLL_INTERVAL: Final = 0.1
 """Seconds between two checks of whether the servers are ready."""
-LOG_TAIL: Final = 2000
+LOG_TAIL_LENGTH: Final = 2000
 """An error message shows this many characters from the end of a log."""
 HERE: Final = Path(__file__).parent
 GO_LIBRARIES: Final = Path("/usr/share/gocode")
@@ -46,7 +46,7 @@ class NotInstalled(Exception):
     """Something that is needed to run the other system is missing. The message says what to install."""
 
 
-class Peer:
+class BaselineSystem:
     """A system to compare with: its servers, and a load program. Use it as an async context manager.
 
     The load program reads a line for each `RunLoad`, and answers with a line of JSON with the fields of `LoadDone`.
@@ -124,7 +124,7 @@ class Peer:
             )
 
     def _log(self, name: str) -> str:
-        return (self._folder / f"{name}.log").read_text(errors="replace")[-LOG_TAIL:]
+        return (self._folder / f"{name}.log").read_text(errors="replace")[-LOG_TAIL_LENGTH:]
 
     async def _close(self) -> None:
         processes = list(self._nodes)
@@ -138,7 +138,7 @@ class Peer:
         shutil.rmtree(self._folder, ignore_errors=True)
 
 
-class Etcd(Peer):
+class Etcd(BaselineSystem):
     """Three nodes and a load program in Go, connected to the leader."""
 
     name = "etcd"
@@ -176,17 +176,17 @@ class Etcd(Peer):
 
     async def _leader(self, client_urls: list[str]) -> str:
         """Return the address at which clients reach the leader. Raises `TimeoutError`."""
-        async with asyncio.timeout(START_LIMIT):
+        async with asyncio.timeout(START_TIMEOUT):
             while True:
                 for url in client_urls:
                     with contextlib.suppress(OSError):
                         status = await asyncio.to_thread(_status, url)
                         if status.get("leader", "0") == status["header"]["member_id"]:
                             return url
-                await asyncio.sleep(CHECK_EVERY)
+                await asyncio.sleep(POLL_INTERVAL)
 
 
-class Redis(Peer):
+class Redis(BaselineSystem):
     """A primary with one replica. A write waits until the replica has it (`WAIT 1`). Only the primary answers reads."""
 
     name = "redis"
@@ -218,7 +218,7 @@ class Redis(Peer):
 
     async def _until_replicated(self, port: int) -> None:
         """Wait until the primary has a replica that is up to date."""
-        async with asyncio.timeout(START_LIMIT):
+        async with asyncio.timeout(START_TIMEOUT):
             while True:
                 with contextlib.suppress(OSError):
                     reader, writer = await asyncio.open_connection("127.0.0.1", port)
@@ -228,7 +228,7 @@ class Redis(Peer):
                     writer.close()
                     if answer == b":1\r\n":  # WAIT reports that one replica has the write
                         return
-                await asyncio.sleep(CHECK_EVERY)
+                await asyncio.sleep(POLL_INTERVAL)
 
     def _encode(self, request: RunLoad) -> bytes:
         words = (request.clerks, request.seconds, request.operation, request.value_size, request.keys)

@@ -30,8 +30,8 @@ from common.workload import LoadDone, RunLoad
 from labs.benchmark import kvpaxos, loadpage
 from labs.benchmark.load import (
     KEYS,
+    TABLE_WIDTH,
     VALUE_SIZE,
-    WIDTH,
     LoadSettings,
     RunningService,
     Sample,
@@ -42,26 +42,26 @@ from labs.benchmark.load import (
     tabulate,
 )
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
-from labs.support.text import counted
+from labs.processes.servers import ForkServerClient
+from labs.support.text import pluralize
 
 PACKAGE: Final = "lab3_shardkv"
 MASTERS: Final = ("sm-0", "sm-1", "sm-2")
 GROUPS: Final = (100, 101)
 """The ids of the two groups."""
-SETTLED_WITHIN: Final = 20.0
+SETTLE_TIMEOUT: Final = 20.0
 """Seconds to wait until all shards have arrived at their groups."""
 MOVE_KEYS: Final = 100_000
 """The number of keys in the shard that moves."""
 MOVE_CLERKS: Final = 32
 """The number of clients that use other shards. Half of them use one group, and half the other."""
-WARM_UP: Final = 2.0
+WARM_UP_SECONDS: Final = 2.0
 """How long all clients work before the shard moves, in seconds."""
-BEFORE: Final = 1.5
+SECONDS_BEFORE_MOVE: Final = 1.5
 """The usual rate of the other clients is measured for this many seconds before the move."""
-AFTER: Final = 3.0
+SECONDS_AFTER_MOVE: Final = 3.0
 """How long the clients continue after the start of the move, in seconds."""
-INTERVAL: Final = 0.1
+SAMPLE_INTERVAL: Final = 0.1
 """The operations of the other clients are counted in intervals of this length, in seconds."""
 
 
@@ -96,7 +96,7 @@ async def settled(cluster: ProcessCluster, groups: Sequence[int]) -> None:
                     return False
         return True
 
-    await cluster.until(is_settled, within=SETTLED_WITHIN, what="all shards where they belong", every=0.02)
+    await cluster.until(is_settled, within=SETTLE_TIMEOUT, what="all shards where they belong", every=0.02)
 
 
 def service(groups: Sequence[int]) -> Service:
@@ -104,7 +104,7 @@ def service(groups: Sequence[int]) -> Service:
     names: list[str] = list(MASTERS)
     for gid in groups:
         names += servers_of(gid)
-    title = f"shardkv, {counted(len(groups), 'group')}"
+    title = f"shardkv, {pluralize(len(groups), 'group')}"
     return Service(title, PACKAGE, tuple(names), partial(start, groups=groups))
 
 
@@ -132,7 +132,7 @@ class MoveResult:
 
 
 @dataclass(frozen=True, slots=True)
-class Interval:
+class ThroughputSample:
     """The number of operations in an interval of time."""
 
     began: float
@@ -170,24 +170,26 @@ async def measure_move(
 ) -> MoveResult:
     """Measure one move of the shard while all clients are working."""
     say(f"move: shard {shard} to group {target}")
-    intervals: list[Interval] = []
+    intervals: list[ThroughputSample] = []
     finished = asyncio.Event()
 
     async def use_other_shard(name: str, other_shard: int) -> None:
         while not finished.is_set():
             began = time.perf_counter()
-            done = await run(cluster, name, other_shard, MOVE_CLERKS // 2, INTERVAL)
-            intervals.append(Interval(began, time.perf_counter(), done.operations))
+            done = await run(cluster, name, other_shard, MOVE_CLERKS // 2, SAMPLE_INTERVAL)
+            intervals.append(ThroughputSample(began, time.perf_counter(), done.operations))
 
     async def use_moving_shard() -> float:
         """Return the seconds that the slowest operation took."""
-        done = await run(cluster, "user", shard, 1, WARM_UP + AFTER)  # one long run, so that no operation is missed
+        done = await run(
+            cluster, "user", shard, 1, WARM_UP_SECONDS + SECONDS_AFTER_MOVE
+        )  # one long run, so that no operation is missed
         finished.set()
         return done.slowest
 
     async def move() -> tuple[float, float]:
         """Move the shard. Return the times at which the move began and ended."""
-        await cluster.sleep(WARM_UP)
+        await cluster.sleep(WARM_UP_SECONDS)
         began = time.perf_counter()
         await cluster.call("mck", Move(shard, target))
         await settled(cluster, GROUPS)
@@ -201,7 +203,7 @@ async def measure_move(
         keys=reply.shards[shard].keys,
         seconds=ended - began,
         blocked=slowest,
-        before=rate(intervals, began - BEFORE, began),
+        before=rate(intervals, began - SECONDS_BEFORE_MOVE, began),
         during=rate(intervals, began, ended),
     )
 
@@ -217,7 +219,7 @@ async def run(
     return await cluster.call(name, load, timeout=None)
 
 
-def rate(intervals: Sequence[Interval], began: float, ended: float) -> float:
+def rate(intervals: Sequence[ThroughputSample], began: float, ended: float) -> float:
     """Return the operations per second between these times.
 
     If only a part of an interval lies between the two times, the same share of its operations counts.
@@ -271,7 +273,7 @@ async def _moves(count: int, say: Callable[[str], None]) -> list[MoveResult]:
 
 @asynccontextmanager
 async def _cluster(package: str) -> AsyncIterator[ProcessCluster]:
-    keeper = ServerStarter(package, f"benchmark-{uuid.uuid4().hex}")
+    keeper = ForkServerClient(package, f"benchmark-{uuid.uuid4().hex}")
     try:
         await keeper.open()
         async with ProcessCluster(package, keeper) as cluster:
@@ -299,7 +301,7 @@ def main(
 ) -> None:
     """Measure ShardKV under load, with one and with two groups, and while a large shard moves."""
     plan = LoadSettings(clerks, rounds, seconds)
-    console = Console(width=WIDTH)
+    console = Console(width=TABLE_WIDTH)
     facts = machine()
     say = partial(click.echo, err=True)
     with asyncio.Runner(loop_factory=new_event_loop) as runner:

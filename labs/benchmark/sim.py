@@ -11,7 +11,7 @@ import importlib
 import time
 from typing import Any, Final
 
-from labs.benchmark.figures import BenchmarkOptions, Figure, command
+from labs.benchmark.figures import BenchmarkOptions, Metric, command
 from labs.cluster import Clerk, Cluster
 from labs.course import read_course
 from labs.runner.discovery import graded_items
@@ -19,18 +19,18 @@ from labs.simulation import guard
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome, run
 
-BASIC: Final = ("test_single_proposer", "test_many_proposers_same_value", "test_many_proposers_different_values")
+BASIC_TESTS: Final = ("test_single_proposer", "test_many_proposers_same_value", "test_many_proposers_different_values")
 """Graded tests of Paxos, from the beginning of the course's `TestBasic`."""
 SEEDS: Final = 200
 """In each round, each of the basic tests runs with this many seeds."""
-SEEDS_A_SECOND: Final = 100
+TARGET_SEEDS_PER_SECOND: Final = 100
 """The target: each of the basic tests runs at least this many seeds per second."""
-CALLS_A_SECOND: Final = 15_000
+TARGET_CALLS_PER_SECOND: Final = 15_000
 """The target: while the clerks append, at least this many calls are simulated per second."""
 CLERKS: Final = 10
-APPENDS: Final = 200
+APPENDS_PER_CLERK: Final = 200
 """The number of appends by each clerk."""
-SHORTEST_TIME: Final = 1e-3
+MIN_MEASURED_SECONDS: Final = 1e-3
 """A measured time counts as at least this many seconds, so that no rate is divided by zero."""
 
 
@@ -39,7 +39,7 @@ async def busy(cluster: Cluster) -> None:
     await _start(cluster)
     # The names begin with ck-2, because `_start` has started ck-1.
     clerks = [await cluster.clerk(f"ck-{number + 2}", viewserver="vs") for number in range(CLERKS)]
-    for number in range(APPENDS):
+    for number in range(APPENDS_PER_CLERK):
         await cluster.gather(*(clerk.append(f"key of {clerk.name}", str(number)) for clerk in clerks))
 
 
@@ -50,16 +50,16 @@ async def _start(cluster: Cluster) -> Clerk:
     return await cluster.clerk("ck-1", viewserver="vs")
 
 
-def measure(options: BenchmarkOptions) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Metric]:
     """Measure the seeds, calls, operations and virtual seconds per second of processor time."""
     seeds = 5 if options.small else SEEDS
-    rates: dict[str, list[float]] = {name: [] for name in BASIC}
+    rates: dict[str, list[float]] = {name: [] for name in BASIC_TESTS}
     calls, operations, virtual = [], [], []
     with guard.installed():
         tests = _graded_tests()
         _run_busy()  # The first run imports the lab's code, so it is not measured.
         for number in range(options.rounds):
-            for name in BASIC:
+            for name in BASIC_TESTS:
                 options.say(f"round {number + 1} of {options.rounds}: {name}")
                 began = time.process_time()
                 _run_all(tests[name], seeds)
@@ -72,10 +72,13 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
             operations.append(len(outcome.operations) / seconds)
             virtual.append(outcome.virtual_seconds / seconds)
     return [
-        *(Figure(f"seeds of paxos::{name}", "1/s", rates[name], at_least=SEEDS_A_SECOND) for name in BASIC),
-        Figure("simulated calls", "1/s", calls, at_least=CALLS_A_SECOND),
-        Figure("operations of clerks", "1/s", operations),
-        Figure("virtual seconds", "1/s", virtual),
+        *(
+            Metric(f"seeds of paxos::{name}", "1/s", rates[name], at_least=TARGET_SEEDS_PER_SECOND)
+            for name in BASIC_TESTS
+        ),
+        Metric("simulated calls", "1/s", calls, at_least=TARGET_CALLS_PER_SECOND),
+        Metric("operations of clerks", "1/s", operations),
+        Metric("virtual seconds", "1/s", virtual),
     ]
 
 
@@ -97,7 +100,7 @@ def _run_busy() -> Outcome:
 
 def _seconds_since(began: float) -> float:
     """Return the processor time since `began`, in seconds. Other programs affect it less than wall time."""
-    return max(time.process_time() - began, SHORTEST_TIME)
+    return max(time.process_time() - began, MIN_MEASURED_SECONDS)
 
 
 def _passed(outcome: Outcome) -> Outcome:

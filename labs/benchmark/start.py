@@ -11,26 +11,26 @@ from collections.abc import Sequence
 from typing import Final
 
 from common.main import new_event_loop
-from labs.benchmark.figures import BenchmarkOptions, Figure, command
+from labs.benchmark.figures import BenchmarkOptions, Metric, command
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
+from labs.processes.servers import ForkServerClient
 
 RESTARTS: Final = 100
 SERVERS: Final = 12
-RESTART: Final = "restart, median"
-LAB3: Final = "a cluster of lab 3 with 12 servers, side by side"
-TARGETS: Final = {RESTART: 25.0, LAB3: 150.0}
+RESTART_TITLE: Final = "restart, median"
+LAB3_TITLE: Final = "a cluster of lab 3 with 12 servers, side by side"
+TARGETS_MS: Final = {RESTART_TITLE: 25.0, LAB3_TITLE: 150.0}
 """For the figures with these titles, the most milliseconds that they should take."""
 
 
-def measure(options: BenchmarkOptions) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Metric]:
     """Measure everything in each round."""
     restarts = 5 if options.small else RESTARTS
     milliseconds: dict[str, list[float]] = {}
     for number in range(options.rounds):
         options.say(f"round {number + 1} of {options.rounds}")
         for package, scenario in (("lab1_pbservice", _view_servers), ("lab3_shardkv", _whole_cluster)):
-            keeper = ServerStarter(package, f"benchmark-{uuid.uuid4().hex}")
+            keeper = ForkServerClient(package, f"benchmark-{uuid.uuid4().hex}")
             try:
                 with asyncio.Runner(loop_factory=new_event_loop) as runner:
                     times = runner.run(scenario(keeper, restarts))
@@ -38,10 +38,10 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
                 keeper.close()
             for title, seconds in times.items():
                 milliseconds.setdefault(title, []).append(1000 * seconds)
-    return [Figure(title, "ms", values, at_most=TARGETS.get(title)) for title, values in milliseconds.items()]
+    return [Metric(title, "ms", values, at_most=TARGETS_MS.get(title)) for title, values in milliseconds.items()]
 
 
-async def _whole_cluster(keeper: ServerStarter, _restarts: int) -> dict[str, float]:
+async def _whole_cluster(keeper: ForkServerClient, _restarts: int) -> dict[str, float]:
     """Measure how long three masters and three groups of three servers take to start at the same time."""
     await keeper.open()
     masters = [f"sm-{number}" for number in range(3)]
@@ -52,10 +52,10 @@ async def _whole_cluster(keeper: ServerStarter, _restarts: int) -> dict[str, flo
             servers = [f"kv-{gid}-{number}" for number in range(3)]
             starting += [cluster.start("shardkv", name, gid=gid, masters=masters, servers=servers) for name in servers]
         await cluster.gather(*starting)
-        return {LAB3: time.perf_counter() - before}
+        return {LAB3_TITLE: time.perf_counter() - before}
 
 
-async def _view_servers(keeper: ServerStarter, restarts: int) -> dict[str, float]:
+async def _view_servers(keeper: ForkServerClient, restarts: int) -> dict[str, float]:
     """Measure how long view servers take to start, to restart and to end. Return the seconds for each figure."""
     role = "viewserver"
     began = time.perf_counter()
@@ -85,7 +85,7 @@ async def _view_servers(keeper: ServerStarter, restarts: int) -> dict[str, float
     restart_times = [kill + start for kill, start in zip(kills, starts, strict=True)]
     return {
         "the keeper, with all imports, once a run": opened - began,
-        RESTART: statistics.median(restart_times),
+        RESTART_TITLE: statistics.median(restart_times),
         "restart, slowest of ten": _ninetieth_percentile(restart_times),
         "  of that: SIGKILL and wait, median": statistics.median(kills),
         "  of that: fork to socket file and links, median": statistics.median(starts),

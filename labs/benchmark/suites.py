@@ -10,31 +10,31 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from labs.benchmark.figures import BenchmarkOptions, Figure, command
-from labs.benchmark.timing import CommandCost, timed
+from labs.benchmark.figures import BenchmarkOptions, Metric, command
+from labs.benchmark.timing import CommandCost, time_command
 from labs.course import mistakes, read_course
 from labs.support import paths
 
-PROCESS_SECONDS: Final = 300.0
+TARGET_PROCESS_SECONDS: Final = 300.0
 """The target: on two cores, all suites together take at most this many seconds in real processes."""
-SIM_SECONDS: Final = 30.0
+TARGET_SIM_SECONDS: Final = 30.0
 """The target: simulating all suites with one seed takes at most this many seconds."""
-UNFINISHED_SECONDS: Final = 15.0
+TARGET_UNFINISHED_SECONDS: Final = 15.0
 """The target: simulating one suite with three seeds takes at most this many seconds, if the solution is unfinished."""
-START_RATIO: Final = 2
+TARGET_STARTUP_RATIO: Final = 2
 """The target: one short simulated test takes at most this many times as long as an empty test in pytest."""
-UNFINISHED: Final = ("a proposer tries once", "a decision is not told")
+UNFINISHED_MISTAKES: Final = ("a proposer tries once", "a decision is not told")
 """Mistakes of lab 2 that leave out a part of a solution, so that tests wait until their time is up."""
-TEXTBOOK: Final = "examples/lab2-textbook"
+TEXTBOOK_SOLUTION: Final = "examples/lab2-textbook"
 TEXTBOOK_RUNS: Final = {
     "one seed": ["--world", "sim", "--seeds", "1"],
     "simulated by default": ["--world", "sim"],
     "in processes": [],
 }
-"""The options of `lab test` for each run of the solution in `TEXTBOOK`, by the run's title."""
+"""The options of `lab test` for each run of the solution in `TEXTBOOK_SOLUTION`, by the run's title."""
 
 
-def measure(options: BenchmarkOptions) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Metric]:
     """Run all suites in both worlds, in each round."""
     selection = ["viewservice", "-k", "first"] if options.small else []
     costs: dict[str, list[CommandCost]] = {"process": [], "sim": []}
@@ -47,18 +47,18 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
             failures[world].append(failed)
     times = {world: [cost.seconds for cost in runs] for world, runs in costs.items()}
     return [
-        Figure("all graded suites, in processes", "s", times["process"], at_most=PROCESS_SECONDS),
-        Figure("  their processor time", "s", [cost.processor_seconds for cost in costs["process"]]),
-        Figure("  of their tests failed", "tests", failures["process"], at_most=0),
-        Figure("one seed of all graded tests, simulated", "s", times["sim"], at_most=SIM_SECONDS),
-        Figure("  of these failed", "tests", failures["sim"], at_most=0),
+        Metric("all graded suites, in processes", "s", times["process"], at_most=TARGET_PROCESS_SECONDS),
+        Metric("  their processor time", "s", [cost.processor_seconds for cost in costs["process"]]),
+        Metric("  of their tests failed", "tests", failures["process"], at_most=0),
+        Metric("one seed of all graded tests, simulated", "s", times["sim"], at_most=TARGET_SIM_SECONDS),
+        Metric("  of these failed", "tests", failures["sim"], at_most=0),
         _start(options),
         *_unfinished(options),
         *_textbook(options),
     ]
 
 
-def _start(options: BenchmarkOptions) -> Figure:
+def _start(options: BenchmarkOptions) -> Metric:
     """Measure the start of `lab test`: compare a short simulated test with an empty test in plain pytest."""
     with tempfile.TemporaryDirectory(prefix="lab-start-") as folder:
         Path(folder, "test_empty.py").write_text("def test_empty(): pass\n")
@@ -73,14 +73,16 @@ def _start(options: BenchmarkOptions) -> Figure:
             pytest_seconds = time.perf_counter() - began
             cost, _failed = _run(["viewservice::test_first_primary", "--world", "sim", "--seed", "1"])
             ratios.append(cost.seconds / pytest_seconds)
-    return Figure("one simulated test, compared with an empty test in pytest", "times", ratios, at_most=START_RATIO)
+    return Metric(
+        "one simulated test, compared with an empty test in pytest", "times", ratios, at_most=TARGET_STARTUP_RATIO
+    )
 
 
-def _unfinished(options: BenchmarkOptions) -> Iterator[Figure]:
-    """Measure how long the tests take if a part of the solution is missing, for each mistake in `UNFINISHED`."""
+def _unfinished(options: BenchmarkOptions) -> Iterator[Metric]:
+    """Measure how long the tests take if a part of the solution is missing, for each mistake in `UNFINISHED_MISTAKES`."""
     unfinished = []
     for table in mistakes.load_all(read_course("")).values():
-        unfinished += [mistake for mistake in table if mistake.name in UNFINISHED]
+        unfinished += [mistake for mistake in table if mistake.name in UNFINISHED_MISTAKES]
     for mistake in unfinished:
         options.say(f"unfinished: {mistake.name}")
         package = next(suite.package for suite in read_course("").main_suites if suite.name == mistake.suite)
@@ -91,21 +93,23 @@ def _unfinished(options: BenchmarkOptions) -> Iterator[Figure]:
             mistakes.plant(mistake, paths.packages_folder() / package, Path(folder))
             words = [*selection, "--world", "sim", "--seeds", "3", "--submission", folder]
             seconds, failed = _run_rounds(words, options.rounds)
-        yield Figure(f"three seeds of {mistake.suite}, if {mistake.name}", "s", seconds, at_most=UNFINISHED_SECONDS)
-        yield Figure(f"  failed because {mistake.name}", "tests", failed, at_least=1)
+        yield Metric(
+            f"three seeds of {mistake.suite}, if {mistake.name}", "s", seconds, at_most=TARGET_UNFINISHED_SECONDS
+        )
+        yield Metric(f"  failed because {mistake.name}", "tests", failed, at_least=1)
 
 
-def _textbook(options: BenchmarkOptions) -> Iterator[Figure]:
+def _textbook(options: BenchmarkOptions) -> Iterator[Metric]:
     """Measure a lab 2 with a textbook Paxos, like the one that students write. Only a checkout has this code."""
-    folder = paths.root() / TEXTBOOK
+    folder = paths.root() / TEXTBOOK_SOLUTION
     if not folder.is_dir():
         return
     selection = "kvpaxos::test_basic" if options.small else "lab2"
     for name, words in TEXTBOOK_RUNS.items():
         options.say(f"lab 2 with a textbook Paxos: {name}")
         seconds, failed = _run_rounds([selection, "--submission", str(folder), *words], options.rounds)
-        yield Figure(f"lab 2 with a textbook Paxos, {name}", "s", seconds)
-        yield Figure(f"  of its tests failed, {name}", "tests", failed, at_most=0)
+        yield Metric(f"lab 2 with a textbook Paxos, {name}", "s", seconds)
+        yield Metric(f"  of its tests failed, {name}", "tests", failed, at_most=0)
 
 
 def _run_rounds(words: list[str], rounds: int) -> tuple[list[float], list[int]]:
@@ -118,7 +122,7 @@ def _run(words: list[str]) -> tuple[CommandCost, int]:
     """Run `lab test`. Return how long it took, and how many tests did not pass."""
     with tempfile.TemporaryDirectory(prefix="lab-suites-") as folder:
         result = Path(folder) / "result.json"
-        cost = timed(["test", *words, "--json", str(result), "--out", f"{folder}/out"])
+        cost = time_command(["test", *words, "--json", str(result), "--out", f"{folder}/out"])
         tests = json.loads(result.read_text())["tests"]
     return cost, sum(test["status"] not in ("passed", "skipped") for test in tests)
 

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 import click
 
-from labs.support.usage import FAILED, INCONCLUSIVE, PASSED
+from labs.support.usage import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED
 
 MAXRSS_PER_MIB: Final = 2**20 if sys.platform == "darwin" else 2**10
 """macOS counts `ru_maxrss` in bytes, and Linux in KiB."""
@@ -24,7 +24,9 @@ class CommandCost(NamedTuple):
     """The most memory that any one of the processes has had."""
 
 
-def timed(words: Sequence[str], statuses: Sequence[int] = (PASSED, FAILED, INCONCLUSIVE)) -> CommandCost:
+def time_command(
+    words: Sequence[str], statuses: Sequence[int] = (EXIT_PASSED, EXIT_FAILED, EXIT_INCONCLUSIVE)
+) -> CommandCost:
     """Run `lab` with these arguments, and discard its output. End the benchmark if it has another exit status."""
     began = time.perf_counter()
     with subprocess.Popen([sys.executable, "-m", "labs", *words], stdout=subprocess.DEVNULL) as process:

@@ -13,31 +13,31 @@ from typing import Final
 from labs.building.sources import SourceFiles
 from labs.course import given
 from labs.course.submission import SubmissionCommand
-from labs.support.paths import short
-from labs.support.text import counted, printable, shortened, visible
+from labs.support.paths import display_path
+from labs.support.text import pluralize, printable, printable_line, truncate_middle
 
-NOT_FOUND: Final = 127
+EXIT_NOT_FOUND: Final = 127
 """The exit status of a shell that cannot find a program."""
-MOST_LINES: Final = 40
-LONGEST_LINE: Final = 400
+MAX_EXCERPT_LINES: Final = 40
+MAX_LINE_LENGTH: Final = 400
 _LINES_BEFORE_ERROR: Final = 1
 _LINES_AFTER_ERROR: Final = 6
-_LAST_LINES: Final = 3
+_TAIL_LINES: Final = 3
 """An excerpt with errors also shows this many lines from the end of the output."""
-_MOST_MISSING_FILES: Final = 3
-_SCRIPT_BYTES: Final = 4096
+_MAX_MISSING_FILES: Final = 3
+_MAX_SCRIPT_BYTES: Final = 4096
 """How much of a script is searched for the names of programs."""
-_PROGRAM_BYTES: Final = 64 * 2**20
+_MAX_PROGRAM_BYTES: Final = 64 * 2**20
 """How much of a program is searched for a sanitizer."""
-_COLOURS: Final = re.compile(r"\x1b\[[\d;]*[mK]")
+_ANSI_ESCAPE: Final = re.compile(r"\x1b\[[\d;]*[mK]")
 _ERROR: Final = re.compile(
     r"(?i)(^|: |\[|^CMake )(fatal )?error\b|undefined (reference|symbol)|multiple definition|\*\*\* |^\S+\.go:\d+"
 )
-_PATH_OF_PLACE: Final = re.compile(r"(?<![\w./+-])[\w./+-]++(?=:\[?\d|: In )")
+_LOCATION_PATH: Final = re.compile(r"(?<![\w./+-])[\w./+-]++(?=:\[?\d|: In )")
 """Matches the path in "main.c:12", "Main.java:[12,5]" and "main.c: In function"."""
 _QUOTED_SOURCE: Final = re.compile(r"\s*\d* \|")
 """Matches a line in which a compiler quotes the source, such as "  12 | int x;"."""
-_LACK: Final = re.compile(
+_ENVIRONMENT_ERROR: Final = re.compile(
     # a program
     r": [\w.+-]+: ([Cc]ommand )?not found$|\] Error 127$|bad interpreter|no such command|linker `\S+` not found"
     r"|No CMAKE_\w+ could be found|unable to find a build program|executable file not found|cannot execute .cc1"
@@ -61,7 +61,7 @@ _BUILD_TOOLS: Final = ("cargo", "go", "make", "mvn", "gradle", "npm", "npx")
 _SANITIZER: Final = re.compile(rb"__(?:a|t|m|l|hwa)san_init\b")
 
 
-def with_own_paths(output: str, code: Path, copy: SourceFiles, submission: Path) -> str:
+def with_student_paths(output: str, code: Path, copy: SourceFiles, submission: Path) -> str:
     """Return a build's output without colours, and with paths that the student can open.
 
     The build has run on `copy`, in the folder `code`. Its paths are replaced by those in the folder `submission`.
@@ -81,32 +81,32 @@ def with_own_paths(output: str, code: Path, copy: SourceFiles, submission: Path)
                 break
             path = path.partition("/")[2]
         names = [own[path]] if path in own else endings.get(path, [])
-        return short(submission / names[0]) if len(names) == 1 else match[0]
+        return display_path(submission / names[0]) if len(names) == 1 else match[0]
 
-    text = _COLOURS.sub("", output)
+    text = _ANSI_ESCAPE.sub("", output)
     text = text.replace(f"{code}/", "").replace(str(code), ".").replace("\r\n", "\n")
-    text = given.original_paths(_PATH_OF_PLACE.sub(own_path, text))
+    text = given.original_paths(_LOCATION_PATH.sub(own_path, text))
     lines = [_cut(line) for line in text.strip().split("\n")]
     return printable("\n".join(line for line in lines if not re.fullmatch(r"# labs/\S+", line)))
 
 
 def _cut(line: str) -> str:
-    return line[:LONGEST_LINE] + "…" if len(line) > LONGEST_LINE else line
+    return line[:MAX_LINE_LENGTH] + "…" if len(line) > MAX_LINE_LENGTH else line
 
 
 def excerpt(output: str) -> str:
     """Return about a screen of the output: the first errors with the lines around them, and the end."""
     lines = output.split("\n")
-    if len(lines) <= MOST_LINES:
-        return shortened(output)
+    if len(lines) <= MAX_EXCERPT_LINES:
+        return truncate_middle(output)
     shown = []
     next_number = 0
     for number in _numbers_to_show(lines):
         if number > next_number:
-            shown.append(f"… {counted(number - next_number, 'line')} left out")
+            shown.append(f"… {pluralize(number - next_number, 'line')} left out")
         shown.append(lines[number])
         next_number = number + 1
-    return shortened("\n".join(shown))
+    return truncate_middle("\n".join(shown))
 
 
 def _numbers_to_show(lines: list[str]) -> list[int]:
@@ -118,32 +118,32 @@ def _numbers_to_show(lines: list[str]) -> list[int]:
             start = max(0, number - _LINES_BEFORE_ERROR)
             near_errors.update(numbers[start : number + _LINES_AFTER_ERROR + 1])
     if not near_errors:
-        half = MOST_LINES // 2
+        half = MAX_EXCERPT_LINES // 2
         return [*numbers[:half], *numbers[-half:]]
-    first = sorted(near_errors)[: MOST_LINES - _LAST_LINES]
-    return sorted({*first, *numbers[-_LAST_LINES:]})
+    first = sorted(near_errors)[: MAX_EXCERPT_LINES - _TAIL_LINES]
+    return sorted({*first, *numbers[-_TAIL_LINES:]})
 
 
-def lack_of_machine(status: int, output: str) -> str:
+def environment_error(status: int, output: str) -> str:
     """Return the line which shows that the build might work on another machine, or ""."""
     lines = [line.strip() for line in output.split("\n") if not _QUOTED_SOURCE.match(line)]
     for number, line in enumerate(lines):
-        if _LACK.search(line):
+        if _ENVIRONMENT_ERROR.search(line):
             return lines[number - 1] if line.endswith("Error 127") else line  # make names the program a line earlier
-    if status == NOT_FOUND and lines:
+    if status == EXIT_NOT_FOUND and lines:
         return lines[-1] or "a program was not found"
     return ""
 
 
-def outside_packages(output: str) -> str:
+def explain_external_imports(output: str) -> str:
     """Explain a build with the Go kit that has failed because it imports other modules. Otherwise return ""."""
     imports = re.findall(r"^(.*)no required module provides package ([^\s;:]+)", output, re.MULTILINE)
     lines = [f"{place}{path} is not one of your packages." for place, path in imports]
     advice = "Use only Go's standard library and your own packages. Other modules are not built, even from vendor/."
-    return shortened("\n".join([*lines, advice])) if lines else ""
+    return truncate_middle("\n".join([*lines, advice])) if lines else ""
 
 
-def misfit_of_roles(output: str) -> str:
+def explain_role_mismatch(output: str) -> str:
     """Explain a failed Go build whose errors are all in `kit/main`. Return "" for any other output.
 
     The files in `kit/main` are ours, and call the student's code. So an error there means that this code does not have
@@ -154,10 +154,10 @@ def misfit_of_roles(output: str) -> str:
         return ""
     reasons = dict.fromkeys(f"  {reason}" for _, reason in errors if reason != "too many errors")
     heading = "your code lacks a name or a type that the tests use (docs/students/go.md lists them). The compiler says:"
-    return shortened("\n".join([heading, *reasons]))
+    return truncate_middle("\n".join([heading, *reasons]))
 
 
-def windows_script(copy: SourceFiles, words: Sequence[str], output: str) -> str:
+def explain_crlf_script(copy: SourceFiles, words: Sequence[str], output: str) -> str:
     """Name a script of this failed build that has Windows line ends, or return ""."""
     mentioned = " ".join([*words, output])
     for name, content in copy.scripts(words).items():
@@ -166,21 +166,21 @@ def windows_script(copy: SourceFiles, words: Sequence[str], output: str) -> str:
         needs_unix_line_ends = content.startswith(b"#!") or name.suffix == ".sh"
         shows_carriage_return = re.search(r"\w\\r\W", output)
         if (needs_unix_line_ends and name.name in mentioned) or shows_carriage_return:
-            return about_line_ends(name)
+            return crlf_message(name)
     return ""
 
 
-def about_line_ends(script: Path) -> str:
+def crlf_message(script: Path) -> str:
     """Return the message for a script that was saved on Windows."""
-    return f"{visible(str(script))} has Windows line ends (CRLF). Save it with Unix line ends (LF)."
+    return f"{printable_line(str(script))} has Windows line ends (CRLF). Save it with Unix line ends (LF)."
 
 
-def about_copy(copy: SourceFiles, output: str) -> str:
+def explain_excluded_files(copy: SourceFiles, output: str) -> str:
     """If the build's output complains about files that we left out of the copy, say so. Otherwise return ""."""
     complaints = [line for line in output.split("\n") if re.search(r"(?i)no such|no rule|can.?t|cannot", line)]
     words = set(re.findall(r"[\w.+-]+", " ".join(complaints)))
     missing = [str(name) for name in copy.left_out if name.name in words]
-    names = visible(", ".join(missing[:_MOST_MISSING_FILES]))
+    names = printable_line(", ".join(missing[:_MAX_MISSING_FILES]))
     return f"The build runs in a copy without links and old products. So it lacks {names}." if names else ""
 
 
@@ -195,13 +195,13 @@ def warning(program: SubmissionCommand) -> str:
     for name in names:  # the list grows by the files that a script mentions
         content = _content(program.folder, name)
         if name == program.words[0] and re.match(rb"#![^\n]*\r\n", content):
-            return about_line_ends(Path(name))
+            return crlf_message(Path(name))
         if content.startswith(b"#!") and name in program.words:
-            mentioned = set(re.findall(r"\w[\w./-]*", content[:_SCRIPT_BYTES].decode("latin-1")))
+            mentioned = set(re.findall(r"\w[\w./-]*", content[:_MAX_SCRIPT_BYTES].decode("latin-1")))
             names.extend(mentioned - set(names))
         elif b"san_init" in content and _SANITIZER.search(content):
             return (
-                f"{visible(str(Path(name)))} is built with a sanitizer. It cannot start in the sandbox of the grader, "
+                f"{printable_line(str(Path(name)))} is built with a sanitizer. It cannot start in the sandbox of the grader, "
                 "and gets no points there. Remove -fsanitize or -race from the build before you hand it in."
             )
     return ""
@@ -212,4 +212,4 @@ def _content(folder: Path, name: str) -> bytes:
     if not os.path.isfile(file) or not file.resolve().is_relative_to(folder):
         return b""
     with file.open("rb") as opened:
-        return opened.read(_PROGRAM_BYTES)
+        return opened.read(_MAX_PROGRAM_BYTES)

@@ -9,13 +9,13 @@ from typing import Final
 
 from labs.support.files import remove_tree
 
-KEPT: Final = 10
+MAX_CACHED_BUILDS: Final = 10
 """How many builds a folder keeps, besides those that are in use."""
-_MARKER: Final = "in-use"
+_IN_USE_FILE: Final = "in-use"
 """Each process that uses a build has a shared lock on the file with this name in the build's folder."""
-_LAST_USED: Final = "lock"
+_LAST_USED_FILE: Final = "lock"
 """The time of this file in a build's folder shows when the build was last used. A running build may also lock it."""
-_GATE: Final = "gate"
+_CACHE_LOCK_FILE: Final = "gate"
 """A process locks this file, beside the builds, while it claims a build or deletes old ones."""
 
 _locked: dict[Path, int] = {}
@@ -23,16 +23,16 @@ _locked: dict[Path, int] = {}
 
 
 @contextmanager
-def claimed(place: Path) -> Iterator[None]:
+def claim_folder(place: Path) -> Iterator[None]:
     """Make the folder of a build, and protect it from being deleted until this process ends.
 
     If the `with` block raises an exception, the protection ends at once.
     """
-    with exclusive(place.parent / _GATE):
+    with exclusive_lock(place.parent / _CACHE_LOCK_FILE):
         place.mkdir(exist_ok=True)
-        marker = os.open(place / _MARKER, os.O_RDWR | os.O_CREAT, 0o666)
+        marker = os.open(place / _IN_USE_FILE, os.O_RDWR | os.O_CREAT, 0o666)
         fcntl.flock(marker, fcntl.LOCK_SH)
-        (place / _LAST_USED).touch()
+        (place / _LAST_USED_FILE).touch()
     try:
         yield
     except BaseException:
@@ -48,7 +48,7 @@ def claimed(place: Path) -> Iterator[None]:
 
 
 @contextmanager
-def exclusive(lock: Path) -> Iterator[None]:
+def exclusive_lock(lock: Path) -> Iterator[None]:
     """Wait until no other process has locked this file, and lock it."""
     lock.parent.mkdir(parents=True, exist_ok=True)
     with lock.open("ab") as file:
@@ -57,11 +57,11 @@ def exclusive(lock: Path) -> Iterator[None]:
 
 
 def _prune(builds: Path) -> None:
-    """Delete the builds in this folder, except for the `KEPT` most recently used ones and those that are in use."""
-    with exclusive(builds / _GATE):
-        newest_first = sorted(builds.glob(f"*/{_LAST_USED}"), key=lambda file: -file.stat().st_mtime_ns)
-        for timestamp_file in newest_first[KEPT:]:
+    """Delete the builds in this folder, except for the `MAX_CACHED_BUILDS` most recently used ones and those that are in use."""
+    with exclusive_lock(builds / _CACHE_LOCK_FILE):
+        newest_first = sorted(builds.glob(f"*/{_LAST_USED_FILE}"), key=lambda file: -file.stat().st_mtime_ns)
+        for timestamp_file in newest_first[MAX_CACHED_BUILDS:]:
             place = timestamp_file.parent
-            with suppress(BlockingIOError), (place / _MARKER).open("wb") as marker:
+            with suppress(BlockingIOError), (place / _IN_USE_FILE).open("wb") as marker:
                 fcntl.flock(marker, fcntl.LOCK_EX | fcntl.LOCK_NB)  # raises `BlockingIOError` if the build is in use
                 remove_tree(place)

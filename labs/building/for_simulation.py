@@ -14,20 +14,26 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from labs.building import LOCALE, Announce, Build, BuildFailed, NotBuilt, announce_nothing, made, sources
+from labs.building import LOCALE, Build, BuildFailed, NotBuilt, ProgressCallback, ensure_built, ignore_progress, sources
 from labs.course.submission import SubmissionCommand
 from labs.go import go_submission, installation, overlay
-from labs.go.go_build import BUILD_ENVIRONMENT, CHANGED, COMMAND, TAGS
+from labs.go.go_build import BUILD_ENVIRONMENT, BUILD_TAGS, OVERLAY_FOLDER, SERVER_COMMAND
 from labs.go.simulated import GoProgram, environment
 
-CHECK_WITHIN: Final = 60.0
+HELPER_TIMEOUT: Final = 60.0
 """The time limit in seconds for one run of the helper. Its check usually needs a hundredth of a second."""
 
 _HELPER: Final = "./prepare"
-_BUILD: Final = ("go", "build", f"{TAGS},faketime", f"-overlay={CHANGED}/overlay.json", "-ldflags=-s -w")
+_BUILD_COMMAND: Final = (
+    "go",
+    "build",
+    f"{BUILD_TAGS},faketime",
+    f"-overlay={OVERLAY_FOLDER}/overlay.json",
+    "-ldflags=-s -w",
+)
 """`-s -w` leaves out the symbols for a debugger, so the linker is quicker. Stacks still have their files and lines."""
 _ENVIRONMENT: Final = {"LC_ALL": LOCALE, **BUILD_ENVIRONMENT, "CGO_ENABLED": "0"}  # C would need a second thread
-_FIRST_TIME: Final = "Preparing {} for the simulation. The first time, this can take a minute."
+_FIRST_BUILD_MESSAGE: Final = "Preparing {} for the simulation. The first time, this can take a minute."
 
 
 class Toolchain(NamedTuple):
@@ -40,24 +46,33 @@ class Toolchain(NamedTuple):
 
 
 def toolchain(
-    builds: Path | None = None, announce: Announce = announce_nothing, folder: Path | None = None
+    builds: Path | None = None, announce: ProgressCallback = ignore_progress, folder: Path | None = None
 ) -> Toolchain:
     """Prepare the Go of the student's `folder`, and check that a seed decides its runs. Raises `NotBuilt`."""
     try:
         installed = installation.find(folder)
-    except installation.NoGo as error:
+    except installation.GoUnavailable as error:
         raise NotBuilt(f"the simulation needs Go, but {error}") from None
     name = installed.name
     try:
-        changed = overlay.changed_files(installed.root / "src", installed.minor)
+        changed = overlay.patched_files(installed.root / "src", installed.minor)
         library = {installed.root / "src" / file: text for file, text in changed.items()}
-        words = (*_BUILD, "-v", "-o", ".", "./kit/prepare", "./kit/lockstep", "./kit/standins/...", "encoding/json")
+        words = (
+            *_BUILD_COMMAND,
+            "-v",
+            "-o",
+            ".",
+            "./kit/prepare",
+            "./kit/lockstep",
+            "./kit/standins/...",
+            "encoding/json",
+        )
         copy = _copy(go_submission.kit_for_simulation(), library)
         command = SubmissionCommand((_HELPER,), Path())
-        build = Build(command, words, _ENVIRONMENT, copy, _FIRST_TIME.format(name), installed_go=installed)
-        helper = made(build, builds, announce) / _HELPER
+        build = Build(command, words, _ENVIRONMENT, copy, _FIRST_BUILD_MESSAGE.format(name), installed_go=installed)
+        helper = ensure_built(build, builds, announce) / _HELPER
         _check(helper)
-    except overlay.DoesNotFit as error:
+    except overlay.PatchFailed as error:
         raise NotBuilt(_does_not_fit(name, str(error))) from None
     except BuildFailed as error:
         errors = re.findall(r".*\.go:\d.*", str(error))
@@ -67,8 +82,8 @@ def toolchain(
     return Toolchain(f"{name} {installed.platform}", library, helper)
 
 
-def built_for_simulation(
-    command: SubmissionCommand, builds: Path | None = None, announce: Announce = announce_nothing
+def build_for_simulation(
+    command: SubmissionCommand, builds: Path | None = None, announce: ProgressCallback = ignore_progress
 ) -> GoProgram:
     """Build a submission for the Go kit, once for each version. Raises `BuildFailed` and `NotBuilt`."""
     usual = Build.of(command, is_trusted=True)
@@ -78,13 +93,13 @@ def built_for_simulation(
     files = go_submission.kit_for_simulation() | files
     replaced = tools.library | _with_hooks(tools.helper, own)
     copy = _copy(files, replaced)
-    words = (*_BUILD, "-o", COMMAND[0], "./kit/main")
+    words = (*_BUILD_COMMAND, "-o", SERVER_COMMAND[0], "./kit/main")
     build = replace(usual, words=words, environment=_ENVIRONMENT, copy=copy, announcement="Building for the simulation")
     try:
-        folder = made(build, builds, announce)
+        folder = ensure_built(build, builds, announce)
     except (BuildFailed, NotBuilt):
         # The hooks have moved the columns. A build without them raises the same errors at their true places.
-        made(replace(build, copy=_copy(files, tools.library)), builds, announce_nothing)
+        ensure_built(replace(build, copy=_copy(files, tools.library)), builds, ignore_progress)
         raise
     return GoProgram(str(folder), tools.version, command.parameters())
 
@@ -98,23 +113,23 @@ def _does_not_fit(name: str, why: str) -> str:
 
 def _copy(files: dict[Path, bytes], replaced: dict[Path, bytes]) -> sources.SourceFiles:
     """Return the files for a build: `files`, and an overlay that makes Go read new content for the `replaced` paths."""
-    places = {name: CHANGED / name.relative_to(name.anchor) for name in replaced}
+    places = {name: OVERLAY_FOLDER / name.relative_to(name.anchor) for name in replaced}
     listing = json.dumps({"Replace": {str(name): str(place) for name, place in places.items()}})
     files = files | {places[name]: text for name, text in replaced.items()}
-    files[CHANGED / "overlay.json"] = listing.encode()
+    files[OVERLAY_FOLDER / "overlay.json"] = listing.encode()
     return sources.SourceFiles({name: sources.SourceFile(text) for name, text in files.items()})
 
 
 def _check(helper: Path) -> None:
-    """Raise `DoesNotFit` unless equal seeds give the same run, and different seeds give different runs."""
+    """Raise `PatchFailed` unless equal seeds give the same run, and different seeds give different runs."""
     try:
         first = _run(helper, ["check"], seed=1)
         again = _run(helper, ["check"], seed=1)
         other = _run(helper, ["check"], seed=2)
     except (OSError, subprocess.SubprocessError):
-        raise overlay.DoesNotFit("a small test program does not run") from None
+        raise overlay.PatchFailed("a small test program does not run") from None
     if first != again or first == other:
-        raise overlay.DoesNotFit("the seed does not decide how a small test program runs")
+        raise overlay.PatchFailed("the seed does not decide how a small test program runs")
 
 
 def _with_hooks(helper: Path, files: dict[Path, bytes]) -> dict[Path, bytes]:
@@ -132,4 +147,4 @@ def _with_hooks(helper: Path, files: dict[Path, bytes]) -> dict[Path, bytes]:
 
 def _run(helper: Path, arguments: Iterable[str], seed: int) -> bytes:
     words = [str(helper), *arguments]
-    return subprocess.run(words, env=environment(seed), capture_output=True, timeout=CHECK_WITHIN, check=True).stdout
+    return subprocess.run(words, env=environment(seed), capture_output=True, timeout=HELPER_TIMEOUT, check=True).stdout

@@ -17,19 +17,21 @@ from typing import Final, NamedTuple
 
 from labs.course.submission import SubmissionCommand
 from labs.go import go_submission
-from labs.support.files import LEFT_OUT, remove_tree
+from labs.support.files import EXCLUDED_PATHS, remove_tree
 from labs.support.usage import BadUsage
 
-EPOCH: Final = 1_000_000_000
-"""The time of the oldest file in a copy. Each newer file is `_TIME_STEP` seconds later than the one before."""
-_TIME_STEP: Final = 10
-_BEFORE_ALL_SOURCE: Final = -1
+BASE_MTIME: Final = 1_000_000_000
+"""The time of the oldest file in a copy. Each newer file is `_MTIME_STEP` seconds later than the one before."""
+_MTIME_STEP: Final = 10
+_COMPILED_MTIME: Final = -1
 """The time that `read` gives to compiled files."""
-_MARKS: Final = frozenset({"CACHEDIR.TAG", "CMakeCache.txt", "meson-private", "maven-status"})
+_BUILD_FOLDER_MARKERS: Final = frozenset({"CACHEDIR.TAG", "CMakeCache.txt", "meson-private", "maven-status"})
 """Build tools put one of these into the folder of their products. See https://bford.info/cachedir."""
 _CMAKE_STATE: Final = frozenset({"CMakeCache.txt", "CMakeFiles"})
-_SOURCES: Final = frozenset({".c", ".cc", ".cpp", ".cxx", ".java", ".kt", ".scala", ".rs", ".hs", ".ml"})
-_COMPILED: Final = re.compile(rb"\x7fELF|\xcf\xfa\xed\xfe|\xca\xfe\xba\xbe|!<arch>\n|MZ\x90|\x64\x86|gpch|CPCH|BC\xc0")
+_SOURCE_SUFFIXES: Final = frozenset({".c", ".cc", ".cpp", ".cxx", ".java", ".kt", ".scala", ".rs", ".hs", ".ml"})
+_BINARY_MAGIC: Final = re.compile(
+    rb"\x7fELF|\xcf\xfa\xed\xfe|\xca\xfe\xba\xbe|!<arch>\n|MZ\x90|\x64\x86|gpch|CPCH|BC\xc0"
+)
 """The first bytes of programs, libraries, objects, classes and compiled headers on Linux, macOS and Windows."""
 
 
@@ -79,7 +81,7 @@ class SourceFiles:
         """Return the time of each file in the copy. All are in the past, even if the student's clock was wrong."""
         original_times = sorted({file.time for file in self.files.values()})
         ranks = {time: rank for rank, time in enumerate(original_times)}
-        return {name: EPOCH + _TIME_STEP * ranks[file.time] for name, file in self.files.items()}
+        return {name: BASE_MTIME + _MTIME_STEP * ranks[file.time] for name, file in self.files.items()}
 
     def write(self, target: Path) -> None:
         """Replace the folder `target` by this copy."""
@@ -129,20 +131,20 @@ def read(command: SubmissionCommand) -> SourceFiles:
 
 def is_compiled(name: Path, content: bytes) -> bool:
     """Whether a compiler or a linker has made this file."""
-    return name.suffix == ".jar" or _COMPILED.match(content) is not None
+    return name.suffix == ".jar" or _BINARY_MAGIC.match(content) is not None
 
 
 def _add_folder(copy: SourceFiles, top: Path, folder: Path) -> None:
     entries = set(os.listdir(top / folder))
     is_top = not folder.parts
     if not is_top:
-        if entries & _MARKS and "CMakeLists.txt" not in entries:
+        if entries & _BUILD_FOLDER_MARKERS and "CMakeLists.txt" not in entries:
             copy.left_out.append(folder)
             return
         copy.folders.append(folder)
     for entry in sorted(entries - _CMAKE_STATE):
         name = folder / entry
-        if LEFT_OUT.search(name.as_posix()):
+        if EXCLUDED_PATHS.search(name.as_posix()):
             continue
         status = (top / name).lstat()
         if stat.S_ISDIR(status.st_mode):
@@ -152,7 +154,7 @@ def _add_folder(copy: SourceFiles, top: Path, folder: Path) -> None:
         elif stat.S_ISREG(status.st_mode):
             content = (top / name).read_bytes()
             is_executable = bool(status.st_mode & stat.S_IXUSR) or content.startswith(b"#!")  # uploads lose the mode
-            time = _BEFORE_ALL_SOURCE if is_compiled(name, content) else int(status.st_mtime)
+            time = _COMPILED_MTIME if is_compiled(name, content) else int(status.st_mtime)
             copy.files[name] = SourceFile(content, is_executable, time)
 
 
@@ -164,7 +166,7 @@ def _products(files: dict[Path, SourceFile], program: str) -> set[Path]:
     """
     # Cargo checks the files in these folders against a list, so none of them may be missing.
     sealed = {name.parent for name in files if name.name == ".cargo-checksum.json"}
-    source_stems = {_stem(name) for name in files if name.suffix in _SOURCES}
+    source_stems = {_stem(name) for name in files if name.suffix in _SOURCE_SUFFIXES}
     products = set()
     for name, file in files.items():
         if is_compiled(name, file.content) and sealed.isdisjoint(name.parents):
@@ -181,6 +183,6 @@ def _products(files: dict[Path, SourceFile], program: str) -> set[Path]:
 
 def _stem(name: Path) -> str:
     """Return "main" for main.c, main.c.o and main$1.class."""
-    if Path(name.stem).suffix in _SOURCES:
+    if Path(name.stem).suffix in _SOURCE_SUFFIXES:
         name = Path(name.stem)
     return name.stem.partition("$")[0]

@@ -26,12 +26,12 @@ from labs.cli import (  # noqa: F401 (importing these modules adds their command
     student_commands,
 )
 from labs.cli.root_command import lab
-from labs.support.paths import LABS
-from labs.support.usage import BAD_USAGE, INTERRUPTED, BadUsage, discard
+from labs.support.paths import HARNESS_FOLDER
+from labs.support.usage import EXIT_BAD_USAGE, EXIT_INTERRUPTED, BadUsage, redirect_to_devnull
 
 __all__ = ["lab", "main"]
 
-STAFF = {
+STAFF_COMMANDS = {
     "demo": "mistakes",
     "handout": "handout",
     "new-lab": "handout",
@@ -48,8 +48,8 @@ STAFF = {
 
 
 # In a student's repository, remove the commands whose code is not there.
-for name, part in STAFF.items():
-    if not (LABS / part).exists():
+for name, part in STAFF_COMMANDS.items():
+    if not (HARNESS_FOLDER / part).exists():
         del lab.commands[name]
 
 
@@ -65,7 +65,7 @@ def main() -> NoReturn:
     except BadUsage as error:
         _fail(str(error))
     except (click.Abort, KeyboardInterrupt):
-        sys.exit(INTERRUPTED)
+        sys.exit(EXIT_INTERRUPTED)
     except OSError as error:
         if error.errno != errno.ENOSPC:
             raise
@@ -79,7 +79,7 @@ def _flush_or_discard_output() -> None:
     try:
         sys.stdout.flush()
     except OSError:
-        discard(sys.stdout.fileno())
+        redirect_to_devnull(sys.stdout.fileno())
 
 
 def _fail(text: str) -> NoReturn:
@@ -87,4 +87,4 @@ def _fail(text: str) -> NoReturn:
     from labs.support.text import printable
 
     print(f"lab: {printable(text)}", file=sys.stderr)  # the text may contain names from a submission
-    sys.exit(BAD_USAGE)
+    sys.exit(EXIT_BAD_USAGE)

@@ -7,9 +7,9 @@ import click
 
 from labs.cli.root_command import lab
 from labs.cli.shared_options import EXISTING_FILE, EXISTING_FOLDER, language_option, open_option
-from labs.course import Course, choose
+from labs.course import Course, activate_course
 from labs.runner.options import FOLDER, NEW_FILE, with_options
-from labs.support.usage import PASSED, BadUsage
+from labs.support.usage import EXIT_PASSED, BadUsage
 
 
 @lab.command(has_course=False)
@@ -60,10 +60,10 @@ def handout_(
     lab handout staff --gradescope --lab lab1       staff/autograder.zip, to upload to Gradescope
     """
     from labs.handout import autograders, given_code, handout
-    from labs.starter import usual_language
+    from labs.starter import default_language
     from labs.starter.update import version_of, warn_of_outdated_assignments
 
-    language = language or usual_language(course, folder / "mine")
+    language = language or default_language(course, folder / "mine")
     if gradescope and github:
         raise BadUsage("choose either --gradescope, which is for staff, or --github, which is for students")
     if reference and language == "go":
@@ -75,7 +75,7 @@ def handout_(
     if gradescope:
         file = autograders.gradescope(course, folder, lab, seconds, reference, language, tests)
         click.echo(f"{file} is ready for Gradescope")
-        return PASSED
+        return EXIT_PASSED
     if not github and (lab or seconds):
         raise BadUsage("--lab and --seconds need --gradescope or --github")
     workflow = autograders.github(course, lab, seconds, reference, language) if github else ""
@@ -88,7 +88,7 @@ def handout_(
         click.echo(line)
     click.echo(f"Solutions in this handout: {', '.join(labs_with_solution)}")
     click.echo(f"{folder} is ready for students, with version {version_of(folder)}. Start with {folder / 'README.md'}")
-    return PASSED
+    return EXIT_PASSED
 
 
 @lab.command("new-lab", has_course=False)
@@ -100,13 +100,13 @@ def new_lab_(folder: Path) -> int:
     """
     from labs.handout import project_folder
     from labs.handout.new_lab import new_lab
-    from labs.support.paths import command, short
+    from labs.support.paths import command, display_path
 
     name = new_lab(folder)
-    choose(folder)
+    activate_course(folder)
     click.echo(f"Created the lab {name}. Try it: {command()} test")
-    click.echo(f"To make it your own, read {short(project_folder() / 'docs/authors/own-lab.md')}")
-    return PASSED
+    click.echo(f"To make it your own, read {display_path(project_folder() / 'docs/authors/own-lab.md')}")
+    return EXIT_PASSED
 
 
 @lab.command()

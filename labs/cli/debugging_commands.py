@@ -8,10 +8,10 @@ import click
 from labs.cli.root_command import lab
 from labs.cli.shared_options import EXISTING_FILE, hidden_patience
 from labs.cli.subcommands import chosen_course, course_options
-from labs.course import Course, choose
+from labs.course import Course, activate_course
 from labs.runner.options import FOLDER, NEW_FILE, with_options
 from labs.support import paths
-from labs.support.usage import PASSED, BadUsage
+from labs.support.usage import EXIT_PASSED, BadUsage
 
 STEPS_HELP = "Stop a search after this many steps. Without this option it continues until it has a result."
 
@@ -68,13 +68,13 @@ def shrink(course: Course, **options: Any) -> int:
 
 def _with_shown_failure(course: Course, options: dict[str, Any]) -> tuple[Course, dict[str, Any]]:
     """Return the course and the options that repeat the latest failure. Options that the user has typed stay."""
-    from labs.debugger.cause import SCHEDULE
+    from labs.debugger.cause import SCHEDULE_FILE
     from labs.runner.shown_failure import ShownFailure
 
     shown = ShownFailure.latest()
     source_of = click.get_current_context().get_parameter_source
     typed = {name: options[name] for name in options if source_of(name) == click.core.ParameterSource.COMMANDLINE}
-    simplest = Path(shown.folder, SCHEDULE)
+    simplest = Path(shown.folder, SCHEDULE_FILE)
     is_same_run = typed.keys().isdisjoint({"seed", "episode", "patience"})
     saved = {
         "test": shown.test,
@@ -85,7 +85,7 @@ def _with_shown_failure(course: Course, options: dict[str, Any]) -> tuple[Course
         "schedule": simplest if is_same_run and simplest.is_file() else None,
     }
     if shown.course and shown.course != str(course.file):
-        course = choose(Path(shown.course))
+        course = activate_course(Path(shown.course))
     return course, options | saved | typed
 
 
@@ -224,13 +224,13 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
     if is_run and len(files) == 1:
         if options["html"] or options["initial"] is not None or options["verdict_only"]:
             raise BadUsage("--html, --initial and --verdict-only are for files. Name a history.jsonl of this run")
-        return judging.judge_run(chosen_course(), str(first), options["json"], options["steps"])
+        return judging.recheck_run(chosen_course(), str(first), options["json"], options["steps"])
     for file in files:
         if file.is_dir():
             raise BadUsage(f"{file} is a folder. Name either files, or one run")
         if not file.exists():
             raise BadUsage(f"there is no file or run {file}")
-    return judging.judge_files(files, judging.LinearizableOptions(**options))
+    return judging.check_files(files, judging.LinearizableOptions(**options))
 
 
 @lab.command(hidden=True)
@@ -239,9 +239,9 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
 @click.option("--steps", type=click.IntRange(min=1), help=STEPS_HELP)
 def recheck(course: Course, run: str, json: bool, steps: int | None) -> int:
     """The earlier name of `lab linearizable RUN`."""
-    from labs.linearizability.files.judging import judge_run
+    from labs.linearizability.files.judging import recheck_run
 
-    return judge_run(course, run, json, steps)
+    return recheck_run(course, run, json, steps)
 
 
 @lab.command()
@@ -251,12 +251,12 @@ def doctor(course: Course) -> int:
     from rich.table import Table
     from rich.text import Text
 
-    from labs.doctor import conclusion, examine
+    from labs.doctor import conclusion, run_checks
 
     table = Table("", "Found", "Consequence")
-    findings = examine(click.echo)
+    findings = run_checks(click.echo)
     for finding in findings:
         table.add_row(finding.what, Text(finding.found, "green" if finding.good else "yellow"), Text(finding.follows))
     Console().print(table)
     click.echo(conclusion(findings))
-    return PASSED
+    return EXIT_PASSED

@@ -4,7 +4,7 @@ import click
 
 from labs.cli.subcommands import LabCommand, course_options
 
-SECTIONS = {
+HELP_SECTIONS = {
     "Every day": ("test", "show", "new", "pack", "update"),
     "To find a mistake": ("debug", "trace", "shrink", "replay", "up", "linearizable", "doctor"),
     "For a course": ("demo", "handout", "grade", "regrade", "new-lab", "mistakes", "freedoms"),
@@ -15,7 +15,7 @@ SECTIONS = {
 
 @click.group(
     cls=LabCommand,
-    sections=SECTIONS,
+    sections=HELP_SECTIONS,
     context_settings={"help_option_names": ["-h", "--help"]},
     invoke_without_command=True,
 )

@@ -4,11 +4,11 @@ from pathlib import Path
 
 import click
 
-from labs.runner.options import PATIENCE
+from labs.runner.options import TIMEOUT_FACTOR
 
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 EXISTING_FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
-hidden_patience = click.option("--patience", type=PATIENCE, default=1.0, metavar="F", hidden=True)
+hidden_patience = click.option("--patience", type=TIMEOUT_FACTOR, default=1.0, metavar="F", hidden=True)
 """The option --patience, for commands whose help does not list it. It multiplies all time limits."""
 language_option = click.option(
     "--language",

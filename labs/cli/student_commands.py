@@ -8,10 +8,10 @@ import click
 from labs.cli.root_command import lab
 from labs.cli.shared_options import language_option, open_option
 from labs.course import Course
-from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, TestOptions, with_options
+from labs.runner.options import DEFAULT_SUBMISSION, DURATION, FOLDER, NEW_FILE, TestOptions, with_options
 from labs.support import paths
-from labs.support.garbage import long_lived
-from labs.support.usage import PASSED, BadUsage
+from labs.support.garbage import gc_freeze_after
+from labs.support.usage import EXIT_PASSED, BadUsage
 
 
 @lab.command(
@@ -57,7 +57,7 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
         from labs.runner.selection import titles
 
         click.echo("\n".join(titles(TestOptions(**options))))
-        return PASSED
+        return EXIT_PASSED
     if watch and seconds:
         raise BadUsage("choose either --watch or --for")
     if paths.is_handout():
@@ -72,11 +72,11 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
 
         return watching.watch(TestOptions(**options))
     chosen = TestOptions(**options)
-    with long_lived():
+    with gc_freeze_after():
         if chosen.world == "sim" and not seconds:
             from labs.simulation import workers
 
-            workers.start_early()
+            workers.prestart_worker()
         from labs.runner import searching, suites_run
 
     def simplify_failure(*arguments: Any) -> Any:
@@ -125,12 +125,12 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
         f"Created {package}. Start with {page if page.is_file() else 'your assignment'}. "
         f"Then run {command()} test {name} --submission {folder} --world sim"
     )
-    return PASSED
+    return EXIT_PASSED
 
 
 @lab.command()
 @click.argument("lab", metavar="LAB")
-@click.option("--submission", type=FOLDER, default=OWN_CODE, metavar="DIR", help="The folder with your code.")
+@click.option("--submission", type=FOLDER, default=DEFAULT_SUBMISSION, metavar="DIR", help="The folder with your code.")
 @click.option("--out", type=NEW_FILE, metavar="FILE", help="The archive to write.  [default: LAB.zip]")
 def pack(course: Course, **options: Any) -> int:
     """Make the archive to hand in, and rehearse its grading.

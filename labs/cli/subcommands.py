@@ -9,9 +9,9 @@ from typing import Any
 
 import click
 
-from labs.course import VARIABLE, Course, choose, editions, inherited_course, parameters
+from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, editions, inherited_course, parameters
 from labs.runner.options import FOLDER, C
-from labs.support.usage import NO_READER, BadUsage, discard
+from labs.support.usage import EXIT_BROKEN_PIPE, BadUsage, redirect_to_devnull
 
 
 def course_options(hidden: bool) -> Callable[[C], C]:
@@ -21,7 +21,7 @@ def course_options(hidden: bool) -> Callable[[C], C]:
     course = option(
         "--course",
         type=FOLDER,
-        help=f"For staff: a course.toml, or the folder of your own lab. You can also set {VARIABLE}.",
+        help=f"For staff: a course.toml, or the folder of your own lab. You can also set {ENVIRONMENT_VARIABLE}.",
     )
     return lambda command: edition(course(command))
 
@@ -33,14 +33,14 @@ def _choose(context: click.Context, option: click.Parameter, value: Any) -> None
     first_option = context.meta.setdefault("course from", option.name)
     if first_option != option.name:
         raise BadUsage('choose either --course or --edition. Your course.toml can have a line edition = "NAME"')
-    choose(editions.file_of(value) if option.name == "edition" else value)
+    activate_course(editions.file_of(value) if option.name == "edition" else value)
 
 
 def chosen_course() -> Course:
     """Return the course that the options or the environment name, or else the default one. Raises `BadUsage`."""
-    path = os.environ.get(VARIABLE)
-    # `choose` makes the path in this variable absolute, because child processes may start in another folder.
-    return choose(Path(path)) if path else inherited_course()
+    path = os.environ.get(ENVIRONMENT_VARIABLE)
+    # `activate_course` makes the path in this variable absolute, because child processes may start in another folder.
+    return activate_course(Path(path)) if path else inherited_course()
 
 
 class Subcommand(click.Command):
@@ -114,9 +114,9 @@ def _accept_package_as_submission(course: Course, params: dict[str, Any]) -> Non
     given = params.get("submission")
     if not given or params.get("sandbox"):  # a sandbox must expose only the folder that the user has named
         return
-    from labs.course.submission import submission_around
+    from labs.course.submission import enclosing_submission
 
-    if parent_folder := submission_around(course, given):
+    if parent_folder := enclosing_submission(course, given):
         params["submission"] = parent_folder
         if params.get("targets") == ():
             params["targets"] = (os.path.basename(os.path.abspath(given)),)
@@ -139,8 +139,8 @@ class LabCommand(click.Group):
         try:
             return super().invoke(ctx)
         except BrokenPipeError:
-            discard(sys.stdout.fileno())
-            return NO_READER
+            redirect_to_devnull(sys.stdout.fileno())
+            return EXIT_BROKEN_PIPE
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the commands, with their whole summaries, and then the options."""

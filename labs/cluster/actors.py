@@ -9,12 +9,13 @@ from weakref import WeakKeyDictionary
 
 from labs.cluster import Clerk, Cluster, NotInTime
 from labs.cluster.subjects import about
+from labs.support.old_modules import add_old_names
 
-STREAM_EVERY: Final = 0.05
+STREAM_INTERVAL: Final = 0.05
 """Seconds between the answer to an append and the next append."""
-HELD_WITHIN: Final = 10.0
+HELD_REQUEST_TIMEOUT: Final = 10.0
 """Seconds to wait for a request on a link that holds requests back."""
-LAST_ANSWER_WITHIN: Final = 20.0
+LAST_ANSWER_TIMEOUT: Final = 20.0
 """Seconds to wait for the last answer after a stream was stopped."""
 
 
@@ -41,7 +42,7 @@ class Stream(Actor):
     _numbers: ClassVar[WeakKeyDictionary[Clerk, int]] = WeakKeyDictionary()
     """The last number that each clerk has appended. The clerk's next stream continues with the next number."""
 
-    def __init__(self, ck: Clerk, key: str, every: float = STREAM_EVERY) -> None:
+    def __init__(self, ck: Clerk, key: str, every: float = STREAM_INTERVAL) -> None:
         self.ck = ck
         self.key = key
         self.answered = 0
@@ -67,7 +68,7 @@ class Stream(Actor):
         Raises `NotInTime` if the last answer does not come.
         """
         self._stopped = True
-        within = LAST_ANSWER_WITHIN * self.cluster.patience
+        within = LAST_ANSWER_TIMEOUT * self.cluster.patience
         if not await self.cluster.finishes(self._task, within):
             self._task.cancel()
             with about(asked=self.ck.name, key=self.key):
@@ -79,6 +80,9 @@ async def held_request(cluster: Cluster, src: str, dst: str, number: int) -> Non
     """Wait until the request or reply with this number is held on a link. Raises `NotInTime`."""
     await cluster.until(
         lambda: any(each.number == number for each in cluster.held(src, dst)),
-        HELD_WITHIN,
+        HELD_REQUEST_TIMEOUT,
         f"request {number} to be held from {src} to {dst}",
     )
+
+
+add_old_names(globals())

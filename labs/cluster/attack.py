@@ -17,20 +17,21 @@ from typing import Any, Final
 from labs.cluster.cluster import Cluster
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
+from labs.support.old_modules import add_old_names
 from labs.traces.events import EventData
 
 Fault = list[Any]
 """One fault as a JSON value: its kind, its duration in seconds, and the servers or links. `[]` means no fault."""
 KINDS: Final = ("kill", "pause", "cut", "hold", "disturb")
-PACES: Final = (0.05, 0.1, 0.3)
+FAULT_INTERVALS: Final = (0.05, 0.1, 0.3)
 """Each attack draws one of these as its typical time between two faults, in seconds."""
 GAP_EXPONENTS: Final = (-1.5, 0.5)
 """The time between two faults is the pace times 10 to a power in this range: about 0.03 to 3 times the pace."""
 DURATION_EXPONENTS: Final = (-2.0, 0.0)
 """A fault lasts 10 to a power in this range: 0.01 to 1 second."""
-LONGEST_DELAY: Final = 0.3
+MAX_DELAY: Final = 0.3
 """The longest delay of a disturbed link or a slow disk, in seconds."""
-MOST_FREE_BYTES: Final = 1000
+MAX_FREE_BYTES: Final = 1000
 """A disk that is nearly full has room for fewer bytes than this."""
 
 
@@ -56,7 +57,7 @@ class Attack:
             kinds.append("lose disk")
         # Each attack uses only a random subset of the kinds.
         self._kinds = random.sample(kinds, random.randint(1, len(kinds)))
-        self._pace = random.choice(PACES)
+        self._pace = random.choice(FAULT_INTERVALS)
         self._immortal = random.choice(["", *servers]) if len(servers) > 1 else ""
         """The server that is never killed, or "" if there is none."""
         self._mortal = [name for name in servers if name != self._immortal]
@@ -111,14 +112,14 @@ class Attack:
             reply_lost=zero_or_up_to(1.0),
             duplicate=zero_or_up_to(1.0),
             reorder=zero_or_up_to(1.0),
-            delay=zero_or_up_to(LONGEST_DELAY),
+            delay=zero_or_up_to(MAX_DELAY),
         )
 
     def _draw_disk_faults(self, name: str) -> DiskFaults:
         """Return a random fault of the disk: it is slow, it is nearly full, or its syncs fail."""
         random = self.random
-        nearly_full = DiskFaults(capacity=self.cluster.disks[name].size + random.randrange(MOST_FREE_BYTES))
-        slow = DiskFaults(delay=LONGEST_DELAY * random.random() ** 2)
+        nearly_full = DiskFaults(capacity=self.cluster.disks[name].size + random.randrange(MAX_FREE_BYTES))
+        slow = DiskFaults(delay=MAX_DELAY * random.random() ** 2)
         return random.choice([slow, nearly_full, DiskFaults(sync_fails=True)])
 
     async def strike(self, fault: Fault) -> None:
@@ -197,3 +198,6 @@ class Attack:
         sources = [name for name in self.cluster.names if src in ("", name)]
         targets = [name for name in self.cluster.names if dst in ("", name)]
         return [(source, target) for source, target in product(sources, targets) if source != target]
+
+
+add_old_names(globals())

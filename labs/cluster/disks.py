@@ -11,7 +11,8 @@ from random import Random
 from typing import Final, Literal, Protocol, TypeVar
 
 from common.disk import CAPACITY, DiskFailed
-from labs.cluster.stored_files import KEPT, LOST, Change, DataChange, Fate, NameChange, StoredFiles
+from labs.cluster.stored_files import CHANGE_KEPT, CHANGE_LOST, Change, ChangeFate, DataChange, NameChange, StoredFiles
+from labs.support.old_modules import add_old_names
 from labs.traces.events import Kind
 from labs.traces.kinds import Subkind
 
@@ -19,12 +20,12 @@ T = TypeVar("T")
 
 SYNC_SECONDS: Final = (0.0005, 0.002)
 """The shortest and the longest time that a sync takes, in seconds."""
-ODDS_KEPT: Final = (0.0, 0.0, 0.0, 0.0, 0.1, 0.5, 0.9, 1.0)
+SURVIVAL_PROBABILITIES: Final = (0.0, 0.0, 0.0, 0.0, 0.1, 0.5, 0.9, 1.0)
 """The probability that an unsynced change survives completely. One of these is drawn each time a server dies.
 
 In half of the cases, everything is lost. So a server cannot avoid a sync by writing its data many times.
 """
-ODDS_TORN: Final = 0.4
+TORN_WRITE_PROBABILITY: Final = 0.4
 """If a change does not survive completely, this is the probability that a part of its data survives."""
 
 Remains = Literal["nothing", "names", "half", "half and zeros"]
@@ -62,7 +63,7 @@ class DiskFaults:
         return ", ".join(phrases) or "no faults"
 
 
-SOUND: Final = DiskFaults()
+NO_DISK_FAULTS: Final = DiskFaults()
 """A disk without faults."""
 
 
@@ -81,7 +82,7 @@ class ServerDisk:
 
     def __init__(self, cluster: World, name: str) -> None:
         self.files = StoredFiles()
-        self.faults = SOUND
+        self.faults = NO_DISK_FAULTS
         self.syncs = 0
         """The number of syncs that have succeeded."""
         self.life: MemoryDisk | None = None
@@ -119,11 +120,11 @@ class ServerDisk:
     def keep_only(self, remains: Remains) -> None:
         """Choose what is left of the unsynced changes. Kill the server right afterwards."""
 
-        def fate(change: Change) -> Fate:
+        def fate(change: Change) -> ChangeFate:
             if isinstance(change, NameChange):
-                return LOST if remains == "nothing" else KEPT
+                return CHANGE_LOST if remains == "nothing" else CHANGE_KEPT
             if remains in ("nothing", "names"):
-                return LOST
+                return CHANGE_LOST
             return ["cut" if remains == "half" else "zeros", len(change.data) // 2]
 
         self.tell(f"left of {self.unsynced} unsynced changes: {remains}", is_fault=True)
@@ -151,26 +152,26 @@ class ServerDisk:
             return False
         is_excused = self.life.is_excused
         self.life = None
-        odds = 0.0 if self.faults.loses_unsynced else self._random.choice(ODDS_KEPT)
+        odds = 0.0 if self.faults.loses_unsynced else self._random.choice(SURVIVAL_PROBABILITIES)
 
-        def choose_fate(change: Change) -> Fate:
-            return self._choose("unsynced change", partial(self._draw, change, odds), KEPT)
+        def choose_fate(change: Change) -> ChangeFate:
+            return self._choose("unsynced change", partial(self._draw, change, odds), CHANGE_KEPT)
 
         fates = self.files.die(choose_fate)
         if fates:
-            lost = fates.count(LOST)
+            lost = fates.count(CHANGE_LOST)
             torn = sum(len(fate) > 1 for fate in fates)  # such as ["cut", 3]
             self.tell(f"{len(fates)} unsynced changes of names or data: {lost} lost, {torn} partly", is_fault=True)
         return is_excused
 
-    def _draw(self, change: Change, odds: float) -> Fate:
+    def _draw(self, change: Change, odds: float) -> ChangeFate:
         """Draw how much of an unsynced change survives. `odds` is the probability that all of it does."""
         random = self._random
         if random.random() < odds:
-            return KEPT
-        if odds and isinstance(change, DataChange) and change.data and random.random() < ODDS_TORN:
+            return CHANGE_KEPT
+        if odds and isinstance(change, DataChange) and change.data and random.random() < TORN_WRITE_PROBABILITY:
             return [random.choice(["cut", "zeros"]), random.randrange(len(change.data))]
-        return LOST
+        return CHANGE_LOST
 
     def flip_bit(self, near: str = "") -> None:
         """Flip one random bit in one of the files, see `Cluster.flip_bit`. Do nothing if all files are empty."""
@@ -205,7 +206,7 @@ class ServerDisk:
     def _set_faults(self, faults: DiskFaults) -> None:
         """Replace the disk's faults, and record that in the trace."""
         self.faults = faults
-        subkind: Subkind = "sound disk" if faults == SOUND else "faulty disk"
+        subkind: Subkind = "sound disk" if faults == NO_DISK_FAULTS else "faulty disk"
         self._cluster.record("disk fault", self._name, text=faults.in_words(), subkind=subkind)
 
     def tell(self, text: str, is_fault: bool = False) -> None:
@@ -292,3 +293,6 @@ class MemoryDisk:
         self.is_excused = self._disk.faults.sync_fails or self._disk.faults.capacity < CAPACITY
         self._disk.tell(f"fails: {reason}", is_fault=True)
         raise DiskFailed(reason)
+
+
+add_old_names(globals())

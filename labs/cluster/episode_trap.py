@@ -11,14 +11,14 @@ from collections.abc import Callable, Sequence
 from typing import Final, Protocol
 
 from labs.cluster import Cluster
-from labs.cluster.episodes import Episode, Step, word
+from labs.cluster.episodes import Episode, Step, shell_safe_word
 from labs.cluster.traps import Message
 
-BEAT: Final = 0.01
+REACTION_SECONDS: Final = 0.01
 """Seconds that a server gets to react to a message, before the next ones arrive."""
-REVERSED_WITHIN: Final = 0.1
+REVERSED_RELEASE_SECONDS: Final = 0.1
 """Seconds over which `release_newest_first` spreads its requests, so that few of them overtake each other."""
-BLOCKED_AFTER: Final = 1.0
+BLOCKED_AFTER_SECONDS: Final = 1.0
 """If a sweep's action or a server's start takes this many seconds, we assume that it waits for a stopped message."""
 
 
@@ -48,10 +48,10 @@ class StepCounter:
         callee = self._roles.callee_role(message.src, message.dst)
         if not (caller and callee):
             return None
-        method = word(message.method)
+        method = shell_safe_word(message.method)
         key = message.src, message.dst, method, message.is_reply
         self._counts[key] += 1
-        return Step(word(caller), word(callee), method, message.is_reply, self._counts[key])
+        return Step(shell_safe_word(caller), shell_safe_word(callee), method, message.is_reply, self._counts[key])
 
 
 class EpisodeTrap:
@@ -89,7 +89,7 @@ class EpisodeTrap:
         for messages in (step_messages, other_replies):
             for message in messages:
                 message.release()
-            await self._cluster.sleep(BEAT if messages else 0)
+            await self._cluster.sleep(REACTION_SECONDS if messages else 0)
         self._trap.release()
 
     async def release_newest_first(self) -> None:
@@ -100,7 +100,7 @@ class EpisodeTrap:
         requests = [message for message in self._trap.held if not message.is_reply]
         for message in reversed(requests):
             message.release()
-            await self._cluster.sleep(REVERSED_WITHIN / len(requests))
+            await self._cluster.sleep(REVERSED_RELEASE_SECONDS / len(requests))
         await self.release()
 
     def give_up(self) -> None:
@@ -151,7 +151,7 @@ class EpisodeTrap:
         if not (equal_except_for_callee and self._has_the_callee(message)):
             return
         self._step = message
-        self._stalled = stalled_by(self._episode.trap, message.src, message.dst) or ""
+        self._stalled = stalled_server(self._episode.trap, message.src, message.dst) or ""
         self._on_step(message, self._stalled)
         self.arisen.set()
 
@@ -169,20 +169,20 @@ class EpisodeTrap:
         `callee_role` may have one name for several roles. In `--episode`, the user may also name just one of them.
         """
         roles = self._roles.callee_role(message.src, message.dst), self._roles.role(message.dst)
-        return self._episode.step.callee in map(word, roles)
+        return self._episode.step.callee in map(shell_safe_word, roles)
 
     def _blocks_a_start(self, message: Message) -> bool:
         """Whether this message must go on, because its caller is still starting and has taken too long.
 
         A meanwhile may start a server, and this server may call others before it serves. The harness cannot tell these
         calls from calls just after the start, so at first it stops them like any others. If the server still does not
-        serve after `BLOCKED_AFTER` seconds, this method releases them.
+        serve after `BLOCKED_AFTER_SECONDS` seconds, this method releases them.
         """
         cluster = self._cluster
         began = cluster.starting.get(message.src)
         if began is None or not cluster.episode_arose:
             return False
-        seconds_left = began + BLOCKED_AFTER * cluster.patience - cluster.now()
+        seconds_left = began + BLOCKED_AFTER_SECONDS * cluster.patience - cluster.now()
 
         async def release_later() -> None:
             await cluster.sleep(seconds_left)
@@ -194,7 +194,7 @@ class EpisodeTrap:
         return seconds_left <= 0
 
 
-def stalled_by(trap: str, caller: str, callee: str) -> str | None:
+def stalled_server(trap: str, caller: str, callee: str) -> str | None:
     """Return the server that stalls in an episode with this trap, or None if no server does."""
     if trap == "caller_stalls":
         return caller

@@ -12,7 +12,7 @@ from functools import lru_cache
 from hashlib import sha256
 from typing import Final, NamedTuple
 
-TRAPS: Final = {
+TRAP_DESCRIPTIONS: Final = {
     "held": "{message} is held back while {meanwhile}",
     "lost": "{message} is lost, and so is each retry, while {meanwhile}",
     "late": "{caller} gives up on {message}, which arrives after {meanwhile}",
@@ -21,19 +21,19 @@ TRAPS: Final = {
     "callee_stalls": "at {message}, {callee} stalls while {meanwhile}",
 }
 """Each trap, with the sentence that describes its episodes."""
-STALLED: Final = ". All messages between this server and its group are held back until then"
+STALL_DESCRIPTION: Final = ". All messages between this server and its group are held back until then"
 """This is added to the description of an episode in which a server stalls."""
-OUTAGE: Final = "the_caller_is_cut_off_for_ten_seconds"
+OUTAGE_MEANWHILE: Final = "the_caller_is_cut_off_for_ten_seconds"
 """The name of the meanwhile that drops the stopped message. Only the trap "held" uses it: others would add nothing."""
-LONGEST_WORD: Final = 60
+MAX_WORD_LENGTH: Final = 60
 _NAME: Final = re.compile(r"([^:]+):([^:]+):([^:]+):(request|reply):([1-9]\d{0,5}):(?P<trap>\w+):(\w+)")
 """The name of an episode: caller, callee, method, direction, number, trap and meanwhile."""
 
 
 @lru_cache(maxsize=256)  # a sweep asks for the same few words with each message
-def word(text: str) -> str:
+def shell_safe_word(text: str) -> str:
     """Turn the name of a role or a request into a word that needs no quotes in a shell."""
-    return re.sub(r"[^A-Za-z0-9.-]", "_", text[:LONGEST_WORD]) or "_"
+    return re.sub(r"[^A-Za-z0-9.-]", "_", text[:MAX_WORD_LENGTH]) or "_"
 
 
 class Step(NamedTuple):
@@ -65,7 +65,7 @@ class Episode(NamedTuple):
     def named(cls, name: str) -> "Episode":
         """Return the episode with this name. Raises `ValueError`."""
         parts = _NAME.fullmatch(name)
-        if parts is None or parts["trap"] not in TRAPS:
+        if parts is None or parts["trap"] not in TRAP_DESCRIPTIONS:
             raise ValueError(f"{name!r} is not the name of an episode. Copy one from the command below a failed sweep.")
         caller, callee, method, direction, number, trap, meanwhile = parts.groups()
         return cls(Step(caller, callee, method, direction == "reply", int(number)), trap, meanwhile)
@@ -80,7 +80,7 @@ class Episode(NamedTuple):
     @property
     def is_outage(self) -> bool:
         """Whether the caller is cut off for ten seconds. It then retries more often than in any other episode."""
-        return self.meanwhile == OUTAGE
+        return self.meanwhile == OUTAGE_MEANWHILE
 
     @property
     def catches(self) -> str:
@@ -108,14 +108,18 @@ class Episode(NamedTuple):
             message = f"the reply to {message}"
         if self.is_outage:
             return f"{message} is lost, and then {caller} cannot reach {callee} for ten seconds"
-        sentence = TRAPS[self.trap].format(message=message, caller=caller, callee=callee, meanwhile=meanwhile)
+        sentence = TRAP_DESCRIPTIONS[self.trap].format(
+            message=message, caller=caller, callee=callee, meanwhile=meanwhile
+        )
         if self.trap.endswith("stalls"):
             sentence = sentence.replace(f"{slow} stalls while {slow_name} ", f"{slow} stalls, and then ")
-            sentence += STALLED
+            sentence += STALL_DESCRIPTION
         return sentence
 
 
-def routine_steps(of_action: Collection[Step], idle: Collection[Step], is_needed: Callable[[Step], bool]) -> set[Step]:
+def background_steps(
+    of_action: Collection[Step], idle: Collection[Step], is_needed: Callable[[Step], bool]
+) -> set[Step]:
     """Return the steps that are only background traffic, such as Pings.
 
     `of_action` has the steps that were seen during the sweep's action, and `idle` those seen while the service was
@@ -135,7 +139,7 @@ def routine_steps(of_action: Collection[Step], idle: Collection[Step], is_needed
     return {step for step in routine if (step.caller, step.callee) in pairs_of_action or not is_needed(step)}
 
 
-def in_order(weights: Mapping[Episode, float], title: str) -> list[Episode]:
+def order_by_weight(weights: Mapping[Episode, float], title: str) -> list[Episode]:
     """Return the episodes in the order in which a sweep plays them, highest weight first. Leave out those of weight 0.
 
     Of the episodes with the same step and trap, the first keeps its weight, the second keeps 2/3 of its weight, the

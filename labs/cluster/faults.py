@@ -8,11 +8,13 @@ from dataclasses import asdict, dataclass, field
 from random import Random
 from typing import Any, ClassVar, Final, NamedTuple
 
+from labs.support.old_modules import add_old_names
+
 REORDER_WINDOW: Final = 0.05
 """The default of `Faults.reorder_window`."""
 
 
-class Fate(NamedTuple):
+class MessageFate(NamedTuple):
     """What happens to one request and its reply."""
 
     copies: tuple[float, ...]
@@ -51,24 +53,24 @@ class Faults:
     reorder_window: float = field(default=REORDER_WINDOW, repr=False)  # the digests of saved runs contain the repr
     """The longest delay of a reordered message, in seconds. Later messages can overtake it in this time."""
 
-    def draw(self, random: Random) -> Fate:
+    def draw(self, random: Random) -> MessageFate:
         """Choose at random what happens to the next request on this link."""
         if random.random() < self.request_lost:
-            return LOSE
+            return REQUEST_LOST
         delays = self._delays(is_duplicated=random.random() < self.duplicate)
-        return Fate(
+        return MessageFate(
             tuple(delay + self._held_back(random) for delay in delays),
             random.random() < self.reply_lost,
             self._held_back(random),
         )
 
     @property
-    def simplest(self) -> Fate:
+    def simplest(self) -> MessageFate:
         """Return what happens to a request if only those faults occur whose probability is 1, and the fixed delay."""
         if self.request_lost >= 1.0:
-            return LOSE
+            return REQUEST_LOST
         delays = self._delays(is_duplicated=self.duplicate >= 1.0)
-        return Fate(delays, reply_lost=self.reply_lost >= 1.0, reply_delay=0.0)
+        return MessageFate(delays, reply_lost=self.reply_lost >= 1.0, reply_delay=0.0)
 
     def _delays(self, is_duplicated: bool) -> tuple[float, ...]:
         """Return the delay of each copy of a request, without reordering."""
@@ -120,17 +122,17 @@ class Slowdown:
     is_over: bool = False
 
 
-def as_json(fate: Fate) -> list[Any]:
+def as_json(fate: MessageFate) -> list[Any]:
     """Convert the faults of one request to a JSON value."""
     return [list(fate.copies), fate.reply_lost, fate.reply_delay]
 
 
-LOSE: Final = Fate((), False, 0.0)
+REQUEST_LOST: Final = MessageFate((), False, 0.0)
 """The request is lost."""
 NONE: Final = Faults()
 """No faults. A tap with this setting only counts requests."""
-WATCHING: Final = Faults()
-"""No faults, like `NONE`. But for a tap with `WATCHING`, the simulation does not call `draw`.
+OBSERVE_ONLY: Final = Faults()
+"""No faults, like `NONE`. But for a tap with `OBSERVE_ONLY`, the simulation does not call `draw`.
 
 For a tap with `NONE`, it must call `draw`, because saved runs depend on the random numbers that this uses up.
 """
@@ -138,3 +140,6 @@ UNRELIABLE: Final = Faults(request_lost=0.1, reply_lost=0.2)
 """The unreliable network of the original course: 10 % of requests are lost, then 20 % of the remaining replies."""
 EVIL: Final = Faults(request_lost=0.1, reply_lost=0.2, duplicate=0.1, reorder=0.2)
 """Like `UNRELIABLE`, and requests may also arrive twice or late. The original course did not test this."""
+
+
+add_old_names(globals())

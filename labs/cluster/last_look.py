@@ -12,13 +12,13 @@ from labs.traces.events import LastAnswer, Subject
 from labs.traces.state_table import NO_SUBJECT
 from labs.traces.tables import TableFeed, fields_of
 
-ASK_WITHIN: Final = 0.2
+QUERY_TIMEOUT: Final = 0.2
 """Seconds to wait for a reply. A server that does not reply in time is asked nothing more."""
-LARGEST: Final = 100_000
+MAX_REPLY_BYTES: Final = 100_000
 """A reply with more bytes is left out."""
 
 
-async def last_look(cluster: Cluster, subject: Subject = NO_SUBJECT) -> None:
+async def query_final_state(cluster: Cluster, subject: Subject = NO_SUBJECT) -> None:
     """Fill `cluster.last_answers`. Call this only when the outcome of the run is fixed."""
     if cluster.rules.table is None:
         return
@@ -29,9 +29,9 @@ async def last_look(cluster: Cluster, subject: Subject = NO_SUBJECT) -> None:
         with suppress(Exception):  # a later mistake, even the table's own, must not hide the test's failure
             for question in feed.questions(name):
                 with suppress(CallRefused):
-                    reply = await cluster.peek(name, question, ASK_WITHIN * cluster.patience)
+                    reply = await cluster.peek(name, question, QUERY_TIMEOUT * cluster.patience)
                     answer = LastAnswer(name, fields_of(question), fields_of(reply))
-                    if len(msgspec.json.encode(answer)) <= LARGEST:
+                    if len(msgspec.json.encode(answer)) <= MAX_REPLY_BYTES:
                         cluster.last_answers.append(answer)
                         feed.see_answer(answer)
 

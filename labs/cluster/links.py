@@ -19,17 +19,17 @@ from typing import Any, Final
 import msgspec
 
 from labs.cluster.errors import ForbiddenReply
-from labs.cluster.faults import NONE, WATCHING, Faults, Slowdown
+from labs.cluster.faults import NONE, OBSERVE_ONLY, Faults, Slowdown
 from labs.cluster.recording import Recording
 from labs.cluster.subjects import about
-from labs.cluster.traps import MOST_CAUGHT, Catcher, Message, Trap
+from labs.cluster.traps import MAX_HELD_MESSAGES, Interceptor, Message, Trap
 from labs.traces.events import EventData
 from labs.traces.kinds import Subkind
 from labs.traces.recorder import Recorder
 
-CLOSED_WITHIN: Final = 0.05
+CUT_SETTLE_SECONDS: Final = 0.05
 """Seconds in which the calls that were in progress at a cut usually end."""
-ONE_WAY: Final = 0.05
+RECONNECT_STEP_SECONDS: Final = 0.05
 """Seconds between the two steps of `Cluster.reconnect`."""
 
 ReplyCheck = Callable[[str, str | None, bytes | msgspec.Raw], None]
@@ -78,7 +78,7 @@ class Links(Recording):
         """
         self._usual_tap: Faults | None = None
         """The faults on a new link to a server that is not in `_taps`. None means that it gets no tap."""
-        self._catchers: list[Catcher] = []
+        self._catchers: list[Interceptor] = []
         """The functions that may stop a message. Each message on a tapped link is offered to them in turn."""
         self._traps: list[Trap] = []
         self._holding: set[tuple[str, str, bool]] = set()
@@ -173,7 +173,7 @@ class Links(Recording):
     async def cut_off(self, name: str, group: Collection[str]) -> None:
         """Cut all links between a server and the others of its group. Wait a moment for the calls in progress."""
         self.partition([name], [other for other in group if other != name])
-        await self.sleep(CLOSED_WITHIN)
+        await self.sleep(CUT_SETTLE_SECONDS)
 
     async def reconnect(self, name: str, group: Collection[str]) -> None:
         """Connect a server that was cut off with its group again, first only the links from it, then those to it.
@@ -183,7 +183,7 @@ class Links(Recording):
         """
         for other in group:
             self.join(name, other)
-        await self.sleep(ONE_WAY)
+        await self.sleep(RECONNECT_STEP_SECONDS)
         self.partition(group)
 
     def heal(self) -> None:
@@ -217,7 +217,7 @@ class Links(Recording):
 
     def tap_everything(self) -> None:
         """Put a tap without faults on the links of all servers and clerks that start from now on."""
-        self._usual_tap = WATCHING
+        self._usual_tap = OBSERVE_ONLY
 
     def untap(self, dst: str) -> None:
         """Remove the taps from the links to `dst`, and release what they hold. The counts of the taps are kept."""
@@ -397,7 +397,7 @@ class Links(Recording):
             return False
         message.hold()
         held = self._held.setdefault(link, {})
-        if len(held) >= MOST_CAUGHT:
+        if len(held) >= MAX_HELD_MESSAGES:
             message.drop()
             return True
         self._held_ever[link] += 1

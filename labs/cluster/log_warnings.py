@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import Final
 
 WARNING: Final = re.compile(r"lab warning: (.{1,300})")
-MOST_WARNINGS: Final = 4
+MAX_WARNINGS: Final = 4
 
 
 def describe(logs: Iterable[str]) -> str:
@@ -19,7 +19,7 @@ def describe(logs: Iterable[str]) -> str:
             line = f"Warning: {warning[1]}\n"
             if line in lines:
                 continue
-            if len(lines) == MOST_WARNINGS:
+            if len(lines) == MAX_WARNINGS:
                 return "".join(lines) + "… the logs have more warnings\n"
             lines.append(line)
     return "".join(lines)

@@ -7,6 +7,7 @@ from typing import Any, Final, TypeVar
 from labs.cluster import Clerk, Cluster, NotInTime
 from labs.cluster.grading import expect_equal, token
 from labs.cluster.subjects import about, attach
+from labs.support.old_modules import add_old_names
 from labs.support.text import shown
 from labs.traces.events import Subject
 
@@ -14,18 +15,18 @@ T = TypeVar("T")
 
 ANSWER_WITHIN: Final = 10.0
 """Seconds within which an operation must be answered if no fault prevents it."""
-STALLED: Final = 30.0
+STALL_TIMEOUT: Final = 30.0
 """In a test that is marked `unhurried`, a service that has answered before may be silent for this many seconds."""
-STARVED: Final = 120.0
+STARVATION_TIMEOUT: Final = 120.0
 """In such a test, one operation may take this many seconds, as long as the service answers other operations."""
 A_WHILE: Final = 1.0
 """Seconds for which a test waits to see that an operation is not answered."""
 A_LONG_WHILE: Final = 5.0
 """A longer wait for `Waiting.unanswered`, in seconds. Even calls with a long timeout have failed by then."""
-SHARE_OF_GETS: Final = 0.4
-SHARE_OF_PUTS: Final = 0.1
+GET_FRACTION: Final = 0.4
+PUT_FRACTION: Final = 0.1
 """The mix of operations in `use_shared_keys`. The others are Appends."""
-LONGEST_PAUSE: Final = 0.06
+MAX_THINK_TIME: Final = 0.06
 """The longest time between two operations of `use_shared_keys`, in seconds."""
 
 
@@ -53,15 +54,15 @@ class Waiting:
         """Return the result of an operation that has already started. Raises `NotInTime` with the text `what`.
 
         By default, the operation has `ANSWER_WITHIN` seconds. In an unhurried test, the wait goes on after that, until
-        no clerk has answered anything for `STALLED` seconds, but for at most `STARVED` seconds. It does not go on if no
-        clerk has ever answered.
+        no clerk has answered anything for `STALL_TIMEOUT` seconds, but for at most `STARVATION_TIMEOUT` seconds. It
+        does not go on if no clerk has ever answered.
         """
         cluster, began = self.cluster, self.cluster.now()
         limit = (ANSWER_WITHIN if within is None else within) * cluster.patience
         while not await cluster.finishes(task, began + limit - cluster.now()):
             if within is None and cluster.unhurried and cluster.last_answer is not None:
-                stalled_after = max(0.0, cluster.last_answer - began) + STALLED * cluster.patience
-                new_limit = min(stalled_after, STARVED * cluster.patience)
+                stalled_after = max(0.0, cluster.last_answer - began) + STALL_TIMEOUT * cluster.patience
+                new_limit = min(stalled_after, STARVATION_TIMEOUT * cluster.patience)
                 if new_limit > limit:
                     limit = new_limit
                     continue
@@ -126,9 +127,9 @@ async def use_shared_keys(ck: Clerk, over: asyncio.Event, keys: Sequence[str] = 
     def draw() -> list[str]:
         key = random.choice(keys)
         roll = random.random()
-        if roll < SHARE_OF_GETS:
+        if roll < GET_FRACTION:
             return ["get", key]
-        if roll < SHARE_OF_GETS + SHARE_OF_PUTS:
+        if roll < GET_FRACTION + PUT_FRACTION:
             return ["put", key]
         return ["append", key]
 
@@ -142,4 +143,7 @@ async def use_shared_keys(ck: Clerk, over: asyncio.Event, keys: Sequence[str] = 
                 await ck.put(key, f"{ck.name}:{number} ")
             case ["append", key]:
                 await ck.append(key, f"{ck.name}:{number} ")
-        await cluster.sleep(random.uniform(0.0, LONGEST_PAUSE))
+        await cluster.sleep(random.uniform(0.0, MAX_THINK_TIME))
+
+
+add_old_names(globals())

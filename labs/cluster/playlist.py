@@ -10,9 +10,9 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-MOST_REPLACEMENTS: Final = 8
+MAX_REPLACEMENTS: Final = 8
 """A sweep replaces at most this many episodes that did not arise. After that, it plays fewer."""
-PLAYED_FEW: Final = (
+FEW_EPISODES_WARNING: Final = (
     "a sweep played few episodes or none, because it could not stop enough of the solution's messages. This costs no"
     " points"
 )
@@ -25,7 +25,7 @@ class EpisodeRun(NamedTuple):
     arose: bool
 
 
-class Tally(msgspec.Struct):
+class EpisodeCounts(msgspec.Struct):
     """The episodes that one sweep has played."""
 
     known: int = 0
@@ -34,7 +34,7 @@ class Tally(msgspec.Struct):
     missed: set[str] = set()
     """The episodes that were tried, but never arose."""
 
-    def add(self, other: "Tally") -> None:
+    def add(self, other: "EpisodeCounts") -> None:
         """Add the episodes of another seed."""
         self.known = max(self.known, other.known)
         self.played |= other.played
@@ -48,7 +48,9 @@ class Tally(msgspec.Struct):
         return bool(self.missed) and 2 * len(self.played) < planned
 
 
-def play(order: Sequence[str], size: int, run: Callable[[str], EpisodeRun], tries: int, seed: int = 1) -> Tally:
+def run_episodes(
+    order: Sequence[str], size: int, run: Callable[[str], EpisodeRun], tries: int, seed: int = 1
+) -> EpisodeCounts:
     """Run episodes until `size` of them have arisen, or one does not pass.
 
     `order` has the names of all episodes, and `run` plays one of them.
@@ -60,8 +62,8 @@ def play(order: Sequence[str], size: int, run: Callable[[str], EpisodeRun], trie
     blocks = max(1, math.ceil(len(order) / size))
     block = (seed - 1) % blocks
     first = block * size
-    tally = Tally(len(order))
-    for name in order[first : first + size + MOST_REPLACEMENTS]:
+    tally = EpisodeCounts(len(order))
+    for name in order[first : first + size + MAX_REPLACEMENTS]:
         for _ in range(tries):
             passed, arose = run(name)
             if arose or not passed:

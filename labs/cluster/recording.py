@@ -8,7 +8,7 @@ from typing import Any
 
 from labs.cluster.request_log import RequestLog
 from labs.cluster.timing import Timing
-from labs.traces.bodies import BODY_CHARACTERS, cut_text
+from labs.traces.bodies import MAX_BODY_LENGTH, truncate_text
 from labs.traces.events import NO_DATA, Event, EventData, Kind, LastAnswer
 from labs.traces.history import History, Operation
 from labs.traces.kinds import Subkind
@@ -33,7 +33,7 @@ class MessageCounts:
 
 def _cut_values(values: Mapping[str, str | None]) -> dict[str, Any]:
     """Shorten long texts for a trace, and leave out None."""
-    return {name: cut_text(value, BODY_CHARACTERS) for name, value in values.items() if value is not None}
+    return {name: truncate_text(value, MAX_BODY_LENGTH) for name, value in values.items() if value is not None}
 
 
 class Recording(Timing):
@@ -105,12 +105,12 @@ class Recording(Timing):
         if operation.return_ is None:
             body = _cut_values({"key": operation.key, "expected": operation.expected, "value": operation.value})
             if operation.reads:
-                body["reads"] = [cut_text(key, BODY_CHARACTERS) for key in operation.reads]
+                body["reads"] = [truncate_text(key, MAX_BODY_LENGTH) for key in operation.reads]
             if operation.writes:
                 body["writes"] = _cut_values(operation.writes)
             self.record("call", operation.client, "", number, operation.op, body)
         elif operation.reads:
             self.record("answer", operation.client, "", number, operation.op, _cut_values(operation.reads))
         else:
-            result = None if operation.result is None else cut_text(operation.result, BODY_CHARACTERS)
+            result = None if operation.result is None else truncate_text(operation.result, MAX_BODY_LENGTH)
             self.record("answer", operation.client, "", number, operation.op, result)

@@ -7,11 +7,11 @@ from typing import Final, NamedTuple
 
 from labs.traces.events import Subject
 
-LARGE: Final = 64 * 1024
+LARGE_MESSAGE_BYTES: Final = 64 * 1024
 """Messages with more bytes are kept apart, so that a few of them do not displace thousands of others."""
 MAX_BYTES: Final = 16 * 1024**2
 """When the large messages or the others take more memory than this, the oldest of them are forgotten."""
-OVERHEAD: Final = 300
+ENTRY_OVERHEAD_BYTES: Final = 300
 """About this many bytes are needed for an entry, apart from its message."""
 _SHARED_TYPES: Final = (type(None), int, float, str, bytes, tuple, frozenset, Enum)
 """Python may use one object for equal values of these types, wherever they come from."""
@@ -37,9 +37,9 @@ class _LatestMessages:
 
     def add(self, entry: LoggedMessage) -> None:
         self.entries.append(entry)
-        self._bytes += entry.size + OVERHEAD
+        self._bytes += entry.size + ENTRY_OVERHEAD_BYTES
         while self._bytes > MAX_BYTES:
-            self._bytes -= self.entries.popleft().size + OVERHEAD
+            self._bytes -= self.entries.popleft().size + ENTRY_OVERHEAD_BYTES
 
 
 class RequestLog:
@@ -51,7 +51,7 @@ class RequestLog:
 
     def add(self, entry: LoggedMessage) -> None:
         """Remember a request or a reply."""
-        queue = self._large if entry.size > LARGE else self._small
+        queue = self._large if entry.size > LARGE_MESSAGE_BYTES else self._small
         queue.add(entry)
 
     def _entries(self) -> list[LoggedMessage]:

@@ -53,16 +53,16 @@ class NameChange(NamedTuple):
 
 Change = DataChange | NameChange
 
-Fate = list[Any]
-"""How much of an unsynced change survives the server's death, as a JSON value: `KEPT`, `LOST`, or a part of its data.
+ChangeFate = list[Any]
+"""How much of an unsynced change survives the server's death, as a JSON value: `CHANGE_KEPT`, `CHANGE_LOST`, or a part of its data.
 
 `["cut", 3]` keeps only the first three bytes. `["zeros", 3]` keeps the first three bytes, and sets all others to zero.
 """
-KEPT: Final[Fate] = []
-LOST: Final[Fate] = ["lost"]
+CHANGE_KEPT: Final[ChangeFate] = []
+CHANGE_LOST: Final[ChangeFate] = ["lost"]
 
 
-def remains(change: Change, fate: Fate) -> Change | None:
+def remains(change: Change, fate: ChangeFate) -> Change | None:
     """Return the part of a change that survives."""
     match fate, change:
         case [], _:
@@ -180,7 +180,7 @@ class StoredFiles:
             if isinstance(change, DataChange):
                 self._unsynced_bytes -= len(change.data)
 
-    def die(self, fate_of: Callable[[Change], Fate]) -> list[Fate]:
+    def die(self, fate_of: Callable[[Change], ChangeFate]) -> list[ChangeFate]:
         """The server dies: keep only those parts of the unsynced changes that survive.
 
         Return the fate of each change.

@@ -6,23 +6,24 @@ from typing import Any, Final
 
 from labs.cluster import Cluster
 from labs.cluster.faults import Faults
+from labs.support.old_modules import add_old_names
 from labs.traces.events import EventData
 
-DEATH_WITHIN: Final = 2.0
+DEATH_DETECTION_TIMEOUT: Final = 2.0
 """The longest time in seconds from the first sign that a server died until its death is detected."""
-LULL: Final = (0.02, 0.3)
+FAULT_GAP_RANGE: Final = (0.02, 0.3)
 """The shortest and the longest time between two faults, in seconds."""
-PAUSE: Final = (0.1, 1.2)
+PAUSE_RANGE: Final = (0.1, 1.2)
 """The shortest and the longest time for which a server is paused, in seconds."""
-DEAD: Final = (0.0, 1.2)
+DOWNTIME_RANGE: Final = (0.0, 1.2)
 """The shortest and the longest time until a killed server is restarted, in seconds."""
-MOST_LOSS: Final = 0.3
+MAX_LOSS_PROBABILITY: Final = 0.3
 """The highest probability that a request is lost, and that a reply is lost."""
-MOST_DUPLICATION: Final = 0.3
+MAX_DUPLICATE_PROBABILITY: Final = 0.3
 """The highest probability that a request arrives twice."""
-MOST_REORDERING: Final = 0.5
+MAX_REORDER_PROBABILITY: Final = 0.5
 """The highest probability that a message is reordered."""
-LONGEST_DELAY: Final = 0.03
+MAX_DELAY: Final = 0.03
 """The longest delay that is added to every request, in seconds."""
 
 
@@ -83,7 +84,7 @@ class Storm:
             fault: Fault = self.cluster.choose("storm", self._draw, [])
             if fault:
                 await self._strike(*fault)
-            await self.cluster.sleep(self.slowness * self.random.uniform(*LULL))
+            await self.cluster.sleep(self.slowness * self.random.uniform(*FAULT_GAP_RANGE))
         self._wake(until=float("inf"))
         await self._restart(until=float("inf"))
         for name in self.servers:
@@ -143,11 +144,11 @@ class Storm:
         """Draw new probabilities of message faults, for the links to all servers."""
         random = self.random
         faults = Faults(
-            request_lost=random.uniform(0.0, MOST_LOSS),
-            reply_lost=random.uniform(0.0, MOST_LOSS),
-            duplicate=random.uniform(0.0, MOST_DUPLICATION),
-            reorder=random.uniform(0.0, MOST_REORDERING),
-            delay=random.choice([0.0, 0.0, random.uniform(0.0, LONGEST_DELAY)]),  # usually no delay
+            request_lost=random.uniform(0.0, MAX_LOSS_PROBABILITY),
+            reply_lost=random.uniform(0.0, MAX_LOSS_PROBABILITY),
+            duplicate=random.uniform(0.0, MAX_DUPLICATE_PROBABILITY),
+            reorder=random.uniform(0.0, MAX_REORDER_PROBABILITY),
+            delay=random.choice([0.0, 0.0, random.uniform(0.0, MAX_DELAY)]),  # usually no delay
         )
         return ["weather", faults.as_dict()]
 
@@ -155,7 +156,7 @@ class Storm:
         dispensable = self._dispensable()
         if not dispensable:
             return []
-        return ["pause", self.random.choice(dispensable), self.random.uniform(*PAUSE)]
+        return ["pause", self.random.choice(dispensable), self.random.uniform(*PAUSE_RANGE)]
 
     def _kill(self) -> Fault:
         if not self._dispensable():
@@ -165,7 +166,7 @@ class Storm:
             return ["kill", self.random.choice(candidates)]
         if not candidates:  # any server will do, because `_strike` restarts the dead ones before it kills another
             candidates = self.survivors or self.servers
-        return ["kill", self.random.choice(candidates), self.random.uniform(*DEAD)]
+        return ["kill", self.random.choice(candidates), self.random.uniform(*DOWNTIME_RANGE)]
 
     def _dispensable(self) -> list[str]:
         """Return the servers that may fail now. If any one of them fails, a majority of its group is still active."""
@@ -194,5 +195,10 @@ class Storm:
 async def expect_dead(cluster: Cluster, name: str, asked: str) -> None:
     """Check that a server is dead. Call this after it has failed to answer the test, which only a dead one may do."""
     await cluster.until(
-        lambda: not cluster.running(name), DEATH_WITHIN, f"{name} to be dead, since it did not answer {asked}"
+        lambda: not cluster.running(name),
+        DEATH_DETECTION_TIMEOUT,
+        f"{name} to be dead, since it did not answer {asked}",
     )
+
+
+add_old_names(globals())

@@ -22,27 +22,27 @@ from common.host import CallFailed, CallRefused
 from common.snapshot import CodeLine, Snapshot, stack_text
 from common.wire import Request
 from labs.cluster import Cluster, log_warnings, waiting_tasks
-from labs.cluster.waiting_tasks import MOST_READ, is_handler, own
-from labs.support.text import shortened, shown, shown_part
+from labs.cluster.waiting_tasks import MAX_ENTRIES_READ, is_handler, solution_frames
+from labs.support.text import shown, shown_part, truncate_middle
 
 FILE: Final = "stuck.txt"
-LONG: Final = 0.1
+SLOW_CALL_SECONDS: Final = 0.1
 """Only calls that have waited for at least this many seconds are reported. Most are answered 100 times faster."""
-LASTING: Final = 1.0
+STUCK_CALL_SECONDS: Final = 1.0
 """A call that has waited for this many seconds is not just slow."""
-ASK_WITHIN: Final = 0.5
+QUERY_TIMEOUT: Final = 0.5
 """Seconds to wait for a server's answer to a question of this module."""
-LONGEST_REPORT: Final = 50_000
+MAX_REPORT_LENGTH: Final = 50_000
 """The maximum length of the report. Most of its text comes from the servers."""
-MOST_WAITS: Final = 2
+MAX_CALLS_SHOWN: Final = 2
 """The first paragraph of the report shows at most this many calls besides a cycle."""
-MOST_TASKS: Final = 8
+MAX_TASKS_SHOWN: Final = 8
 """For each server, at most this many different tasks are shown."""
-MOST_PLACES: Final = 4
+MAX_FRAMES_SHOWN: Final = 4
 """For each task, at most this many lines of code are shown: the innermost ones."""
 
 
-class Wait(NamedTuple):
+class WaitingCall(NamedTuple):
     """A call from one server to another that has no reply yet."""
 
     src: str
@@ -62,19 +62,19 @@ class Wait(NamedTuple):
 async def describe(cluster: Cluster) -> str:
     """Inspect all servers of a cluster that is stuck, and return the report."""
     now = cluster.now()
-    snapshots = await examine(cluster)
-    answers = await ask(cluster, snapshots)
+    snapshots = await take_snapshots(cluster)
+    answers = await query_servers(cluster, snapshots)
     return report(cluster, snapshots, answers, now)
 
 
-async def examine(cluster: Cluster) -> dict[str, Snapshot]:
+async def take_snapshots(cluster: Cluster) -> dict[str, Snapshot]:
     """Return the snapshot of every server, in any language."""
     names = list(cluster.names)
     snapshots = await cluster.gather(*map(cluster._examine, names))
     return dict(zip(names, snapshots, strict=True))
 
 
-async def ask(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> dict[str, list[str]]:
+async def query_servers(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> dict[str, list[str]]:
     """Ask the running servers for their state. `snapshots` contains the snapshot of every server."""
     running = [name for name in cluster.names if snapshots[name].state == "running"]
     answers = await cluster.gather(*(_ask(cluster, name) for name in running))
@@ -87,7 +87,7 @@ async def _ask(cluster: Cluster, name: str) -> list[str]:
     async def ask(question: Request[Any]) -> str:
         asked = f"{type(question).__name__}()"
         try:
-            reply = await cluster.call(name, question, ASK_WITHIN * cluster.patience)
+            reply = await cluster.call(name, question, QUERY_TIMEOUT * cluster.patience)
             return f"{asked} returned {_in_short(reply)}"
         except CallRefused:
             return ""
@@ -125,7 +125,7 @@ def report(
     awake = [wait for wait in waits if snapshots[wait.src].state != "paused"]
     blocked = [wait for wait in awake if wait in lasting and not cluster.link(wait.src, wait.dst).held]
     cycle = find_cycle(blocked)
-    others = [wait for wait in awake if wait not in cycle and (wait.seconds >= LONG or is_for_ever)]
+    others = [wait for wait in awake if wait not in cycle and (wait.seconds >= SLOW_CALL_SECONDS or is_for_ever)]
     paragraphs = ["\n".join(_summary(cluster, snapshots, cycle, others, now, is_for_ever))]
     if cluster.world == "sim" and (faults := _faults(cluster, snapshots)):
         paragraphs.append("\n".join(faults))
@@ -145,8 +145,8 @@ def report(
             lines.append(f"  last line of its log: {log_lines[-1]}")
         lines += _tasks(cluster, snapshot)
         paragraphs.append("\n".join([f"{name}: {snapshot.state}", *lines]))
-    text = "\n\n".join(shortened(paragraph) for paragraph in paragraphs)
-    return shortened(text, LONGEST_REPORT) + "\n"
+    text = "\n\n".join(truncate_middle(paragraph) for paragraph in paragraphs)
+    return truncate_middle(text, MAX_REPORT_LENGTH) + "\n"
 
 
 def summary(text: str) -> str:
@@ -154,35 +154,35 @@ def summary(text: str) -> str:
     return text.partition("\n\n")[0].strip()
 
 
-def _longest_waits_first(snapshots: Mapping[str, Snapshot]) -> list[Wait]:
+def _longest_waits_first(snapshots: Mapping[str, Snapshot]) -> list[WaitingCall]:
     waits = []
     for name, snapshot in snapshots.items():
         # A dishonest server can name anybody as the callee.
-        calls = [call for call in snapshot.calls[:MOST_READ] if call.to in snapshots]
-        waits += [Wait(name, call.to, call.request, call.seconds) for call in calls]
+        calls = [call for call in snapshot.calls[:MAX_ENTRIES_READ] if call.to in snapshots]
+        waits += [WaitingCall(name, call.to, call.request, call.seconds) for call in calls]
     return sorted(waits, key=lambda wait: -wait.seconds)
 
 
 def _waiting_handlers(snapshot: Snapshot) -> Counter[str]:
     """Count the waiting handlers of a server, by the name of their request."""
-    return Counter(task.name for task in snapshot.tasks[:MOST_READ] if is_handler(task))
+    return Counter(task.name for task in snapshot.tasks[:MAX_ENTRIES_READ] if is_handler(task))
 
 
-def _lasts(wait: Wait, handlers: int, is_for_ever: bool) -> bool:
+def _lasts(wait: WaitingCall, handlers: int, is_for_ever: bool) -> bool:
     """Whether a call may be part of a deadlock, because the callee's handler has waited for a long time.
 
     `handlers` is the number of the callee's waiting handlers for this kind of request. A caller with a short timeout
     never waits long, but it tries again, and the handlers of its tries pile up. So several handlers also count as a
     long wait.
     """
-    return handlers > 1 or (handlers == 1 and (is_for_ever or wait.seconds >= LASTING))
+    return handlers > 1 or (handlers == 1 and (is_for_ever or wait.seconds >= STUCK_CALL_SECONDS))
 
 
 def _summary(
     cluster: Cluster,
     snapshots: Mapping[str, Snapshot],
-    cycle: list[Wait],
-    others: list[Wait],
+    cycle: list[WaitingCall],
+    others: list[WaitingCall],
     now: float,
     is_for_ever: bool,
 ) -> Iterator[str]:
@@ -193,12 +193,12 @@ def _summary(
     servers = {name: each for name, each in running.items() if name not in clerks}
     lines = [
         *_unresponsive(cluster, snapshots, math.inf if is_for_ever else now),
-        *waiting_tasks.of_clerks(clerks, servers),
+        *waiting_tasks.describe_clerks(clerks, servers),
     ]
     if cycle:
         lines.append(f"  {', '.join(map(str, cycle))}: a cycle")
     involved = {name for wait in (*cycle, *others) for name in (wait.src, wait.dst)}
-    lines += waiting_tasks.of_servers(servers, involved, _noun(cluster))
+    lines += waiting_tasks.describe_servers(servers, involved, _noun(cluster))
     if cluster.world != "sim":  # in the simulation, the story has all calls and faults
         lines += _long_waits(others, snapshots)
         lines += [f"  {fault}" for fault in _faults(cluster, snapshots)]
@@ -211,18 +211,22 @@ def _unresponsive(cluster: Cluster, snapshots: Mapping[str, Snapshot], until: fl
     has_shown_start = False
     for name, snapshot in snapshots.items():
         if snapshot.state == "busy":
-            places = own(snapshot.tasks[0].places) if snapshot.tasks else []
+            places = solution_frames(snapshot.tasks[0].places) if snapshot.tasks else []
             yield f"  {name} is busy and does not react" + indent(stack_text(places), "  ")
-        elif snapshot.is_starting and until - cluster.starting.get(name, 0.0) >= LASTING and not has_shown_start:
+        elif (
+            snapshot.is_starting
+            and until - cluster.starting.get(name, 0.0) >= STUCK_CALL_SECONDS
+            and not has_shown_start
+        ):
             has_shown_start = True
-            yield from waiting_tasks.of_start(name, snapshot, cluster.language)
+            yield from waiting_tasks.describe_startup(name, snapshot, cluster.language)
 
 
-def _long_waits(waits: list[Wait], snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
-    for wait in waits[:MOST_WAITS]:
+def _long_waits(waits: list[WaitingCall], snapshots: Mapping[str, Snapshot]) -> Iterator[str]:
+    for wait in waits[:MAX_CALLS_SHOWN]:
         state = snapshots[wait.dst].state
         yield f"  {wait}" if state == "running" else f"  {wait}, which is {state}"
-    if len(waits) > MOST_WAITS:
+    if len(waits) > MAX_CALLS_SHOWN:
         yield f"  … {FILE} has the other calls"
 
 
@@ -233,14 +237,14 @@ def _faults(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> list[str]:
         names = [name for name, snapshot in snapshots.items() if snapshot.state == state]
         if names:
             lines.append(f"{state}: {', '.join(names)}")
-    return lines + cuts(cluster)
+    return lines + describe_cuts(cluster)
 
 
-def find_cycle(waits: list[Wait]) -> list[Wait]:
+def find_cycle(waits: list[WaitingCall]) -> list[WaitingCall]:
     """Return the shortest cycle of servers that wait for each other, as a list of calls. Empty if there is none."""
-    shortest: list[Wait] = []
+    shortest: list[WaitingCall] = []
     # One call from each server to each other one is enough. The search would take too long with thousands of calls.
-    links: dict[tuple[str, str], Wait] = {}
+    links: dict[tuple[str, str], WaitingCall] = {}
     for wait in waits:
         links.setdefault((wait.src, wait.dst), wait)
     for first in links.values():
@@ -250,7 +254,7 @@ def find_cycle(waits: list[Wait]) -> list[Wait]:
     return shortest
 
 
-def _shortest_cycle_from(first: Wait, waits: list[Wait]) -> list[Wait]:
+def _shortest_cycle_from(first: WaitingCall, waits: list[WaitingCall]) -> list[WaitingCall]:
     """Search breadth first for a cycle that begins with the call `first`. Return [] if there is none."""
     paths = [[first]]
     seen = {first.dst}
@@ -266,7 +270,7 @@ def _shortest_cycle_from(first: Wait, waits: list[Wait]) -> list[Wait]:
     return []
 
 
-def cuts(cluster: Cluster) -> list[str]:
+def describe_cuts(cluster: Cluster) -> list[str]:
     """Describe which running servers cannot call each other, and which links hold back requests."""
     names = [name for name in cluster.names if cluster.running(name)]
     pairs = [(src, dst) for src in names for dst in names if src != dst and cluster.may_call(src, dst)]
@@ -318,25 +322,25 @@ def _tasks(cluster: Cluster, snapshot: Snapshot) -> list[str]:
     Tasks that wait at the same line are counted together.
     """
     counts: Counter[tuple[str, tuple[CodeLine, ...]]] = Counter()
-    for task in snapshot.tasks[:MOST_READ]:
+    for task in snapshot.tasks[:MAX_ENTRIES_READ]:
         if task.places:
             title = f"{task.name} {task.activity}".rstrip()
             counts[title, _places_to_show(task.places)] += 1
 
     def rank(title_and_places: tuple[str, tuple[CodeLine, ...]]) -> tuple[bool, int]:
         _, places = title_and_places
-        return not own(places), -len(places)
+        return not solution_frames(places), -len(places)
 
     lines = []
-    if len(snapshot.tasks) > MOST_READ:
-        lines.append(f"  only its first {MOST_READ} {_noun(cluster)}s are counted")
-    for title, places in sorted(counts, key=rank)[:MOST_TASKS]:
+    if len(snapshot.tasks) > MAX_ENTRIES_READ:
+        lines.append(f"  only its first {MAX_ENTRIES_READ} {_noun(cluster)}s are counted")
+    for title, places in sorted(counts, key=rank)[:MAX_TASKS_SHOWN]:
         count = counts[title, places]
         how_many = f" ({count} of them)" if count > 1 else ""
         lines.append(f"  {_noun(cluster)} {title}{how_many}")
         lines += [f"    {place}" for place in places]
-    if len(counts) > MOST_TASKS:
-        lines.append(f"  … and others, at {len(counts) - MOST_TASKS} more places")
+    if len(counts) > MAX_TASKS_SHOWN:
+        lines.append(f"  … and others, at {len(counts) - MAX_TASKS_SHOWN} more places")
     return lines
 
 
@@ -345,5 +349,5 @@ def _places_to_show(places: list[CodeLine]) -> tuple[CodeLine, ...]:
 
     If there are none, return the innermost lines of all code.
     """
-    candidates = own(places) or places
-    return tuple(candidates[-MOST_PLACES:])
+    candidates = solution_frames(places) or places
+    return tuple(candidates[-MAX_FRAMES_SHOWN:])

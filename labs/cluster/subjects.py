@@ -11,7 +11,7 @@ from labs.traces.events import Subject
 E = TypeVar("E", bound=BaseException)
 
 
-class Compared(NamedTuple):
+class ComparedAnswers(NamedTuple):
     """What a failed check has compared. `verdicts.describe` looks it up in the history and in the trace."""
 
     answers: tuple[object, ...] = ()
@@ -105,13 +105,13 @@ def subject_of(error: BaseException) -> Subject:
     return subject
 
 
-def attach_compared(error: E, compared: Compared) -> E:
+def attach_compared(error: E, compared: ComparedAnswers) -> E:
     """Store in an error what its check has compared, and return it."""
     vars(error)["lab_compared"] = compared
     return error
 
 
-def compared_in(error: BaseException) -> Compared:
+def compared_in(error: BaseException) -> ComparedAnswers:
     """Return what the check that has raised this error has compared."""
-    compared: Compared = vars(error).get("lab_compared", Compared())
+    compared: ComparedAnswers = vars(error).get("lab_compared", ComparedAnswers())
     return compared

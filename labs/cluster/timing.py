@@ -16,11 +16,11 @@ T = TypeVar("T")
 
 POLL: Final = 0.02
 """Seconds between two checks of a condition that a test waits for."""
-BACK_OFF_AFTER: Final = 2.0
+BACKOFF_AFTER_SECONDS: Final = 2.0
 """Seconds after which a simulated wait may check less often. Most waits that take so long will fail."""
-BACK_OFF: Final = 0.2
-"""After `BACK_OFF_AFTER`, the pause between two checks is this fraction of the time that has passed since then."""
-CHECK_EVERY: Final = 0.1
+BACKOFF_FRACTION: Final = 0.2
+"""After `BACKOFF_AFTER_SECONDS`, the pause between two checks is this fraction of the time that has passed since then."""
+SERVER_CHECK_INTERVAL: Final = 0.1
 """While a test waits for a task, it checks this often whether a server has ended, in seconds."""
 
 
@@ -82,7 +82,7 @@ class Timing(ABC):
         deadline = self.now() + within
         while not task.done() and self.now() < deadline:
             self.check()
-            await asyncio.wait([task], timeout=min(CHECK_EVERY, deadline - self.now()))
+            await asyncio.wait([task], timeout=min(SERVER_CHECK_INTERVAL, deadline - self.now()))
         if task.done():
             task.result()
             return True
@@ -138,6 +138,6 @@ class Timing(ABC):
                 raise NotInTime(f"waited {limit:g} s for this: {description}")
             pause = every
             if back_off and self.world == "sim":
-                longer_pause = min((waited - BACK_OFF_AFTER) * BACK_OFF, limit - waited)
+                longer_pause = min((waited - BACKOFF_AFTER_SECONDS) * BACKOFF_FRACTION, limit - waited)
                 pause = max(every, longer_pause)
             await self.sleep(pause)

@@ -12,7 +12,7 @@ from typing import Final
 
 from labs.cluster.timing import Timing
 
-MOST_CAUGHT: Final = 2000
+MAX_HELD_MESSAGES: Final = 2000
 """A trap or a link holds at most this many messages. Further ones are lost: a longer list would block the harness."""
 
 
@@ -76,11 +76,11 @@ class Message(ABC):
     def _copy(self) -> None: ...
 
 
-Catcher = Callable[[Message], bool]
+Interceptor = Callable[[Message], bool]
 """A function that is offered each message. It returns True if it takes the message out of the network."""
 
 
-def is_caught(message: Message, catchers: list[Catcher]) -> bool:
+def is_caught(message: Message, catchers: list[Interceptor]) -> bool:
     """Offer a message to one catcher after the other, until one takes it."""
     for catch in tuple(catchers):  # noqa: SIM110  # `any` is slower, and a sweep calls this for each message
         if catch(message):
@@ -92,7 +92,7 @@ class Trap:
     """Catches messages until it has enough of them, or is closed. `Cluster.trap` makes one."""
 
     def __init__(
-        self, timing: Timing, catchers: list[Catcher], wants: Callable[[Message], bool], count: float, holds: bool
+        self, timing: Timing, catchers: list[Interceptor], wants: Callable[[Message], bool], count: float, holds: bool
     ) -> None:
         self.caught: list[Message] = []
         """All messages that the trap has caught, oldest first."""
@@ -111,7 +111,7 @@ class Trap:
             return False
         if self._holds:
             message.hold()
-        if len(self.caught) >= MOST_CAUGHT:
+        if len(self.caught) >= MAX_HELD_MESSAGES:
             message.drop()
             return self._holds
         self.caught.append(message)

@@ -9,19 +9,19 @@ from msgspec.structs import replace
 from common.host import CallFailed, CallRefused
 from labs import linearizability
 from labs.cluster import Cluster, NotInTime, ServerStopped
-from labs.cluster.grading import Inconclusive, NoStart, no_start
+from labs.cluster.grading import Inconclusive, NoStart, no_start_message
 from labs.cluster.subjects import compared_in, subject_of
-from labs.cluster.wrong_reads import Dispute, dispute_of
+from labs.cluster.wrong_reads import ReadConflict, find_read_conflict
 from labs.course.slips import with_task_bug
-from labs.course.tracebacks import is_own_code, own_traceback, place_in_log
-from labs.traces.bodies import BODY_CHARACTERS, cut_text
+from labs.course.tracebacks import is_user_code, location_in_log, user_traceback
+from labs.traces.bodies import MAX_BODY_LENGTH, truncate_text
 from labs.traces.events import Subject, Symptom
 from labs.traces.findings import Cause, Finding, Frame
 from labs.traces.history import Operation
 
-HARNESS_FAILED: Final = "The harness or the test itself failed, so this is no verdict on the solution."
+HARNESS_FAILED_PREFIX: Final = "The harness or the test itself failed, so this is no verdict on the solution."
 """The message of a test that has crashed begins with this text."""
-MOST_VALUES: Final = 8
+MAX_SUBJECT_VALUES: Final = 8
 """A subject keeps at most this many values."""
 
 
@@ -70,7 +70,7 @@ def message_of(error: Exception, cluster: Cluster) -> str:
     """Return the text that the user reads about the exception that has ended a test."""
     cause = _cause(error, cluster)
     if cause == "crash":
-        return f"{HARNESS_FAILED}\n{_traceback(error)}".strip()
+        return f"{HARNESS_FAILED_PREFIX}\n{_traceback(error)}".strip()
     if isinstance(error, CallFailed | CallRefused):
         message = f"{type(error).__name__}: {error}"
     else:
@@ -79,7 +79,7 @@ def message_of(error: Exception, cluster: Cluster) -> str:
         message = f"{message}\n{_dispute(error, cluster).sentence}".strip()
     if _symptom(error) in ("hang", "wrong"):
         message = with_task_bug(message, cluster.names, cluster.log)
-    return no_start(message) if cause == "no start" and not isinstance(error, NoStart) else message
+    return no_start_message(message) if cause == "no start" and not isinstance(error, NoStart) else message
 
 
 def describe(error: Exception, cluster: Cluster) -> Finding:
@@ -95,8 +95,8 @@ def describe(error: Exception, cluster: Cluster) -> Finding:
     if subject.key and subject.shard is None and cluster.shard_of is not None:
         subject = replace(subject, shard=cluster.shard_of(subject.key))
     # Shorten the key and the values in the same way as the trace does.
-    values = tuple(cut_text(value, BODY_CHARACTERS) for value in subject.values[:MOST_VALUES])
-    subject = replace(subject, key=cut_text(subject.key, BODY_CHARACTERS), values=values)
+    values = tuple(truncate_text(value, MAX_BODY_LENGTH) for value in subject.values[:MAX_SUBJECT_VALUES])
+    subject = replace(subject, key=truncate_text(subject.key, MAX_BODY_LENGTH), values=values)
     cause, symptom = _cause(error, cluster), _symptom(error)
     return Finding(type(error).__name__, origin, cause, symptom, subject, proof, frames, cluster.episode_hint)
 
@@ -130,13 +130,13 @@ def _checked_operation(subject: Subject, cluster: Cluster) -> Operation | None:
     return None
 
 
-def _dispute(error: Exception, cluster: Cluster) -> Dispute:
+def _dispute(error: Exception, cluster: Cluster) -> ReadConflict:
     """Return what a wrong Get contradicts. The result is empty for any other failure."""
     subject = subject_of(error)
     read = _checked_operation(subject, cluster)
     if read is None or read.op not in ("get", "txn") or read.return_ is None or _symptom(error) != "wrong":
-        return Dispute()
-    return dispute_of(read, cluster.history, compared_in(error).expected, subject.values)
+        return ReadConflict()
+    return find_read_conflict(read, cluster.history, compared_in(error).expected, subject.values)
 
 
 def _cause(error: Exception, cluster: Cluster) -> Cause:
@@ -153,7 +153,7 @@ def _cause(error: Exception, cluster: Cluster) -> Cause:
 def _traceback(error: Exception) -> str:
     """Return the traceback of a crash. Leave out the harness's lines, unless the harness has raised the error."""
     innermost = traceback.extract_tb(error.__traceback__)[-1]
-    return own_traceback(error) if is_own_code(innermost.filename) else "".join(traceback.format_exception(error))
+    return user_traceback(error) if is_user_code(innermost.filename) else "".join(traceback.format_exception(error))
 
 
 def _symptom(error: Exception) -> Symptom:
@@ -170,10 +170,10 @@ def _origin(error: Exception, cluster: Cluster) -> str:
     All requests that were not answered have the same origin, "no answer".
     """
     if isinstance(error, ServerStopped) or cluster.not_loaded:
-        return place_in_log(str(error))
+        return location_in_log(str(error))
     if _symptom(error) == "hang" and subject_of(error).asked:
         return "no answer"
-    own = [frame for frame in traceback.extract_tb(error.__traceback__) if is_own_code(frame.filename)]
+    own = [frame for frame in traceback.extract_tb(error.__traceback__) if is_user_code(frame.filename)]
     return f"{own[-1].filename}:{own[-1].lineno}" if own else ""
 
 
@@ -181,7 +181,7 @@ def _own_frames(error: BaseException | None) -> Iterator[Frame]:
     """Yield the lines of tests in an error's traceback, and in those of the errors that caused it."""
     while error is not None:
         for frame in traceback.extract_tb(error.__traceback__):
-            if is_own_code(frame.filename):
+            if is_user_code(frame.filename):
                 yield Frame(frame.filename, frame.lineno or 0)
         if error.__cause__:
             error = error.__cause__

@@ -12,18 +12,18 @@ from typing import Final, NamedTuple
 
 from common.host import every
 from common.snapshot import AWAITS_HANDLER, CodeLine, Snapshot, Task, stack_text
-from labs.course.tracebacks import is_own_code
+from labs.course.tracebacks import is_user_code
 from labs.go import stacks
 
-MOST_READ: Final = 1000
+MAX_ENTRIES_READ: Final = 1000
 """At most this many calls and tasks of each server are read."""
-MOST_CLERKS: Final = 2
-MOST_HANDLERS: Final = 3
-MOST_OTHERS: Final = 3
+MAX_CLERKS_SHOWN: Final = 2
+MAX_HANDLERS_SHOWN: Final = 3
+MAX_OTHER_TASKS_SHOWN: Final = 3
 """At most this many different waits of each kind are shown."""
-PLACES: Final = 2
+FRAMES_PER_WAIT: Final = 2
 """The lines shown for each wait. The innermost alone is often in a helper that all code calls."""
-PLACES_AT_LOCK: Final = 4
+FRAMES_PER_LOCK_WAIT: Final = 4
 """A wait for a lock has more lines, because one of the callers may hold the lock."""
 
 _LOCK: Final = "waits for a lock"
@@ -51,17 +51,17 @@ class _TaskPosition(NamedTuple):
         return text.replace("\n", "\n  ")
 
 
-def own(places: Sequence[CodeLine]) -> list[CodeLine]:
+def solution_frames(places: Sequence[CodeLine]) -> list[CodeLine]:
     """Return the lines that belong to the server, and not to Python or the harness."""
-    return [each for each in places if is_own_code(each.file)]
+    return [each for each in places if is_user_code(each.file)]
 
 
 def is_handler(task: Task) -> bool:
     """Whether a task handles a request, and waits in the solution's own code."""
-    return bool(own(task.places)) and (task.is_handler or task.places[0].function == AWAITS_HANDLER)
+    return bool(solution_frames(task.places)) and (task.is_handler or task.places[0].function == AWAITS_HANDLER)
 
 
-def of_start(name: str, snapshot: Snapshot, language: str) -> Iterator[str]:
+def describe_startup(name: str, snapshot: Snapshot, language: str) -> Iterator[str]:
     """Describe where a server waits that has not begun to serve."""
     for task in _tasks(snapshot):
         if task.is_main:
@@ -73,50 +73,50 @@ def of_start(name: str, snapshot: Snapshot, language: str) -> Iterator[str]:
             return
 
 
-def of_clerks(clerks: Mapping[str, Snapshot], servers: Mapping[str, Snapshot]) -> Iterator[str]:
+def describe_clerks(clerks: Mapping[str, Snapshot], servers: Mapping[str, Snapshot]) -> Iterator[str]:
     """Describe the lines at which clerks wait, unless they only wait for a server's handler, which says more."""
     handling = {name for name, each in servers.items() if any(map(is_handler, _tasks(each)))}
     shown = {name: each for name, each in clerks.items() if not any(call.to in handling for call in each.calls)}
-    for position, counts in list(_handlers(shown).items())[:MOST_CLERKS]:
+    for position, counts in list(_handlers(shown).items())[:MAX_CLERKS_SHOWN]:
         yield _unanswered(position, counts, shown)
 
 
-def of_servers(snapshots: Mapping[str, Snapshot], involved: Collection[str], noun: str) -> Iterator[str]:
+def describe_servers(snapshots: Mapping[str, Snapshot], involved: Collection[str], noun: str) -> Iterator[str]:
     """Describe the servers' handlers, and their other tasks that are not idle. `noun` is the word for a task.
 
     `involved` are the servers at both ends of the calls that have waited for long.
     """
     handlers = _handlers(snapshots)
-    for position in _most_telling(handlers, MOST_HANDLERS):
+    for position in _most_telling(handlers, MAX_HANDLERS_SHOWN):
         yield _unanswered(position, handlers[position], snapshots)
     others = _others(snapshots, involved)
-    for position in _most_telling(others, MOST_OTHERS):
+    for position in _most_telling(others, MAX_OTHER_TASKS_SHOWN):
         yield f"  {', '.join(others[position])}: a {noun} {position}"
-    if len(handlers) > MOST_HANDLERS or len(others) > MOST_OTHERS:
+    if len(handlers) > MAX_HANDLERS_SHOWN or len(others) > MAX_OTHER_TASKS_SHOWN:
         yield f"  … stuck.txt has the other {noun}s"
     if any(map(_only_waits_for_locks, snapshots.values())):
         yield "  Does some code return without releasing a lock, take it twice, or take two in another order?"
 
 
 def _tasks(snapshot: Snapshot) -> list[Task]:
-    return [task for task in snapshot.tasks[:MOST_READ] if _places(task)]
+    return [task for task in snapshot.tasks[:MAX_ENTRIES_READ] if _places(task)]
 
 
 def _places(task: Task) -> list[CodeLine]:
     """Return a task's own lines, but not that of a role which only passes on to the server's code."""
-    places = own(task.places)
+    places = solution_frames(task.places)
     begins_in_role = task.is_main and len(places) > 1 and os.path.basename(places[0].file) == "roles.py"
     return places[1:] if begins_in_role else places
 
 
 def _callees(task: Task) -> list[str]:
     """Return the functions of Python and the harness that the solution's innermost line waits for."""
-    innermost = max(index for index, place in enumerate(task.places) if is_own_code(place.file))
+    innermost = max(index for index, place in enumerate(task.places) if is_user_code(place.file))
     return [place.function for place in task.places[innermost + 1 :]]
 
 
 def _activity(task: Task) -> str:
-    if task.activity == stacks.RECEIVING and _TIMER.search(task.places[-1].text[:MOST_READ]):
+    if task.activity == stacks.RECEIVING and _TIMER.search(task.places[-1].text[:MAX_ENTRIES_READ]):
         return stacks.SLEEPING
     known = (_PYTHON_ACTIVITIES[name] for name in _callees(task) if name in _PYTHON_ACTIVITIES)
     return task.activity or next(known, "waits")
@@ -124,7 +124,7 @@ def _activity(task: Task) -> str:
 
 def _position(task: Task) -> _TaskPosition:
     activity = _activity(task)
-    most = PLACES_AT_LOCK if activity in _LOCKING else PLACES
+    most = FRAMES_PER_LOCK_WAIT if activity in _LOCKING else FRAMES_PER_WAIT
     return _TaskPosition(task.name if is_handler(task) else "", activity, tuple(_places(task)[-most:]), task.locked_at)
 
 
@@ -182,6 +182,6 @@ def _unanswered(position: _TaskPosition, counts: Counter[str], snapshots: Mappin
     verb, pronoun = ("has", "it") if len(counts) == 1 else ("have", "each")
     times = ""
     if counts.total() > len(counts):
-        is_cut = any(len(snapshots[name].tasks) > MOST_READ for name in counts)
+        is_cut = any(len(snapshots[name].tasks) > MAX_ENTRIES_READ for name in counts)
         times = f" ({'at least ' if is_cut else ''}{counts.total()} requests)"
     return f"  {', '.join(counts)} {verb} not answered {position.request}{times}: {pronoun} {position}"

@@ -9,28 +9,30 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from labs import linearizability
-from labs.linearizability.keys.epochs import end
+from labs.linearizability.keys.epochs import return_time
 from labs.linearizability.phrases import describe
 from labs.traces.history import History, Operation
 
 STEP_LIMIT: Final = 10_000
 """The search for a contradiction may take this many steps. The test has failed already, so giving up does no harm."""
-DIGITS: Final = 4
+TIME_DIGITS: Final = 4
 """Times have as many decimal places as in the story."""
 
 
-class Dispute(NamedTuple):
+class ReadConflict(NamedTuple):
     """The operations that a Get contradicts, and a sentence about them. Either may be empty."""
 
     operations: tuple[Operation, ...] = ()
     sentence: str = ""
 
 
-def dispute_of(read: Operation, history: History, expected: str | None, values: Sequence[str]) -> Dispute:
+def find_read_conflict(read: Operation, history: History, expected: str | None, values: Sequence[str]) -> ReadConflict:
     """Return what an answered read contradicts. The check has stated the `expected` value, or only some `values`."""
-    earlier = [each for each in history if read.key in each.all_keys and each.call < end(read) and each is not read]
+    earlier = [
+        each for each in history if read.key in each.all_keys and each.call < return_time(read) and each is not read
+    ]
     if linearizability.has_transactions([read, *earlier]):
-        return Dispute(_proof(read, [each for each in history if each is not read]))
+        return ReadConflict(_proof(read, [each for each in history if each is not read]))
     writes = [each for each in earlier if each.op in ("put", "append")]
     if expected is not None and expected != read.result:
         dispute = _at_first_difference(read, expected, writes)
@@ -38,8 +40,8 @@ def dispute_of(read: Operation, history: History, expected: str | None, values: 
     by_value = {each.value: each for each in writes}
     named = tuple(by_value[value] for value in values if value in by_value)
     if named and all(each.op == "append" for each in named):
-        return Dispute(named)
-    return Dispute(_proof(read, earlier) or named)
+        return ReadConflict(named)
+    return ReadConflict(_proof(read, earlier) or named)
 
 
 def _proof(read: Operation, earlier: Sequence[Operation]) -> tuple[Operation, ...]:
@@ -49,17 +51,19 @@ def _proof(read: Operation, earlier: Sequence[Operation]) -> tuple[Operation, ..
     return operations[1:] if operations and operations[0] is read else ()
 
 
-def _earlier_read(read: Operation, expected: str, earlier: Sequence[Operation], dispute: Dispute) -> list[Operation]:
+def _earlier_read(
+    read: Operation, expected: str, earlier: Sequence[Operation], dispute: ReadConflict
+) -> list[Operation]:
     """Return the latest Get that gave the expected value after the disputed writes had begun, if there is one."""
     since = max((each.call for each in dispute.operations), default=-math.inf)
-    return [each for each in earlier if each.result == expected and since < end(each) < read.call][-1:]
+    return [each for each in earlier if each.result == expected and since < return_time(each) < read.call][-1:]
 
 
-def _at_first_difference(read: Operation, expected: str, writes: Sequence[Operation]) -> Dispute:
+def _at_first_difference(read: Operation, expected: str, writes: Sequence[Operation]) -> ReadConflict:
     rest = read.result or ""
     parts = _parts(expected, writes)
     if parts is None:
-        return Dispute()
+        return ReadConflict()
     put = _put_of(rest, writes)
     if put is not None and put.value and put is not _put_of(expected, writes):
         return _instead(put, parts[0] if parts else None)
@@ -72,34 +76,34 @@ def _at_first_difference(read: Operation, expected: str, writes: Sequence[Operat
         return _lacking(missing, common)
     repeated = _append_of(rest, common[::-1])
     if repeated is not None and _times_written(repeated, writes) == 1:
-        return Dispute((repeated,), f"The result repeats {_value_of(repeated)}.")
+        return ReadConflict((repeated,), f"The result repeats {_value_of(repeated)}.")
     found = _append_of(rest, [*parts, *reversed(writes)])
     if found is None and missing is None:  # nobody has appended the rest
-        return Dispute(tuple(common[-1:]))
+        return ReadConflict(tuple(common[-1:]))
     return _instead(found, missing)
 
 
-def _instead(found: Operation | None, missing: Operation | None) -> Dispute:
+def _instead(found: Operation | None, missing: Operation | None) -> ReadConflict:
     """Describe a result that has the value of one write where another's was expected, which may still come later."""
     if found and missing:
         sentence = f"Where {_value_of(missing)} was expected, the result has {_value_of(found)}."
-        return Dispute((missing, found), sentence)
+        return ReadConflict((missing, found), sentence)
     write = missing or found
     assert write
-    return Dispute((write,), f"The first difference is at {_value_of(write)}.")
+    return ReadConflict((write,), f"The first difference is at {_value_of(write)}.")
 
 
-def _lacking(missing: Operation, common: Sequence[Operation]) -> Dispute:
+def _lacking(missing: Operation, common: Sequence[Operation]) -> ReadConflict:
     """Describe a result that lacks a write. If one of the `common` writes has the same value, either may be lost."""
     twin = next((each for each in reversed(common) if each.value == missing.value), None)
     if twin is None:
         return _instead(None, missing)
-    both = f"{describe(twin, DIGITS)} and {describe(missing, DIGITS)}"
-    return Dispute((missing, twin), f"{both} have the same value, and the result has too few copies of it.")
+    both = f"{describe(twin, TIME_DIGITS)} and {describe(missing, TIME_DIGITS)}"
+    return ReadConflict((missing, twin), f"{both} have the same value, and the result has too few copies of it.")
 
 
 def _value_of(write: Operation) -> str:
-    return f"the value of {describe(write, DIGITS)}"
+    return f"the value of {describe(write, TIME_DIGITS)}"
 
 
 def _parts(value: str, writes: Sequence[Operation]) -> list[Operation] | None:
@@ -107,7 +111,7 @@ def _parts(value: str, writes: Sequence[Operation]) -> list[Operation] | None:
     put = _put_of(value, writes)
     parts = [put] if put else []
     rest = value.removeprefix(put.value or "") if put else value
-    unused = [each for each in writes if put is None or end(each) > put.call]
+    unused = [each for each in writes if put is None or return_time(each) > put.call]
     while rest:
         append = _append_of(rest, unused)
         if append is None:

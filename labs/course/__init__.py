@@ -33,12 +33,12 @@ import msgspec
 from common import protocol
 from common.wire import Request
 from labs.course import editions, helpers
-from labs.course.given import Given
+from labs.course.given import GivenFiles
 from labs.course.manifest import (
-    MANIFEST,
+    MANIFEST_FILE,
     Lab,
+    ParameterValue,
     ParameterValues,
-    Setting,
     Suite,
     course_hint,
     read_lab,
@@ -48,9 +48,9 @@ from labs.course.manifest import (
 from labs.support import paths
 from labs.support.usage import BadUsage
 
-COURSE: Final = "course.toml"
-VARIABLE: Final = paths.COURSE_VARIABLE
-RULE: Final = re.compile(r"[A-Z]\d+")
+COURSE_FILE: Final = "course.toml"
+ENVIRONMENT_VARIABLE: Final = paths.COURSE_VARIABLE
+RULE_ID: Final = re.compile(r"[A-Z]\d+")
 """The number of a rule in an assignment."""
 
 
@@ -68,13 +68,13 @@ class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
     edition: str = ""
     without_rules: tuple[str, ...] = ()
     """Rules that the course does not have. The assignment, the choice of tests and their parameters adapt."""
-    parameters: dict[str, Setting] = {}
+    parameters: dict[str, ParameterValue] = {}
     """Values that tests read as `cluster.parameters`. The manifests declare them."""
-    given: dict[str, Given] = {}
+    given: dict[str, GivenFiles] = {}
 
 
 @dataclass(frozen=True, slots=True)
-class Rules:
+class LabTestSettings:
     """The checks and settings that a lab adds to each of its tests."""
 
     check: Callable[[Any], None] | None = None
@@ -126,7 +126,7 @@ class Course:
         return tuple(dict.fromkeys(lab.package for lab in self.known.values()))
 
     @property
-    def given(self) -> dict[str, Given]:
+    def given(self) -> dict[str, GivenFiles]:
         """The staff's own skeletons, by package."""
         return {lab.package: self.settings.given[lab.name] for lab in self.labs if lab.name in self.settings.given}
 
@@ -222,7 +222,7 @@ class Course:
         rules = set()
         for entry in entries:
             scope, _, rule = entry.partition("::")
-            if scope in scopes and RULE.fullmatch(rule.upper()):
+            if scope in scopes and RULE_ID.fullmatch(rule.upper()):
                 rules.add(rule.upper())
         return frozenset(rules)
 
@@ -248,14 +248,14 @@ class Course:
                 values[name] = not parameter.default
         return ParameterValues(defaults, values | self.edition.parameters | self.settings.parameters)
 
-    def rules(self, package: str, defaults: Mapping[str, Any] | None = None) -> Rules:
+    def rules(self, package: str, defaults: Mapping[str, Any] | None = None) -> LabTestSettings:
         """Import and return the rules for the tests of a package. Raises `BadUsage`.
 
         `defaults` are the parameters of a submission. They never replace those of the course.
         """
         labs = self.used_labs(package)
         if not labs:
-            return Rules()
+            return LabTestSettings()
         helpers.install(self.helper_folders)
         own_lab = labs[0]
         check = None
@@ -265,7 +265,7 @@ class Course:
                 raise BadUsage(f"{own_lab.history} of the lab {own_lab.name} needs a function check(history).")
         modules = dict.fromkeys(lab.load(lab.messages) for lab in labs)
         questions = [question for module in modules for question in getattr(module, "QUESTIONS", ())]
-        return Rules(check, questions, self.parameters(package, defaults), self.table(package))
+        return LabTestSettings(check, questions, self.parameters(package, defaults), self.table(package))
 
     def table(self, package: str) -> Callable[[], Any] | None:
         """Import and return the class of a package's state table. Raises `BadUsage`.
@@ -280,7 +280,7 @@ class Course:
                 if not isinstance(table, type):
                     raise BadUsage(f"{lab.table} of the lab {lab.name} needs TABLE = CLASS. See docs/authors/tables.md")
                 return table
-            ours = [each for each in built_in() if each.package == lab.package]
+            ours = [each for each in built_in_labs() if each.package == lab.package]
             bases = [self.known[name] for name in reversed(lab.builds_on)]
             labs += [each for each in ours + bases if each not in labs]
         return None
@@ -288,19 +288,19 @@ class Course:
 
 def inherited_course() -> Course:
     """Return the course of a process that has just started. Raises `BadUsage` if one of its files is invalid."""
-    return read_course(os.environ.get(VARIABLE, ""))
+    return read_course(os.environ.get(ENVIRONMENT_VARIABLE, ""))
 
 
-def choose(path: Path) -> Course:
+def activate_course(path: Path) -> Course:
     """Read a course, and let all child processes inherit it. Raises `BadUsage`."""
-    os.environ[VARIABLE] = str(read_course(str(path.absolute())).file)
+    os.environ[ENVIRONMENT_VARIABLE] = str(read_course(str(path.absolute())).file)
     return inherited_course()
 
 
 @cache
-def built_in() -> tuple[Lab, ...]:
+def built_in_labs() -> tuple[Lab, ...]:
     """Return the labs that come with the harness: first the main ones, then optional parts, then tutorials."""
-    manifests = [folder / MANIFEST for folder in paths.lab_folders()]
+    manifests = [folder / MANIFEST_FILE for folder in paths.lab_folders()]
     labs = [read_lab(manifest) for manifest in manifests if manifest.is_file()]
     # Staff may keep their labs among ours. An extra lab gives way to another lab that uses one of its names.
     taken: set[str] = set()
@@ -313,24 +313,24 @@ def built_in() -> tuple[Lab, ...]:
 
 def is_built_in(lab: Lab) -> bool:
     """Whether a lab comes with the harness."""
-    return lab.edition is not None or lab in built_in()
+    return lab.edition is not None or lab in built_in_labs()
 
 
 @cache
 def read_course(path: str) -> Course:
     """Read a course's file, a lab's manifest, or a folder with one of them. "" means the default. Raises `BadUsage`."""
-    file = _find(Path(path)) if path else next(paths.root().glob(COURSE), None)
+    file = _find(Path(path)) if path else next(paths.root().glob(COURSE_FILE), None)
     settings = CourseSettings() if file is None else _settings(file)
     edition_file = editions.file_of(settings.edition) if settings.edition else None
     edition = read_toml(edition_file, CourseSettings) if edition_file else CourseSettings()
     names = settings.labs or edition.labs
     chosen = [_lab(name, file) for name in names] if file else []
     for number, lab in enumerate(chosen):
-        if edition_file and lab.name in edition.labs and lab in built_in():
+        if edition_file and lab.name in edition.labs and lab in built_in_labs():
             chosen[number] = editions.adapt(lab, edition_file.parent)
-    known = {lab.name: lab for lab in (*built_in(), *chosen)}
+    known = {lab.name: lab for lab in (*built_in_labs(), *chosen)}
     labs = list(chosen)
-    for lab in built_in():
+    for lab in built_in_labs():
         is_default = file is None or not lab.extra  # a course with a file must name an extra lab
         if lab.tutorial or (is_default and not chosen):
             labs.append(known[lab.name])
@@ -343,25 +343,29 @@ def read_course(path: str) -> Course:
 def _settings(file: Path) -> CourseSettings:
     if edition := paths.editions().get(file):
         return CourseSettings(edition=edition)
-    return CourseSettings(labs=(".",)) if file.name == MANIFEST else read_toml(file, CourseSettings)
+    return CourseSettings(labs=(".",)) if file.name == MANIFEST_FILE else read_toml(file, CourseSettings)
 
 
 def _find(path: Path) -> Path:
-    for file in (path, path / COURSE, path / MANIFEST):
+    for file in (path, path / COURSE_FILE, path / MANIFEST_FILE):
         if file.is_file():
             return file.resolve()
-    raise BadUsage(f"there is no course at {path}. Name a {COURSE}, or the folder of a lab with a {MANIFEST}.")
+    raise BadUsage(
+        f"there is no course at {path}. Name a {COURSE_FILE}, or the folder of a lab with a {MANIFEST_FILE}."
+    )
 
 
 def _lab(name: str, file: Path) -> Lab:
-    ours = {lab.name: lab for lab in built_in()}
-    manifest = file.parent / name / MANIFEST
+    ours = {lab.name: lab for lab in built_in_labs()}
+    manifest = file.parent / name / MANIFEST_FILE
     if manifest.is_file():  # a lab of the staff wins over one of ours with the same name
         return read_lab(manifest)
     if name in ours:
         return ours[name]
-    beside = [each.parent.name for each in file.parent.glob(f"*/{MANIFEST}")]
-    raise BadUsage(f"{file}: {name!r} is no lab, and no folder with a {MANIFEST}. {suggestion(name, [*ours, *beside])}")
+    beside = [each.parent.name for each in file.parent.glob(f"*/{MANIFEST_FILE}")]
+    raise BadUsage(
+        f"{file}: {name!r} is no lab, and no folder with a {MANIFEST_FILE}. {suggestion(name, [*ours, *beside])}"
+    )
 
 
 def _check_given(course: Course) -> None:
@@ -385,7 +389,7 @@ def _check_names(course: Course) -> None:
     """Raise `BadUsage` if two labs, suites, checkpoints or files of messages share a name, or a lab is missing."""
     owners: dict[str, Path | None] = dict.fromkeys(course.settings.checkpoints, course.file)
     for lab in course.labs:
-        file = lab.folder / MANIFEST
+        file = lab.folder / MANIFEST_FILE
         for name in sorted(lab.names):
             if owners.setdefault(name, file) != file:
                 raise BadUsage(f"both {owners[name]} and {file} use the name {name!r}. Change one of them.")

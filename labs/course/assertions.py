@@ -10,13 +10,13 @@ from typing import Final
 
 from labs.support.text import shown_part
 
-EXPLAIN: Final = "@explain"
+EXPLAIN_NAME: Final = "@explain"
 """A module of tests gets the function `explain` under this name. Because of the `@`, no test can use the same name."""
 
 
 def rewrite(tree: ast.Module) -> ast.Module:
     """Return a module whose assertions note their operands, and pass them to `explain` if they fail."""
-    rewritten: ast.Module = _Assertions().visit(tree)
+    rewritten: ast.Module = _AssertionRewriter().visit(tree)
     return ast.fix_missing_locations(rewritten)
 
 
@@ -33,7 +33,7 @@ def explain(template: str, sources: list[str], values: dict[int, object], messag
     return AssertionError(f"{message}\nassert {''.join(words)}".lstrip("\n"))
 
 
-class _Assertions(ast.NodeTransformer):
+class _AssertionRewriter(ast.NodeTransformer):
     def visit_Assert(self, node: ast.Assert) -> list[ast.stmt]:
         sources: list[str] = []
         test, template = _noting(node.test, sources)
@@ -44,7 +44,7 @@ class _Assertions(ast.NodeTransformer):
         ]
         if node.msg:
             arguments.append(node.msg)
-        failure = ast.Raise(ast.Call(ast.Name(EXPLAIN, ast.Load()), arguments, []))
+        failure = ast.Raise(ast.Call(ast.Name(EXPLAIN_NAME, ast.Load()), arguments, []))
         statements = [
             ast.Assign([_values(ast.Store())], ast.Dict([], [])),
             ast.If(ast.UnaryOp(ast.Not(), test), [failure], []),

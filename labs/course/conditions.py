@@ -10,7 +10,7 @@ A condition is an expression in Python, such as `not B12 and shards == 16`. It c
 from collections.abc import Mapping
 from typing import Any
 
-from labs.course import RULE, Course
+from labs.course import RULE_ID, Course
 from labs.course.manifest import Lab, suggestion
 
 
@@ -26,7 +26,7 @@ def holds(condition: str, course: Course, lab: Lab, more: Mapping[str, Any] | No
     except SyntaxError:
         raise ValueError(f"{condition!r} is no condition. Write one such as 'not B12 and not B13'.") from None
     dropped = course.dropped_rules(lab)
-    known |= {name: name not in dropped for name in code.co_names if RULE.fullmatch(name)}
+    known |= {name: name not in dropped for name in code.co_names if RULE_ID.fullmatch(name)}
     for name in code.co_names:
         if name not in known:
             advice = suggestion(name, [*known, "True", "False"])

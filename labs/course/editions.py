@@ -11,8 +11,8 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from labs.course.manifest import MANIFEST, Lab, read_lab, suggestion
-from labs.support.files import matching
+from labs.course.manifest import MANIFEST_FILE, Lab, read_lab, suggestion
+from labs.support.files import glob_files
 from labs.support.paths import editions
 from labs.support.usage import BadUsage
 
@@ -45,5 +45,5 @@ def texts(lab: Lab) -> dict[Path, Path]:
     """If the edition has replaced a lab's solution, return the pages and pictures from our own solution."""
     if lab.edition is None or not lab.solution.is_relative_to(lab.edition):
         return {}
-    ours = read_lab(lab.folder / MANIFEST).solution / lab.package
-    return {name: file for name, file in matching(ours, lab.given).items() if name.suffix != ".py"}
+    ours = read_lab(lab.folder / MANIFEST_FILE).solution / lab.package
+    return {name: file for name, file in glob_files(ours, lab.given).items() if name.suffix != ".py"}

@@ -7,7 +7,7 @@ from pathlib import Path
 from labs.course import Course
 from labs.course.manifest import Lab, manifest_path
 from labs.course.mistakes import Edit, read_table, tables
-from labs.support.files import copy_all, matching
+from labs.support.files import copy_all, glob_files
 from labs.support.usage import BadUsage
 
 
@@ -78,7 +78,7 @@ def _sources(freedom: Freedom, course: Course, lab: Lab) -> dict[Path, Path]:
         candidates = [folder / used.package for folder in solution_folders(freedom, lab)]
         others = [folder for folder in candidates if folder.is_dir()]
         # Another solution needs the files that students are given from the reference.
-        own = (matching(reference, used.given) | matching(others[0])) if others else matching(reference)
+        own = (glob_files(reference, used.given) | glob_files(others[0])) if others else glob_files(reference)
         files |= {used.package / name: file for name, file in own.items()}
     return files
 

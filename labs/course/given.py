@@ -15,15 +15,15 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
-from labs.support.files import LEFT_OUT, is_empty, is_system_file
-from labs.support.paths import short
-from labs.support.text import shown_part, visible
+from labs.support.files import EXCLUDED_PATHS, is_empty, is_system_file
+from labs.support.paths import display_path
+from labs.support.text import printable_line, shown_part
 from labs.support.usage import BadUsage
 
 if TYPE_CHECKING:
     from pathspec import GitIgnoreSpec
 
-Files = dict[Path, Path]
+FileMap = dict[Path, Path]
 """Maps the path of each file in a submission to the file on the disk."""
 _COPY_PREFIX: Final = "lab-given-"
 _combined: Final[dict[object, Path]] = {}
@@ -32,7 +32,7 @@ _origins: Final[dict[str, Path]] = {}
 """The file that each copy was made from."""
 
 
-class Given(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class GivenFiles(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A table `[given.LAB]` of `course.toml`."""
 
     skeleton: Path
@@ -41,7 +41,7 @@ class Given(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Patterns as in `.gitignore`."""
 
     @property
-    def files(self) -> Files:
+    def files(self) -> FileMap:
         """The files of the skeleton."""
         return _files(self.skeleton, follow_links=True)
 
@@ -60,7 +60,7 @@ class Given(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return _patterns(self.editable).match_file(name)
 
 
-def own_files(given: Mapping[str, Given], submission: Path) -> dict[str, Files]:
+def submission_files(given: Mapping[str, GivenFiles], submission: Path) -> dict[str, FileMap]:
     """Return the files of each lab that a submission has, by package. Raises `BadUsage`.
 
     Skeletons can share files, as labs 2 and 3 share Paxos. So a lab is recognised by its signs: the stubs that no other
@@ -88,7 +88,7 @@ def own_files(given: Mapping[str, Given], submission: Path) -> dict[str, Files]:
     return {}
 
 
-def _find(given: Given, signs: set[Path], files: Files, foreign: set[Path]) -> Files:
+def _find(given: GivenFiles, signs: set[Path], files: FileMap, foreign: set[Path]) -> FileMap:
     """Find the folder of a submission that has one of a lab's `signs`, at any depth. Return the files in this folder.
 
     `foreign` are the signs of the other labs. If several folders fit, prefer one without foreign signs, then one in
@@ -111,17 +111,17 @@ def _find(given: Given, signs: set[Path], files: Files, foreign: set[Path]) -> F
         return {}
     first, *others = sorted(sorted(roots), key=rank)  # by rank, and then by path
     if others and rank(first) == rank(others[0]) and has_work(first):
-        raise BadUsage(visible(f"both {first} and {others[0]} have this lab's files. Keep one of them"))
+        raise BadUsage(printable_line(f"both {first} and {others[0]} have this lab's files. Keep one of them"))
     return {name.relative_to(first): file for name, file in files.items() if name.is_relative_to(first)}
 
 
-def _loose(given: Given, files: Files) -> Files:
+def _loose(given: GivenFiles, files: FileMap) -> FileMap:
     """If all files lie in one folder, return those that have the name of a stub."""
     stubs = given.stubs
     folders = _folders(files)
     if len(folders) != 1:
         return {}
-    own: Files = {}
+    own: FileMap = {}
     for name, file in files.items():
         fitting = sorted(stub for stub in stubs if stub.name == name.name)
         if len(fitting) > 1:
@@ -131,16 +131,16 @@ def _loose(given: Given, files: Files) -> Files:
     return own
 
 
-def combined(given: Mapping[str, Given], submission: Path, packages: Sequence[str]) -> Path | None:
+def combined(given: Mapping[str, GivenFiles], submission: Path, packages: Sequence[str]) -> Path | None:
     """Return a folder with the skeleton and the student's editable files, or None if the student's files are missing.
 
     `packages` are the package to test, followed by the packages that it imports. If the submission already has exactly
     the right files, return the submission itself.
     """
-    own = own_files(given, submission)
+    own = submission_files(given, submission)
     everything = _files(submission)
 
-    def files_for(package: str) -> Files:
+    def files_for(package: str) -> FileMap:
         if package not in given:
             return everything
         if package not in own:
@@ -165,7 +165,7 @@ def combined(given: Mapping[str, Given], submission: Path, packages: Sequence[st
     return _written(files, own.get(main, everything), empty_folders)
 
 
-def _written(files: Files, own: Files, empty_folders: list[Path]) -> Path:
+def _written(files: FileMap, own: FileMap, empty_folders: list[Path]) -> Path:
     """Return a folder with copies of `files`. It stays until this process ends.
 
     `own` are the student's files. `original_paths` puts their paths into messages, in place of those of the copies.
@@ -180,7 +180,7 @@ def _written(files: Files, own: Files, empty_folders: list[Path]) -> Path:
             copy = folder / "code" / name
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy2(file, copy)
-            _origins[str(copy)] = _origins[short(copy)] = own.get(name, file)
+            _origins[str(copy)] = _origins[display_path(copy)] = own.get(name, file)
         _combined[key] = folder / "code"
     return _combined[key]
 
@@ -190,11 +190,11 @@ def original_paths(text: str) -> str:
     if _COPY_PREFIX not in text:
         return text
     for copy in sorted(_origins, key=len, reverse=True):
-        text = text.replace(copy, short(_origins[copy]))
+        text = text.replace(copy, display_path(_origins[copy]))
     return text
 
 
-def remark(given: Given, own: Files) -> str:
+def remark(given: GivenFiles, own: FileMap) -> str:
     """Name the student's changes that the tests do not use, or return ""."""
     files = given.files
     suffixes = {name.suffix for name in given.stubs}
@@ -206,13 +206,13 @@ def remark(given: Given, own: Files) -> str:
         return name.suffix in suffixes and name.parent in _folders(files)
 
     unused = [str(name) for name in own if not given.is_editable(name) and is_work(name)]
-    names = visible(shown_part(", ".join(unused)))
+    names = printable_line(shown_part(", ".join(unused)))
     if not names:
         return ""
     return f"Your course lets you change only some files. The tests do not use your version of {names}"
 
 
-def _folders(files: Files) -> set[Path]:
+def _folders(files: FileMap) -> set[Path]:
     return {name.parent for name in files}
 
 
@@ -220,8 +220,8 @@ def _differ(one: Path, other: Path) -> bool:
     return one.read_bytes().splitlines() != other.read_bytes().splitlines()
 
 
-def _files(top: Path, follow_links: bool = False) -> Files:
-    files: Files = {}
+def _files(top: Path, follow_links: bool = False) -> FileMap:
+    files: FileMap = {}
     for parent, folders, names in os.walk(top, followlinks=follow_links):
         folders[:] = sorted(set(folders) - _ignored(parent, folders))
         for name in sorted(set(names) - _ignored(parent, names)):
@@ -232,7 +232,9 @@ def _files(top: Path, follow_links: bool = False) -> Files:
 
 
 def _ignored(parent: str, names: list[str]) -> set[str]:
-    return {name for name in names if is_system_file(name) or LEFT_OUT.search(f"{os.path.basename(parent)}/{name}")}
+    return {
+        name for name in names if is_system_file(name) or EXCLUDED_PATHS.search(f"{os.path.basename(parent)}/{name}")
+    }
 
 
 @cache

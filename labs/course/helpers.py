@@ -76,7 +76,7 @@ def _parse_imports(file: Path) -> ast.Module:
 def files_of(modules: Iterable[str], folders: Sequence[Path]) -> Iterator[Path]:
     """Yield the file of each of these modules that is a helper. Names from earlier releases are translated."""
     for module in modules:
-        for name in old_modules.MODULES.get(module, module).split():
+        for name in old_modules.MOVED_MODULES.get(module, module).split():
             if not name.isidentifier() or name in sys.stdlib_module_names:
                 continue
             if file := find(name, folders):
@@ -127,7 +127,7 @@ def install(folders: Sequence[Path] | None = None) -> None:
 
 
 @contextmanager
-def hidden() -> Iterator[None]:
+def hide_helpers() -> Iterator[None]:
     """Hide all helpers, as in the process of a real server. If one is imported, add a note to the error."""
     sys.meta_path.remove(FINDER)
     try:

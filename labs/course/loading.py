@@ -22,7 +22,7 @@ def load_tests(file: Path) -> ModuleType:
     helpers.FINDER.allow_beside(file)
     module = ModuleType(f"graded_{next(_numbers)}_{file.stem}")
     module.__file__ = str(file)
-    vars(module)[assertions.EXPLAIN] = assertions.explain
+    vars(module)[assertions.EXPLAIN_NAME] = assertions.explain
     source = file.read_bytes()
     program = assertions.rewrite(ast.parse(source, file)) if b"assert" in source else source
     code = compile(program, file, "exec")

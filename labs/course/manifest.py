@@ -17,11 +17,11 @@ from labs.course.helpers import suite_files
 from labs.course.loading import load_module
 from labs.course.stages import LabStage, repeated_names
 from labs.support import size_limit
-from labs.support.paths import LABS, lab_folders, packages_folder
+from labs.support.paths import HARNESS_FOLDER, lab_folders, packages_folder
 from labs.support.usage import BadUsage
 
-MANIFEST: Final = "manifest.toml"
-_MOST_CHOICES: Final = 20
+MANIFEST_FILE: Final = "manifest.toml"
+_MAX_CHOICES: Final = 20
 """How many names a suggestion lists."""
 S = TypeVar("S", bound=msgspec.Struct)
 
@@ -61,14 +61,14 @@ class _SuiteTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_
     liveness: tuple[str, ...] = ()
 
 
-Setting = bool | int | float | str
+ParameterValue = bool | int | float | str
 
 
 class Parameter(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A value that tests read from `cluster.parameters`, and that a course can set."""
 
     name: str
-    default: Setting
+    default: ParameterValue
     meaning: str
     """One sentence for staff."""
     rules: tuple[str, ...] = ()
@@ -195,7 +195,7 @@ def read_lab(file: Path) -> Lab:
 
 def _with_moved_skeleton(lab: Lab) -> Lab:
     """Correct the skeleton's path in an old manifest. Earlier releases had all skeletons in `labs/starter/skeleton`."""
-    if lab.skeleton != LABS.resolve() / "starter/skeleton" or (lab.skeleton / lab.package).is_dir():
+    if lab.skeleton != HARNESS_FOLDER.resolve() / "starter/skeleton" or (lab.skeleton / lab.package).is_dir():
         return lab
     for folder in lab_folders():
         if (folder / "start" / lab.package).is_dir():
@@ -255,7 +255,7 @@ def _with_key(message: str, content: dict[str, Any], convert: Callable[[dict[str
 
 def course_hint(folder: Path) -> str:
     """Return a sentence about `--course` if the folder has a manifest, or else ""."""
-    if not os.path.isfile(folder / MANIFEST):
+    if not os.path.isfile(folder / MANIFEST_FILE):
         return ""
     return f" For the lab that is described in {folder}, add --course {folder}."
 
@@ -267,5 +267,5 @@ def suggestion(wrong: str, names: Iterable[str]) -> str:
     choices = list(dict.fromkeys(names))
     if close := get_close_matches(wrong, choices, n=1):
         return f"Did you mean {close[0]!r}?"
-    ending = ", …" if len(choices) > _MOST_CHOICES else "."
-    return f"Choose one of {', '.join(choices[:_MOST_CHOICES])}{ending}"
+    ending = ", …" if len(choices) > _MAX_CHOICES else "."
+    return f"Choose one of {', '.join(choices[:_MAX_CHOICES])}{ending}"

@@ -9,10 +9,11 @@ from textwrap import dedent, indent
 from typing import Any, Literal, NamedTuple
 
 from labs.course import Course
-from labs.support.files import matching
+from labs.support.files import glob_files
+from labs.support.old_modules import add_old_names
 from labs.support.usage import BadUsage
 
-Caught = Literal["always", "sometimes", "never", ""]
+DetectionFrequency = Literal["always", "sometimes", "never", ""]
 """How often the tests of MIT 6.824 (2015) notice a kind of mistake, measured or estimated. "" means unknown."""
 
 
@@ -21,7 +22,7 @@ class MistakeKind(NamedTuple):
 
     what: str
     """The mistake, in a few words."""
-    in_2015: Caught
+    in_2015: DetectionFrequency
     """Whether the tests of MIT 6.824 (2015) notice it: "always", "sometimes", "never", or "" if this is unknown."""
     left_out: str = ""
     """The reason why no table has a mistake of this kind. Empty if there is such a mistake."""
@@ -91,10 +92,10 @@ def tables(course: Course, folder: Path | None = None) -> dict[str, list[Path]]:
     In `folder`, the table of a lab is `LAB.py` or `LAB_PART.py`. If the course has only one lab, any name will do.
     """
     if folder is None:
-        own_tables = {lab.name: list(matching(lab.mistakes, ["*.py"]).values()) for lab in course.labs}
+        own_tables = {lab.name: list(glob_files(lab.mistakes, ["*.py"]).values()) for lab in course.labs}
         return {lab: files for lab, files in own_tables.items() if files}
     by_lab: dict[str, list[Path]] = {}
-    for file in matching(folder, ["*.py"]).values():
+    for file in glob_files(folder, ["*.py"]).values():
         is_table = re.search(b"MISTAKES|FREEDOMS", file.read_bytes())
         names = [lab.name for lab in course.labs if f"{file.stem}_".startswith(f"{lab.name}_")]
         if names:
@@ -151,3 +152,6 @@ def plant(mistake: Mistake, package: Path, folder: Path) -> None:
     shutil.copytree(package, folder / package.name, ignore=shutil.ignore_patterns("__pycache__"))
     for file, text in texts.items():
         (folder / file.relative_to(package.parent)).write_text(text)
+
+
+add_old_names(globals())

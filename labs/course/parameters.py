@@ -5,8 +5,8 @@ Every problem is only a warning, because a hidden test or a lab of an earlier re
 
 from collections.abc import Iterator
 
-from labs.course import Course, built_in
-from labs.course.manifest import MANIFEST, Setting, suggestion
+from labs.course import Course, built_in_labs
+from labs.course.manifest import MANIFEST_FILE, ParameterValue, suggestion
 from labs.support import paths
 
 
@@ -14,18 +14,18 @@ def warnings(course: Course) -> Iterator[str]:
     """Yield a sentence for each parameter that is misspelt, has the wrong type, or does not fit the course."""
     if paths.is_handout():  # staff have seen the warnings, and students can do nothing about them
         return
-    declared = {each.name: each for lab in (*built_in(), *course.labs) for each in lab.parameters}
+    declared = {each.name: each for lab in (*built_in_labs(), *course.labs) for each in lab.parameters}
     for name, value in course.settings.parameters.items():
         if name not in declared:
             advice = suggestion(name, declared) if declared else ""
-            yield f"no lab has a parameter {name!r}. {advice} A lab declares its parameters in its {MANIFEST}."
+            yield f"no lab has a parameter {name!r}. {advice} A lab declares its parameters in its {MANIFEST_FILE}."
         elif _kind(value) != _kind(declared[name].default):
             yield f"the parameter {name!r} must be {_kind(declared[name].default)}. {declared[name].meaning}"
         else:
             yield from _conflicts(name, value, course)
 
 
-def _conflicts(name: str, value: Setting, course: Course) -> Iterator[str]:
+def _conflicts(name: str, value: ParameterValue, course: Course) -> Iterator[str]:
     """Yield a sentence for each lab in which this value needs a dropped rule, or another skeleton."""
     declarations = []
     for lab in course.labs:
@@ -44,7 +44,7 @@ def _conflicts(name: str, value: Setting, course: Course) -> Iterator[str]:
             )
 
 
-def _kind(value: Setting) -> str:
+def _kind(value: ParameterValue) -> str:
     if isinstance(value, bool):
         return "true or false, without quotes"
     return "a text in quotes" if isinstance(value, str) else "a number, without quotes"

@@ -10,7 +10,7 @@ from typing import Final
 from common.snapshot import CodeLine
 from common.task_bugs import PREFIX, SEPARATOR
 
-REMEDIES: Final = {
+ERROR_HINTS: Final = {
     r"readonly attribute\n.*\bdataclass\b": "Remove @dataclass: a Request, Reply or Record does not need it.",
     r"'(Lock|Condition|Semaphore)' object does not support the context manager": "Write `async with`, not `with`.",
     r"can't be used in 'await' expression|object can't be awaited": (
@@ -30,7 +30,7 @@ _ERROR: Final = re.compile(r"^\w.{0,999}", re.MULTILINE)
 _TASK_BUG: Final = re.compile(f"{PREFIX}(.{{1,999}})")
 
 
-def error_first(traceback: str) -> str:
+def with_error_summary(traceback: str) -> str:
     """Put a summary before a Python traceback from `own_lines`. Return any other text unchanged."""
     _, heading, last = traceback.rpartition("Traceback (most recent call last):\n")
     error, frames = _ERROR.search(last), _FRAME.findall(last)
@@ -54,7 +54,7 @@ def with_task_bug(message: str, servers: Iterable[str], log_of: Callable[[str], 
 
 def _summary(error: str, place: str, default_remedy: str = "") -> str:
     text = f"{error}\n  {place}".rstrip()
-    for pattern, remedy in REMEDIES.items():
+    for pattern, remedy in ERROR_HINTS.items():
         if re.search(pattern, text, re.MULTILINE):
             return f"{text}\n{remedy}"
     return f"{text}\n{default_remedy}".rstrip()

@@ -15,7 +15,7 @@ class LabStage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Names of the form `SUITE::TEST`, `SUITE::PART` or `SUITE`, in the order in which students should pass them."""
 
 
-class Position(NamedTuple):
+class StagePosition(NamedTuple):
     """The place of a test in its lab's stages."""
 
     stage: int = 0
@@ -24,7 +24,7 @@ class Position(NamedTuple):
     """The index of the name in `LabStage.tests` that means the test."""
 
 
-def position_of(stages: Sequence[LabStage], suite: str, names: Iterable[str]) -> Position:
+def position_of(stages: Sequence[LabStage], suite: str, names: Iterable[str]) -> StagePosition:
     """Return the position of a test. `names` are the names that mean it, the narrowest first.
 
     A test that no stage names, such as a hidden one, may need all of its suite. So it ends that suite's last stage.
@@ -32,12 +32,12 @@ def position_of(stages: Sequence[LabStage], suite: str, names: Iterable[str]) ->
     positions = {}
     for number, stage in enumerate(stages, start=1):
         for index, name in enumerate(stage.tests):
-            positions[name.lower()] = Position(number, index)
+            positions[name.lower()] = StagePosition(number, index)
     for name in names:
         if name.lower() in positions:
             return positions[name.lower()]
     of_suite = [position.stage for name, position in positions.items() if name.partition("::")[0] == suite.lower()]
-    return Position(max(of_suite, default=len(stages)), len(positions))
+    return StagePosition(max(of_suite, default=len(stages)), len(positions))
 
 
 def repeated_names(stages: Sequence[LabStage]) -> list[str]:

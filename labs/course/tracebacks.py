@@ -12,21 +12,21 @@ from typing import Final
 
 from common.snapshot import CodeLine
 from common.wire import encodable
-from labs.course import built_in
+from labs.course import built_in_labs
 
 _ROOT: Final = str(Path(__file__).parents[2]) + os.sep
 
 
 def _own_prefixes() -> tuple[str, ...]:
     folders = ["labs/graded", "labs/tutorial"]
-    for lab in built_in():
+    for lab in built_in_labs():
         folders += [lab.package, f"labs/{lab.name}"]
     return tuple(os.path.join(_ROOT, folder, "") for folder in folders)
 
 
-_OWN: Final = _own_prefixes()
+_USER_CODE_PREFIXES: Final = _own_prefixes()
 """How the paths of tests and servers begin if they are installed in the same folder as the harness."""
-_FOREIGN: Final = (
+_LIBRARY_PREFIXES: Final = (
     os.path.dirname(os.__file__) + os.sep,
     sysconfig.get_path("purelib") + os.sep,
     os.path.join(_ROOT, "labs", ""),
@@ -36,35 +36,39 @@ _FOREIGN: Final = (
 """The paths of Python, of installed packages and of the harness begin like this."""
 
 
-def is_own_code(file: str) -> bool:
+def is_user_code(file: str) -> bool:
     """Whether a file belongs to a test or a server, and not to Python or the harness."""
-    return file.startswith(_OWN) or not file.startswith(_FOREIGN)
+    return file.startswith(_USER_CODE_PREFIXES) or not file.startswith(_LIBRARY_PREFIXES)
 
 
-def own_frame(frame: FrameType | None) -> FrameType | None:
+def user_frame(frame: FrameType | None) -> FrameType | None:
     """Return the first frame that belongs to a test or a server: this frame or one of its callers."""
-    while frame is not None and not is_own_code(frame.f_code.co_filename):
+    while frame is not None and not is_user_code(frame.f_code.co_filename):
         frame = frame.f_back
     return frame
 
 
 def caller() -> str:
     """Describe the line of a test or a server that has called the running code."""
-    frame = own_frame(sys._getframe(1))
-    return "unknown code" if frame is None else place(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name)
+    frame = user_frame(sys._getframe(1))
+    return (
+        "unknown code"
+        if frame is None
+        else format_location(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name)
+    )
 
 
-def place(file: str, line: int, function: str) -> str:
+def format_location(file: str, line: int, function: str) -> str:
     """Describe a line of code: file, line number, function, and the text of the line."""
     return str(CodeLine(file, line, function).read())
 
 
-def own_traceback(error: BaseException) -> str:
+def user_traceback(error: BaseException) -> str:
     """Return the traceback of an error and its causes, without the lines that belong to Python or the harness."""
-    return own_lines("".join(traceback.format_exception(error)))
+    return filter_traceback("".join(traceback.format_exception(error)))
 
 
-ERROR: Final = re.compile(
+ERROR_START: Final = re.compile(
     r"^(?:Traceback \(most recent call last\)|common\.mistakes\.Mistake|Current thread .*|\w+ cannot be imported"
     r"|panic: |fatal error: |WARNING: DATA RACE):?",
     re.MULTILINE,
@@ -72,33 +76,33 @@ ERROR: Final = re.compile(
 """Matches the beginning of an error message in the log of a stopped server."""
 _FRAME: Final = re.compile(r'^([ |]*)File "(?P<file>.+)", line \d+,? in .+\n?(?:\1  .*\n?)*', re.MULTILINE)
 _GO_FRAME: Final = re.compile(r"^.+\n[ \t]+(?P<file>\S.*\.(?:go|s)):\d+(?: .*)?(?:\n|\Z)", re.MULTILINE)
-_GO_FOREIGN: Final = re.compile(r"/|kit/")
+_GO_LIBRARY_PREFIX: Final = re.compile(r"/|kit/")
 """Matches the beginning of a path that is not the student's: Go's own are absolute, and the kit's are in `kit/`."""
 
 
-_PYTHON_PLACE: Final = re.compile(r'^[ |]*File "(.+)", line (\d+),? in ', re.MULTILINE)
-_OTHER_PLACE: Final = re.compile(r"(?:^[ \t]+|\bat )(\S+\.(?:go|py)):(\d+)", re.MULTILINE)
+_PYTHON_LOCATION: Final = re.compile(r'^[ |]*File "(.+)", line (\d+),? in ', re.MULTILINE)
+_OTHER_LOCATION: Final = re.compile(r"(?:^[ \t]+|\bat )(\S+\.(?:go|py)):(\d+)", re.MULTILINE)
 
 
-def place_in_log(text: str) -> str:
+def location_in_log(text: str) -> str:
     """Return the line at which a server has stopped, as `file:line`. Return "" if its log does not show it."""
-    if places := _PYTHON_PLACE.findall(text):
+    if places := _PYTHON_LOCATION.findall(text):
         file, line = places[-1]
-    elif places := _OTHER_PLACE.findall(text):
+    elif places := _OTHER_LOCATION.findall(text):
         file, line = places[0]  # Go prints the innermost line first
     else:
         return ""
     return f"{file}:{line}"
 
 
-def own_lines(text: str) -> str:
+def filter_traceback(text: str) -> str:
     """Remove the lines about code of Python, Go or the harness from a printed traceback.
 
     If there are no other lines, keep all.
     """
     text = encodable(text)
-    text = _only_own_frames(text, _GO_FRAME, lambda file: not _GO_FOREIGN.match(file))
-    return _only_own_frames(text, _FRAME, is_own_code)
+    text = _only_own_frames(text, _GO_FRAME, lambda file: not _GO_LIBRARY_PREFIX.match(file))
+    return _only_own_frames(text, _FRAME, is_user_code)
 
 
 def _only_own_frames(text: str, frames: re.Pattern[str], is_own: Callable[[str], bool]) -> str:

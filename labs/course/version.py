@@ -4,25 +4,25 @@ import hashlib
 from functools import cache
 
 from labs.course import Course, editions, helpers
-from labs.support.files import all_files, matching
-from labs.support.paths import LABS, lab_folders, packages_folder
+from labs.support.files import all_files, glob_files
+from labs.support.paths import HARNESS_FOLDER, lab_folders, packages_folder
 
 
 @cache
 def version(course: Course) -> str:
     """Return a hash of all code that decides about points. It is the same in a checkout, a wheel and their handouts."""
     parts = ("grade", "handout", "mistakes", "benchmark", "checking.py", "graded", "runner/pytest_entry")
-    left_out = {*(LABS / name for name in parts), *lab_folders()}
+    left_out = {*(HARNESS_FOLDER / name for name in parts), *lab_folders()}
     files = {}
-    for file in (*all_files(packages_folder() / "common"), *all_files(LABS)):
+    for file in (*all_files(packages_folder() / "common"), *all_files(HARNESS_FOLDER)):
         if file.suffix in (".py", ".go") and left_out.isdisjoint([file, *file.parents]):
             files[str(file.relative_to(packages_folder()))] = file
     for lab in course.for_students().labs:
         code = [file for suite in lab.suites for file in suite.files]
         code += [file for file in (lab.file(lab.messages), lab.file(lab.history)) if file]
         files |= {f"{lab.name}/{file.name}": file for file in helpers.needed_by(code, course.helper_folders)}
-        files |= {f"{lab.name}/{file.name}": file for file in matching(lab.folder, ["go/roles/*.go"]).values()}
-        for name, file in matching(lab.folder / "go", ["variants/*.go"]).items():
+        files |= {f"{lab.name}/{file.name}": file for file in glob_files(lab.folder, ["go/roles/*.go"]).values()}
+        for name, file in glob_files(lab.folder / "go", ["variants/*.go"]).items():
             files[f"{lab.name}/{name}"] = file
     if edition := course.settings.edition:
         files[edition] = editions.file_of(edition)

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from labs.debugger.fault_search import FaultSearch
 from labs.debugger.random_faults import random_faults
 from labs.debugger.schedules import Schedule, job_of, run
-from labs.runner.failures import failure_of, keep
+from labs.runner.failures import failure_of, save_artifacts
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
@@ -28,7 +28,7 @@ from labs.traces import events
 
 FOLDER: Final = "simplest"
 """The folder of the simplest run, inside the folder of the failed run."""
-SCHEDULE: Final = "run.json"
+SCHEDULE_FILE: Final = "run.json"
 """The file with the choices of the simplest run, for `lab replay` and `lab debug`."""
 
 
@@ -76,8 +76,8 @@ def _save(search: FaultSearch, worker: SimWorker, job: SimJob, item: GradedItem,
     simplest = failure_of(item, outcome, failure.replay, str(folder))
     simplest.debug = failure.debug
     choices = [choice for choice in outcome.choices if choice.time <= outcome.virtual_seconds]
-    keep(outcome, folder, simplest, random_faults(choices, search.needed, trace))
-    Schedule.of(item, job.patience, simplest.message, outcome).write(folder / SCHEDULE)
+    save_artifacts(outcome, folder, simplest, random_faults(choices, search.needed, trace))
+    Schedule.of(item, job.patience, simplest.message, outcome).write(folder / SCHEDULE_FILE)
     return simplest
 
 

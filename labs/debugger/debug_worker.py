@@ -9,12 +9,12 @@ from typing import BinaryIO, Final, TypeVarTuple, Unpack
 
 import msgspec
 
-from labs.debugger.inspection import look_into
-from labs.debugger.messages import Failed, RecordedRun, RunOrder
-from labs.simulation.choices import DELAY, Choice
+from labs.debugger.inspection import snapshot_run
+from labs.debugger.messages import RecordedRun, RequestFailed, RunRequest
+from labs.simulation.choices import DELAY_PREFIX, Choice
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import SimHandle, SimLoop
-from labs.simulation.one_run import Outcome, RunContext, run, what_may_differ
+from labs.simulation.one_run import Outcome, RunContext, nondeterminism_hint, run
 from labs.simulation.sim_cluster import SimCluster
 from labs.simulation.worker import NotImported, load, send_answer, serve
 from labs.traces.events import Event, Header
@@ -22,7 +22,7 @@ from labs.traces.recorder import Recorder
 
 Ts = TypeVarTuple("Ts")
 
-ANOTHER_RUN: Final = (
+NOT_REPEATABLE_MESSAGE: Final = (
     "when the run was repeated, it did not reach this moment. Something in the servers does not depend on the seed"
     " alone."
 )
@@ -47,7 +47,7 @@ class DebugLoop(SimLoop):
         handle = super().call_at(when, callback, *args, context=context)
         choices = self.cluster.choices
         if choices is not None and choices.latest is not None:
-            if choices.latest.of.startswith(DELAY):
+            if choices.latest.of.startswith(DELAY_PREFIX):
                 self.chosen[id(handle)] = handle, self.now, choices.latest
             choices.latest = None  # a choice belongs only to the first timer that is set after it
         return handle
@@ -58,7 +58,7 @@ class DebugContext(RunContext):
 
     loop: DebugLoop
 
-    def __init__(self, order: RunOrder, reached: Callable[[SimCluster], float]) -> None:
+    def __init__(self, order: RunRequest, reached: Callable[[SimCluster], float]) -> None:
         recorder = Recorder(Header(world="sim", package=order.job.package))
         recorder.subscribe(self._on_event)
         super().__init__(DebugLoop(order.job.limit), None if order.outcome_only else recorder, order.instead)
@@ -88,12 +88,12 @@ class DebugWorker:
     def __init__(self, orders: BinaryIO, answers: BinaryIO) -> None:
         self._orders = self._read(orders)
         self._answers = answers
-        self._waiting: RunOrder | None = None
+        self._waiting: RunRequest | None = None
         """An order that needs a new run, because the stopped run cannot go back or be changed."""
 
     @staticmethod
-    def _read(orders: BinaryIO) -> Iterator[RunOrder]:
-        decoder = msgspec.json.Decoder(RunOrder)
+    def _read(orders: BinaryIO) -> Iterator[RunRequest]:
+        decoder = msgspec.json.Decoder(RunRequest)
         for line in orders:
             yield decoder.decode(line)
 
@@ -107,11 +107,11 @@ class DebugWorker:
                 return
             self._serve(order)
 
-    def _serve(self, order: RunOrder) -> None:
+    def _serve(self, order: RunRequest) -> None:
         try:
             load(order.job)
         except NotImported as error:
-            send_answer(self._answers, Failed(str(error)))
+            send_answer(self._answers, RequestFailed(str(error)))
             return
         if order.stop is None:
             context = DebugContext(order, lambda cluster: 0.0)
@@ -122,7 +122,7 @@ class DebugWorker:
                 outcome = self._run(order, context)
             send_answer(self._answers, RecordedRun(outcome, context.events))
             return
-        current_order = order  # the latest `RunOrder` for this run
+        current_order = order  # the latest `RunRequest` for this run
 
         def reached(cluster: SimCluster) -> float:
             """Send the state of the stopped run, and wait for an order to go on. Return the time of the next stop.
@@ -132,7 +132,7 @@ class DebugWorker:
             nonlocal current_order
             assert current_order.stop is not None
             while True:
-                send_answer(self._answers, look_into(cluster, context.loop.chosen))
+                send_answer(self._answers, snapshot_run(cluster, context.loop.chosen))
                 next_order = next(self._orders, None)
                 if next_order is None:
                     raise RunAbandoned
@@ -152,16 +152,17 @@ class DebugWorker:
         # If the run has ended by itself, it has never reached the moment at which it should stop.
         if self._waiting is None and outcome.finding.error != RunAbandoned.__name__:
             send_answer(
-                self._answers, Failed(f"{ANOTHER_RUN} {what_may_differ(order.job)}\n{outcome.message}".rstrip())
+                self._answers,
+                RequestFailed(f"{NOT_REPEATABLE_MESSAGE} {nondeterminism_hint(order.job)}\n{outcome.message}".rstrip()),
             )
 
-    def _run(self, order: RunOrder, context: DebugContext) -> Outcome:
+    def _run(self, order: RunRequest, context: DebugContext) -> Outcome:
         test, rules = load(order.job)
         job = msgspec.structs.replace(order.job, note_choices=True, note_origins=True)
         return run(test, job, job.seeds[0], rules, context=context)
 
 
-def _same_run(one: RunOrder, other: RunOrder) -> bool:
+def _same_run(one: RunRequest, other: RunRequest) -> bool:
     return one.job == other.job and one.instead == other.instead
 
 

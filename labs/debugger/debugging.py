@@ -13,20 +13,20 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.course import Course
-from labs.debugger.player import WorkerPlayer
+from labs.debugger.player import DebugWorkerClient
 from labs.debugger.schedules import Schedule, job_of, run
 from labs.debugger.session import CommandRefused, DebugSession
-from labs.debugger.shell import NO_VARIABLES, Shell
-from labs.prompt.loop import converse
-from labs.runner.graded_item import NOT_ARISEN, GradedItem
+from labs.debugger.shell import NO_GO_VARIABLES_MESSAGE, Shell
+from labs.prompt.loop import run_repl
+from labs.runner.graded_item import NOT_TRIGGERED_NOTE, GradedItem
 from labs.runner.selection import select_one
 from labs.simulation.job import SimJob
 from labs.simulation.workers import SimWorker
-from labs.support.paths import command, short
-from labs.support.text import visible
+from labs.support.paths import command, display_path
+from labs.support.text import printable_line
 from labs.support.usage import BadUsage
 
-HISTORY: Final = ".debug-history"
+HISTORY_FILE: Final = ".debug-history"
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +75,7 @@ def debug(
         raise BadUsage(f"{schedule} is a run of another episode. Leave --episode out")
     console = Console(highlight=False, markup=False, soft_wrap=not sys.stdout.isatty())
     choices = None if debugged.schedule is None else debugged.schedule.choices
-    with WorkerPlayer(replace_fields(job, episode=debugged.item.episode, schedule=choices)) as player:
+    with DebugWorkerClient(replace_fields(job, episode=debugged.item.episode, schedule=choices)) as player:
         try:
             with console.status(f"seed {debugged.seed} of {debugged.item.name}"):
                 session = DebugSession(player)
@@ -89,16 +89,16 @@ def debug(
                 Schedule.of(debugged.item, debugged.patience, outcome.message.strip(), outcome).write(file)
             except BadUsage as error:
                 raise CommandRefused(str(error)) from None
-            words = ["replay", short(file)]
+            words = ["replay", display_path(file)]
             if submission:
-                words += ["--submission", short(submission)]
+                words += ["--submission", display_path(submission)]
             return f"{command()} {shlex.join(words)}"
 
         shell = Shell(session, console, save)
         _introduce(console, debugged, session)
         # With `asyncio.run`, Ctrl-C would end the whole session, and not only the current command.
         with contextlib.closing(asyncio.new_event_loop()) as loop:
-            return loop.run_until_complete(converse(shell.do, shell.prompt, shell.complete, HISTORY))
+            return loop.run_until_complete(run_repl(shell.do, shell.prompt, shell.complete, HISTORY_FILE))
 
 
 def _failing_episode(item: GradedItem, job: SimJob) -> str:
@@ -121,15 +121,15 @@ def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -
         )
     )
     for line in outcome.message.strip().splitlines():
-        console.print(Text(visible(line), "red"))
+        console.print(Text(printable_line(line), "red"))
     if debugged.item.episode and outcome.status == "passed" and not outcome.arose:
-        console.print(Text(debugged.item.with_episode(NOT_ARISEN)))
+        console.print(Text(debugged.item.with_episode(NOT_TRIGGERED_NOTE)))
     elif debugged.item.episode:
         console.print(Text(debugged.item.with_episode("", outcome.arose).strip()))
     go_warning = debugged.schedule.about_go(outcome) if debugged.schedule else ""
     if go_warning:
         console.print(Text(go_warning, "yellow"))
     if outcome.go:
-        console.print(Text(NO_VARIABLES))
+        console.print(Text(NO_GO_VARIABLES_MESSAGE))
     hint = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""
     console.print(Text(f"{hint}`help` lists the commands", "dim"))

@@ -22,22 +22,22 @@ from labs.simulation.choices import Choice
 from labs.traces.events import HARNESS, Event
 from labs.traces.kinds import OPERATIONS
 
-Play = Callable[[Sequence[Choice], bool], RecordedRun]
+RunWithChoices = Callable[[Sequence[Choice], bool], RecordedRun]
 """Plays a run with these choices.
 
 All other choices get their simplest outcome. The second argument is true if no events are needed.
 """
 
-AT_SERVER: Final = frozenset(("arrive", "reply"))
+CALLEE_KINDS: Final = frozenset(("arrive", "reply"))
 """The events of a message that belong to the called server. All others belong to the caller."""
-OF_NOBODY: Final = frozenset(("lose request", "lose reply", "note", "verdict"))
+UNOWNED_KINDS: Final = frozenset(("lose request", "lose reply", "note", "verdict"))
 """The events that belong to no server, no clerk and not to the test. They are not compared."""
-TEST: Final = "the test"
-COARSE: Final = OPERATIONS | FAULTS | {"log", "start", "serve"}
+TEST_OWNER: Final = "the test"
+TIMING_INDEPENDENT_KINDS: Final = OPERATIONS | FAULTS | {"log", "start", "serve"}
 """These events can be compared even if the messages of the two runs take different times."""
 
 
-class Nearest(NamedTuple):
+class NearestPassingRun(NamedTuple):
     """A run that passes, and how it differs from the failing one."""
 
     timeline: Timeline
@@ -61,7 +61,7 @@ class Divergence(NamedTuple):
     other_event: Event | None
 
 
-class TurningPoint(NamedTuple):
+class DecisiveChoice(NamedTuple):
     """A choice that matters: with it, the run fails, and with its simplest outcome, the run passes."""
 
     choice: Choice
@@ -71,7 +71,7 @@ class TurningPoint(NamedTuple):
     """Whether the two runs differ only in this choice. If not, the run that passes has no later choices either."""
 
 
-def turning_point(choices: Sequence[Choice], passes: Callable[[Sequence[Choice]], bool]) -> TurningPoint:
+def turning_point(choices: Sequence[Choice], passes: Callable[[Sequence[Choice]], bool]) -> DecisiveChoice:
     """Find a choice that matters. The run must fail with all these choices, and pass without any."""
     low, high = 0, len(choices)  # the run passes with the first `low` choices, and fails with the first `high`
     while high - low > 1:
@@ -82,12 +82,12 @@ def turning_point(choices: Sequence[Choice], passes: Callable[[Sequence[Choice]]
             high = middle
     others = [*choices[:low], *choices[high:]]
     alone = passes(others)
-    return TurningPoint(choices[low], others if alone else choices[:low], alone)
+    return DecisiveChoice(choices[low], others if alone else choices[:low], alone)
 
 
-def nearest(
-    choices: Sequence[Choice], play: Play, progress: Callable[[str], object] = lambda text: None
-) -> Nearest | None:
+def nearest_passing_run(
+    choices: Sequence[Choice], play: RunWithChoices, progress: Callable[[str], object] = lambda text: None
+) -> NearestPassingRun | None:
     """Find a run that passes and differs little from the failing run with these choices.
 
     Return None if even the simplest run fails.
@@ -104,15 +104,15 @@ def nearest(
         return None
     turning = turning_point(choices, passes)
     passing_run = play(turning.others, False)  # False: record the events, too
-    return Nearest(Timeline(passing_run), turning.choice, turning.alone, runs)
+    return NearestPassingRun(Timeline(passing_run), turning.choice, turning.alone, runs)
 
 
-def simple(choice: Choice) -> Choice:
+def with_simplest_outcome(choice: Choice) -> Choice:
     """Return this choice with its simplest outcome."""
     return replace(choice, value=choice.simplest)
 
 
-def partings(
+def first_divergences(
     failing: Timeline, other: Timeline, compared: Callable[[Event], bool] = lambda event: True
 ) -> list[Divergence]:
     """For each server, each clerk and the test, return the first event in which the two runs differ.
@@ -137,17 +137,17 @@ def _by_owner(timeline: Timeline, compared: Callable[[Event], bool]) -> defaultd
     owned: defaultdict[str, list[tuple[int, Event]]] = defaultdict(list)
     for place, moment in enumerate(timeline.moments, 1):
         for event in moment.events:
-            if event.kind not in OF_NOBODY and compared(event):
+            if event.kind not in UNOWNED_KINDS and compared(event):
                 owned[owner(event)].append((place, event))
     return owned
 
 
 def owner(event: Event) -> str:
-    """Return the server or clerk that the event belongs to, or `TEST`."""
-    if event.kind in AT_SERVER:
+    """Return the server or clerk that the event belongs to, or `TEST_OWNER`."""
+    if event.kind in CALLEE_KINDS:
         return event.dst
     if event.src == HARNESS or event.kind in FAULTS - {"crash"}:
-        return TEST
+        return TEST_OWNER
     return event.src
 
 

@@ -2,22 +2,22 @@
 
 from typing import Final
 
-from labs.support.text import visible
+from labs.support.text import printable_line
 from labs.traces.events import Event
 from labs.traces.wording import content, format_value, verb
 
-LONG: Final = 100
+MAX_MESSAGE_LENGTH: Final = 100
 """Longer messages are cut after this many characters."""
 
 
-def in_words(event: Event, asked: Event | None = None, answered: Event | None = None) -> str:
+def describe_event(event: Event, asked: Event | None = None, answered: Event | None = None) -> str:
     """Describe an event. If it belongs to a call, `asked` is the request and `answered` is the reply."""
-    return visible(_in_words(event, asked, answered))
+    return printable_line(_in_words(event, asked, answered))
 
 
-def message_in_words(event: Event) -> str:
+def describe_message(event: Event) -> str:
     """Return the content of a request or a reply."""
-    return visible(_request(event) if event.kind == "request" else _answer(event))
+    return printable_line(_request(event) if event.kind == "request" else _answer(event))
 
 
 def _in_words(event: Event, asked: Event | None, answered: Event | None) -> str:
@@ -73,4 +73,4 @@ def _answer(event: Event) -> str:
 
 
 def _short(text: str) -> str:
-    return text if len(text) <= LONG else text[:LONG] + "…"
+    return text if len(text) <= MAX_MESSAGE_LENGTH else text[:MAX_MESSAGE_LENGTH] + "…"

@@ -14,15 +14,15 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final
 
-from labs.debugger.schedules import STEPS, is_timing, kind_of
+from labs.debugger.schedules import TEST_STEP_KIND, is_timing, kind_of
 from labs.debugger.shrinking import Shrinker
 from labs.scoring.results import Failure
 from labs.simulation.choices import Choice, ChoiceKey
 from labs.simulation.one_run import Outcome
-from labs.support.text import counted
+from labs.support.text import pluralize
 from labs.traces.findings import Finding
 
-WORK: Final = 480_000
+WORK_BUDGET: Final = 480_000
 """The limit for the work of all runs. The unit is one step of the event loop, about 20 µs with Python servers."""
 WORK_PER_RUN: Final = 500
 """The work of starting and ending a run."""
@@ -30,22 +30,22 @@ GO_FACTOR: Final = 4
 """A run is about this many times as much work if the servers are Go processes."""
 BYTES_PER_STEP: Final = 2000
 """Messages of this total size are as much work as one step."""
-LONGEST_RUN: Final = 0.35
+MAX_RUN_BUDGET_FRACTION: Final = 0.35
 """A single run is stopped after this share of the work. If the original run is longer, there is no search."""
-FOR_FAULTS: Final = 0.85
+FAULTS_BUDGET_FRACTION: Final = 0.85
 """Leaving out faults and delays ends at this share of the work. The rest is for testing the remaining ones."""
-FOR_DETAILS: Final = 0.25
+DETAILS_BUDGET_FRACTION: Final = 0.25
 """Leaving out test steps and parts of faults matters less, so it ends at this share of the work."""
-FEW: Final = 6
+MAX_FAULTS_TO_TEST_ALL: Final = 6
 """If at most this many faults and delays remain, each of them is tested."""
-TESTED_OF_MANY: Final = 2
+LAST_FAULTS_TESTED: Final = 2
 """Otherwise only the last ones are tested. Many of the earlier ones are needed only because they shift later events."""
 
-Play = Callable[[Sequence[Choice] | None, int], Outcome]
+RunWithChoices = Callable[[Sequence[Choice] | None, int], Outcome]
 """Runs the test with these choices, for at most this many steps. With None, the choices are drawn from the seed."""
 
 
-class _OutOfWork(Exception):
+class _BudgetExhausted(Exception):
     """A phase of the search has used up its work."""
 
 
@@ -53,7 +53,12 @@ class FaultSearch:
     """The search for one failure. After `run`, its results are in `best` and `needed`."""
 
     def __init__(
-        self, play: Play, failure: Failure, progress: Callable[[str], object], is_go: bool = False, work: int = WORK
+        self,
+        play: RunWithChoices,
+        failure: Failure,
+        progress: Callable[[str], object],
+        is_go: bool = False,
+        work: int = WORK_BUDGET,
     ) -> None:
         self.best: Outcome | None = None
         """The simplest failing run so far."""
@@ -65,7 +70,7 @@ class FaultSearch:
         self._work = work // GO_FACTOR if is_go else work
         self._limit: float = self._work
         """No run of the current phase begins after this much work."""
-        self._max_steps = int(LONGEST_RUN * self._work)
+        self._max_steps = int(MAX_RUN_BUDGET_FRACTION * self._work)
         self._spent = 0
         self._proof: tuple[Outcome, list[Choice]] | None = None
         """The first run that was shown to need a choice, and that choice. It is used if the search gets no further."""
@@ -75,19 +80,23 @@ class FaultSearch:
         """Search until nothing is left to try, or the work is used up."""
         if self._failure.steps > self._max_steps:
             return
-        with suppress(_OutOfWork):
+        with suppress(_BudgetExhausted):
             self._progress("trying the test without random delays and faults")
             if not self._fails([]):
                 self._progress("repeating the failed run")
                 self._fails(None)
         if self.best is None or not self.best.choices:
             return
-        phases = (self._leave_out_faults, FOR_FAULTS), (self._leave_out_details, FOR_DETAILS), (self._find_needed, 1)
+        phases = (
+            (self._leave_out_faults, FAULTS_BUDGET_FRACTION),
+            (self._leave_out_details, DETAILS_BUDGET_FRACTION),
+            (self._find_needed, 1),
+        )
         for phase, share in phases:
             self._limit = share * self._work
-            with suppress(_OutOfWork):
+            with suppress(_BudgetExhausted):
                 phase()
-        if self._proof and not self.needed and len(_faults_and_delays(self._choices)) > FEW:
+        if self._proof and not self.needed and len(_faults_and_delays(self._choices)) > MAX_FAULTS_TO_TEST_ALL:
             self.best, self.needed = self._proof
 
     @property
@@ -142,7 +151,7 @@ class FaultSearch:
         """Run the test without each fault, and then without each delay. The last ones are most likely needed."""
         self._progress("testing which faults the failure needs")
         candidates = sorted(_faults_and_delays(self._choices), key=lambda choice: (is_timing(choice), -choice.time))
-        for choice in candidates if len(candidates) <= FEW else candidates[:TESTED_OF_MANY]:
+        for choice in candidates if len(candidates) <= MAX_FAULTS_TO_TEST_ALL else candidates[:LAST_FAULTS_TESTED]:
             if self._is_needed(choice):
                 self.needed.append(choice)
 
@@ -155,15 +164,15 @@ class FaultSearch:
         if outcome.status != "failed" or not _are_alike(outcome.finding, self._failure.finding):
             return False
         self.best = outcome
-        self._progress(f"looking for a simpler run: {counted(len(outcome.choices), 'random choice')} left")
+        self._progress(f"looking for a simpler run: {pluralize(len(outcome.choices), 'random choice')} left")
         return True
 
     def _outcome(self, choices: Sequence[Choice] | None) -> Outcome:
-        """Return the outcome of the run with these choices. No run is played twice. Raises `_OutOfWork`."""
+        """Return the outcome of the run with these choices. No run is played twice. Raises `_BudgetExhausted`."""
         key = "random" if choices is None else _key(choices)
         if key not in self._outcomes:
             if self._spent >= self._limit:
-                raise _OutOfWork
+                raise _BudgetExhausted
             outcome = self._play(choices, self._max_steps)
             self._spent += self._work_of(outcome)
             self._outcomes[key] = outcome
@@ -185,11 +194,11 @@ def _are_alike(one: Finding, other: Finding) -> bool:
 
 
 def _is_fault(choice: Choice) -> bool:
-    return kind_of(choice) != STEPS and not is_timing(choice)
+    return kind_of(choice) != TEST_STEP_KIND and not is_timing(choice)
 
 
 def _faults_and_delays(choices: Sequence[Choice]) -> list[Choice]:
-    return [choice for choice in choices if kind_of(choice) != STEPS]
+    return [choice for choice in choices if kind_of(choice) != TEST_STEP_KIND]
 
 
 def _without(choices: Sequence[Choice], left_out: Sequence[Choice]) -> list[Choice]:

@@ -18,50 +18,52 @@ from typing import Any, Final
 import msgspec
 
 from labs.debugger.messages import Field
-from labs.support.text import visible
-from labs.traces.bodies import BODY_CHARACTERS, cut_text
+from labs.support.text import printable_line
+from labs.traces.bodies import MAX_BODY_LENGTH, truncate_text
 from labs.traces.naming import decoded_bytes
 from labs.traces.wording import format_value
 
-WIDTH: Final = 140
+MAX_LINE_WIDTH: Final = 140
 """The maximum length of a value on one line. Longer values are split into their parts."""
-TEXT: Final = 60
+MAX_STRING_LENGTH: Final = 60
 """Longer strings and bytes are cut after this length."""
-ITEMS: Final = 12
+MAX_ITEMS: Final = 12
 """Only this many items of a collection are shown: the last ones, because they are usually the newest."""
-DEPTH: Final = 6
+MAX_DEPTH: Final = 6
 """How many levels of nested objects are shown."""
-INLINE_DEPTH: Final = 3
+MAX_INLINE_DEPTH: Final = 3
 """A value fits on one line only if the collections and records inside it are nested at most this deep."""
-LINES: Final = 200
+MAX_LINES: Final = 200
 """The maximum number of lines for one server."""
 
-_CODE: Final = (FunctionType, MethodType, BuiltinFunctionType, ModuleType, type, Random)
+_CODE_TYPES: Final = (FunctionType, MethodType, BuiltinFunctionType, ModuleType, type, Random)
 """Objects of these types are not part of a server's state."""
 
 
 def fields_of(handlers: Mapping[Any, Any], skipped: tuple[type, ...]) -> list[Field]:
     """Return the state of a server: all objects that its handlers use, except those of the types `skipped`."""
-    walk = _Walk(skipped)
+    walk = _ObjectWalker(skipped)
     roots = walk.roots(handlers.values())
     lines: list[Field] = []
     for name, root in roots:
         lines += walk.lines(name if len(roots) > 1 else "", root, 0)
-    if len(lines) > LINES:
-        lines = [*lines[:LINES], Field("…", f"{len(lines) - LINES} more")]
-    return [Field(visible(path), visible(value)) for path, value in lines]
+    if len(lines) > MAX_LINES:
+        lines = [*lines[:MAX_LINES], Field("…", f"{len(lines) - MAX_LINES} more")]
+    return [Field(printable_line(path), printable_line(value)) for path, value in lines]
 
 
 def fields_of_disk(files: Mapping[str, bytes]) -> list[Field]:
     """Return the files of a server's disk."""
-    return [Field(visible(path), visible(value)) for path, value in _Walk(()).lines("disk", files, 0)]
+    return [
+        Field(printable_line(path), printable_line(value)) for path, value in _ObjectWalker(()).lines("disk", files, 0)
+    ]
 
 
-class _Walk:
+class _ObjectWalker:
     """Walks through the objects of a server. Each object is shown only where it is found first."""
 
     def __init__(self, skipped: tuple[type, ...]) -> None:
-        self._skipped = (*skipped, *_CODE)
+        self._skipped = (*skipped, *_CODE_TYPES)
         self._seen: set[int] = set()
 
     # --- starting points ---------------------------------------------------------------------------------------------
@@ -101,7 +103,7 @@ class _Walk:
         seen = {id(root)}
         while pending:
             value, depth = pending.pop()
-            if id(value) in seen or isinstance(value, self._skipped) or depth > DEPTH:
+            if id(value) in seen or isinstance(value, self._skipped) or depth > MAX_DEPTH:
                 continue
             seen.add(id(value))
             yield value
@@ -119,13 +121,13 @@ class _Walk:
         if id(value) in self._seen:
             return [Field(path, "(shown above)")]
         self._seen.add(id(value))
-        if depth >= DEPTH:
+        if depth >= MAX_DEPTH:
             return [Field(path, f"{type(value).__name__}(…)")]
         if isinstance(value, Mapping):
             items = [(f"{path}[{self._key(key)}]", item) for key, item in _last(value.items(), len(value))]
             return self._all(path, items, len(value), depth)
         if isinstance(value, Sequence | deque):
-            first = max(0, len(value) - ITEMS)
+            first = max(0, len(value) - MAX_ITEMS)
             items = [(f"{path}[{first + at}]", item) for at, item in enumerate(_last(value, len(value)))]
             return self._all(path, items, len(value), depth)
         if isinstance(value, AbstractSet):
@@ -154,7 +156,7 @@ class _Walk:
     def inline(self, value: Any) -> str | None:
         """Format a value as a short text. Return None if it is too long, or has parts that need their own lines."""
         text = self._text(value, 0)
-        if text is not None and len(text) > WIDTH and not isinstance(value, str | bytes):
+        if text is not None and len(text) > MAX_LINE_WIDTH and not isinstance(value, str | bytes):
             return None
         return text
 
@@ -170,8 +172,8 @@ class _Walk:
             case bytes() if (decoded := _decoded(value)) is not None:
                 return f"encoded {decoded}"
             case bytes() | bytearray():
-                beginning = repr(bytes(value[:TEXT]))
-                return f"{beginning}… ({len(value)} bytes)" if len(value) > TEXT else beginning
+                beginning = repr(bytes(value[:MAX_STRING_LENGTH]))
+                return f"{beginning}… ({len(value)} bytes)" if len(value) > MAX_STRING_LENGTH else beginning
             case asyncio.Lock():
                 return "locked" if value.locked() else "not locked"
             case asyncio.Event():
@@ -185,7 +187,7 @@ class _Walk:
                 return f"{task}, done" if value.done() else task
             case asyncio.Future():
                 return "done" if value.done() else "not done"
-        if depth > INLINE_DEPTH:
+        if depth > MAX_INLINE_DEPTH:
             return None
         if isinstance(value, Mapping):
             return self._joined(value.items(), len(value), "{}", depth, pairs=True)
@@ -205,7 +207,7 @@ class _Walk:
 
     def _joined(self, items: Iterable[Any], length: int, brackets: str, depth: int, pairs: bool = False) -> str | None:
         """Format a collection on one line, or return None. If `pairs` is true, each item is a key with its value."""
-        if length > ITEMS:
+        if length > MAX_ITEMS:
             return None
         texts = []
         for item in items:
@@ -228,19 +230,19 @@ class _Walk:
 
 def _string(value: str) -> str:
     """Put a string in quotes. If it is long, cut it and add its length."""
-    if len(value) <= TEXT:
+    if len(value) <= MAX_STRING_LENGTH:
         return '"' + value.replace("\n", "\\n") + '"'
-    beginning = value[:TEXT].replace("\n", "\\n")
+    beginning = value[:MAX_STRING_LENGTH].replace("\n", "\\n")
     return f'"{beginning}…" ({len(value)} characters)'
 
 
 def _decoded(data: bytes) -> str | None:
     """Format bytes that hold a MessagePack array or map, such as an entry of a log. Return None for other bytes."""
-    digits = data[:BODY_CHARACTERS].hex()
-    if len(data) > BODY_CHARACTERS:
+    digits = data[:MAX_BODY_LENGTH].hex()
+    if len(data) > MAX_BODY_LENGTH:
         digits += "…"
     value = decoded_bytes(digits)
-    return None if value is None else cut_text(format_value(value), 2 * TEXT)
+    return None if value is None else truncate_text(format_value(value), 2 * MAX_STRING_LENGTH)
 
 
 def _variables(function: FunctionType) -> Iterator[tuple[str, Any]]:
@@ -270,8 +272,8 @@ def _attributes(value: Any) -> list[tuple[str, Any]]:
 
 
 def _last(items: Iterable[Any], length: int) -> list[Any]:
-    """Return the last `ITEMS` items of a collection that has `length` items."""
-    return list(itertools.islice(items, max(0, length - ITEMS), None))
+    """Return the last `MAX_ITEMS` items of a collection that has `length` items."""
+    return list(itertools.islice(items, max(0, length - MAX_ITEMS), None))
 
 
 def _ordered(items: AbstractSet[Any]) -> list[Any]:

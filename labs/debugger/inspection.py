@@ -8,36 +8,36 @@ from typing import Any, Final
 
 from common.snapshot import await_chain
 from labs.cluster.disks import MemoryDisk
-from labs.cluster.stuck import cuts
-from labs.course.tracebacks import is_own_code
+from labs.cluster.stuck import describe_cuts
+from labs.course.tracebacks import is_user_code
 from labs.debugger.fields import fields_of, fields_of_disk
-from labs.debugger.messages import MessageInFlight, ServerLook, StoppedRun, TaskLook, Timer
+from labs.debugger.messages import MessageInFlight, RunSnapshot, ServerSnapshot, TaskSnapshot, Timer
 from labs.linearizability.phrases import describe
 from labs.simulation.choices import Choice
 from labs.simulation.event_loop import OWNER, SimHandle, all_tasks
 from labs.simulation.go_process import GoProcess
 from labs.simulation.network import Network, SimCall, SimHost, SimMessage, SimProcess
 from labs.simulation.sim_cluster import SimCluster
-from labs.support.text import visible
+from labs.support.text import printable_line
 
-LOG_LINES: Final = 30
+LOG_TAIL_LINES: Final = 30
 """Only this many lines from the end of each server's log are shown."""
 
-Chosen = Mapping[int, tuple[SimHandle, float, Choice]]
+InFlightDelays = Mapping[int, tuple[SimHandle, float, Choice]]
 """For each message in flight: its timer, when the timer was set, and the choice that decides how long the message
 takes. The key is `id(timer)`."""
 
 
-def look_into(cluster: SimCluster, chosen: Chosen) -> StoppedRun:
+def snapshot_run(cluster: SimCluster, chosen: InFlightDelays) -> RunSnapshot:
     """Collect the state of the whole run at this moment."""
     loop = cluster.network.loop
     handles = list(_scheduled(cluster))
-    return StoppedRun(
+    return RunSnapshot(
         loop.now,
         [_server(cluster, name) for name in cluster.names],
         sorted([*_flights(handles, chosen), *_held(cluster)], key=lambda flight: flight.arrives or inf),
         sorted(_timers(cluster, handles)),
-        cuts(cluster),
+        describe_cuts(cluster),
         _tasks(cluster, None),
         [describe(operation) for operation in cluster.history.in_flight()],
     )
@@ -46,18 +46,20 @@ def look_into(cluster: SimCluster, chosen: Chosen) -> StoppedRun:
 # --- servers ---------------------------------------------------------------------------------------------------------
 
 
-def _server(cluster: SimCluster, name: str) -> ServerLook:
+def _server(cluster: SimCluster, name: str) -> ServerSnapshot:
     process = cluster.network.processes.get(name)
     snapshot = cluster.look_into(name)
-    lines = cluster.log(name).splitlines()[-LOG_LINES:]
+    lines = cluster.log(name).splitlines()[-LOG_TAIL_LINES:]
     role = cluster._started[name][0]
-    look = ServerLook(name, role, snapshot.state, log=[visible(line) for line in lines])
+    look = ServerSnapshot(name, role, snapshot.state, log=[printable_line(line) for line in lines])
     if process is not None and process.alive:
         if process.handlers is not None:
             look.fields = fields_of(process.handlers, (SimHost, SimProcess, Network, MemoryDisk))
         look.tasks = _tasks(cluster, process)
         if cluster.language == "go":
-            look.tasks = [TaskLook(f"{each.name} {each.activity}", each.places, "goroutine") for each in snapshot.tasks]
+            look.tasks = [
+                TaskSnapshot(f"{each.name} {each.activity}", each.places, "goroutine") for each in snapshot.tasks
+            ]
         look.calls = [f"{call.to}: {call.request}, for {1000 * call.seconds:.1f} ms" for call in snapshot.calls]
     if name in cluster.disks:
         files = cluster.disks[name].files
@@ -65,15 +67,15 @@ def _server(cluster: SimCluster, name: str) -> ServerLook:
     return look
 
 
-def _tasks(cluster: SimCluster, owner: SimProcess | None) -> list[TaskLook]:
+def _tasks(cluster: SimCluster, owner: SimProcess | None) -> list[TaskSnapshot]:
     """Return the tasks of a process, or of the test if `owner` is None. Leave out those that run only library code."""
     tasks = [_task(task) for task in all_tasks(cluster.network.loop) if getattr(task, "owner", None) is owner]
     return [task for task in tasks if task.places]
 
 
-def _task(task: "asyncio.Task[Any]") -> TaskLook:
-    own = [place for place in await_chain(task.get_coro()) if is_own_code(place.file)]
-    return TaskLook(task.get_name(), own)
+def _task(task: "asyncio.Task[Any]") -> TaskSnapshot:
+    own = [place for place in await_chain(task.get_coro()) if is_user_code(place.file)]
+    return TaskSnapshot(task.get_name(), own)
 
 
 # --- what will happen ------------------------------------------------------------------------------------------------
@@ -104,7 +106,7 @@ def _message(handle: SimHandle) -> SimCall[Any] | None:
     return _call_of(handle, Network._arrive, Network._return, SimCall.fail)
 
 
-def _flights(handles: Iterable[tuple[float, SimHandle, bool]], chosen: Chosen) -> Iterator[MessageInFlight]:
+def _flights(handles: Iterable[tuple[float, SimHandle, bool]], chosen: InFlightDelays) -> Iterator[MessageInFlight]:
     """Yield a message for each timer that will deliver one."""
     for when, handle, paused in handles:
         call = _message(handle)

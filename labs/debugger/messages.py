@@ -1,8 +1,8 @@
 """The messages between `lab debug` and the process that plays the run: lines of JSON.
 
-Each `RunOrder` has one answer: a `RecordedRun`, a `StoppedRun` or a `Failed`, with its name in the field `type`. A
-stopped run waits for the next order. If this order asks for a later moment of the same run, the stopped run continues.
-Otherwise, a new run begins.
+Each `RunRequest` has one answer: a `RecordedRun`, a `RunSnapshot` or a `RequestFailed`, with its name in the field
+`type`. A stopped run waits for the next order. If this order asks for a later moment of the same run, the stopped run
+continues. Otherwise, a new run begins.
 """
 
 from typing import NamedTuple
@@ -16,7 +16,7 @@ from labs.simulation.one_run import Outcome
 from labs.traces.events import Event
 
 
-class RunOrder(msgspec.Struct):
+class RunRequest(msgspec.Struct):
     """An order to run a test, to its end or up to a moment."""
 
     job: SimJob
@@ -36,7 +36,7 @@ class RecordedRun(msgspec.Struct, tag=True):
     events: list[Event] = []
 
 
-class Failed(msgspec.Struct, tag=True):
+class RequestFailed(msgspec.Struct, tag=True):
     """The order could not be carried out."""
 
     why: str
@@ -50,7 +50,7 @@ class Field(NamedTuple):
     value: str
 
 
-class TaskLook(NamedTuple):
+class TaskSnapshot(NamedTuple):
     """A task and its call stack. The task waits at the last of the `places`. Library code is left out."""
 
     name: str
@@ -58,7 +58,7 @@ class TaskLook(NamedTuple):
     kind: str = "task"
 
 
-class ServerLook(msgspec.Struct):
+class ServerSnapshot(msgspec.Struct):
     """The state of a server or clerk at one moment."""
 
     name: str
@@ -66,7 +66,7 @@ class ServerLook(msgspec.Struct):
     state: str
     """One of "running", "paused" and "killed"."""
     fields: list[Field] = []
-    tasks: list[TaskLook] = []
+    tasks: list[TaskSnapshot] = []
     calls: list[str] = []
     """The calls whose replies it is waiting for, in words."""
     log: list[str] = []
@@ -104,19 +104,19 @@ class Timer(NamedTuple):
     what: str
 
 
-class StoppedRun(msgspec.Struct, tag=True):
+class RunSnapshot(msgspec.Struct, tag=True):
     """The state of a stopped run."""
 
     time: float
-    servers: list[ServerLook]
+    servers: list[ServerSnapshot]
     flights: list[MessageInFlight]
     timers: list[Timer]
     cuts: list[str]
     """The links that are cut or held, in words."""
-    test: list[TaskLook]
+    test: list[TaskSnapshot]
     """The tasks of the test itself. The first one runs the test function."""
     operations: list[str]
     """The operations of clients that are not answered yet, in words."""
 
 
-Answer = RecordedRun | StoppedRun | Failed
+WorkerReply = RecordedRun | RunSnapshot | RequestFailed

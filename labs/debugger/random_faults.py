@@ -7,9 +7,9 @@ from msgspec.structs import replace
 
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
-from labs.debugger.schedules import STEPS, is_timing, kind_of, outcome_of, subject_of
-from labs.simulation.choices import DELAY, DISK, FATE, LOCK, Choice
-from labs.traces.events import ROUNDING, TIME_DIGITS, Event, RandomFault
+from labs.debugger.schedules import TEST_STEP_KIND, is_timing, kind_of, outcome_of, subject_of
+from labs.simulation.choices import DELAY_PREFIX, DISK_PREFIX, FATE_PREFIX, LOCK_PREFIX, Choice
+from labs.traces.events import TIME_DIGITS, TIME_RESOLUTION, Event, RandomFault
 
 MAX_DELAYS: Final = 5
 """If a run has more ordinary delays than this, only the needed ones are described."""
@@ -28,9 +28,13 @@ def random_faults(choices: Sequence[Choice], needed: Sequence[Choice], trace: Se
     faults = []
     for choice in choices:
         is_needed, is_delay = choice.key in needed_keys, is_timing(choice)
-        if kind_of(choice) == STEPS or (is_delay and has_many_delays and not is_needed) or _is_skipped(choice, trace):
+        if (
+            kind_of(choice) == TEST_STEP_KIND
+            or (is_delay and has_many_delays and not is_needed)
+            or _is_skipped(choice, trace)
+        ):
             continue
-        if choice.of.startswith(FATE):
+        if choice.of.startswith(FATE_PREFIX):
             fault = _message_fault(choice, reply_times.get(choice.call))
         else:
             fault = RandomFault(choice.time, _clause(choice))
@@ -44,15 +48,15 @@ def _is_skipped(choice: Choice, trace: Sequence[Event]) -> bool:
     if choice.of not in ("storm", "attack") or choice.value[0] not in EVENT_OF_FAULT:
         return False
     kind = EVENT_OF_FAULT[choice.value[0]]
-    return not any(event.kind == kind and abs(event.t - choice.time) < ROUNDING for event in trace)
+    return not any(event.kind == kind and abs(event.t - choice.time) < TIME_RESOLUTION for event in trace)
 
 
 def _clause(choice: Choice) -> str:
-    if choice.of.startswith(DELAY):
+    if choice.of.startswith(DELAY_PREFIX):
         return f"{_message(choice)} {outcome_of(choice)}"
-    if choice.of.startswith(LOCK):
+    if choice.of.startswith(LOCK_PREFIX):
         return f"{subject_of(choice)} {outcome_of(choice)}"
-    if choice.of.startswith(DISK):
+    if choice.of.startswith(DISK_PREFIX):
         return _disk_event(choice)
     if choice.of == "attack":
         kind, _seconds, *details = choice.value

@@ -6,14 +6,19 @@ from typing import Final
 from rich.console import Console
 
 from labs.course import Course
-from labs.debugger.schedules import Schedule, count, listing
-from labs.runner.failures import failure_of, keep
+from labs.debugger.schedules import Schedule, describe_counts, listing
+from labs.runner.failures import failure_of, save_artifacts
 from labs.runner.options import TestOptions
 from labs.support.files import is_empty
-from labs.support.paths import short
-from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
+from labs.support.paths import display_path
+from labs.support.usage import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
 
-EXIT: Final = {"passed": PASSED, "failed": FAILED, "error": FAILED, "inconclusive": INCONCLUSIVE}
+EXIT_CODES: Final = {
+    "passed": EXIT_PASSED,
+    "failed": EXIT_FAILED,
+    "error": EXIT_FAILED,
+    "inconclusive": EXIT_INCONCLUSIVE,
+}
 
 
 def replay(course: Course, file: Path, submission: Path | None = None, out: Path | None = None) -> int:
@@ -28,7 +33,7 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
     outcome = schedule.play(course, submission, out)
     console = Console(highlight=False, markup=False, soft_wrap=True)
     console.print(f"{item.suite.name}: {item.grade.title}")
-    console.print(f"seed {schedule.seed}, with these choices: {count(outcome.choices)}\n")
+    console.print(f"seed {schedule.seed}, with these choices: {describe_counts(outcome.choices)}\n")
     console.print(listing(outcome.choices))
     if outcome.digest == schedule.digest:
         console.print("\nThis is exactly the run that was saved.")
@@ -40,7 +45,7 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
         console.print(go_warning)
     failure = failure_of(item, outcome, replay="", folder="")
     if out is not None:
-        keep(outcome, out / str(schedule.seed), failure)
+        save_artifacts(outcome, out / str(schedule.seed), failure)
     if outcome.status == "passed":
         if schedule.failure:
             console.print(f"It passes. When it was saved, it failed:\n{schedule.failure}")
@@ -50,11 +55,11 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
             options = TestOptions(course=course, submission=submission, patience=schedule.patience)
             console.print("\nChanged code can take another course, and still be wrong. To look for another failure:")
             console.print(f"search  {item.search(options)}")
-        return PASSED
+        return EXIT_PASSED
     logs = [f"\n{name} wrote\n{tail}" for name, tail in failure.logs.items()]
     stuck = f"\n{failure.stuck}" if failure.stuck else ""
     parts = [f"{outcome.status}: {failure.message}", failure.where, stuck, *logs]
     console.print("\n".join(part for part in parts if part))
     if out is not None:
-        console.print(f"\nfiles   {short(out / str(schedule.seed))}")
-    return EXIT[outcome.status]
+        console.print(f"\nfiles   {display_path(out / str(schedule.seed))}")
+    return EXIT_CODES[outcome.status]

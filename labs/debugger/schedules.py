@@ -16,21 +16,21 @@ import msgspec
 from msgspec.structs import replace
 
 from labs.course import Course
-from labs.course.submission import check_offered
-from labs.runner.discovery import remark
+from labs.course.submission import check_runnable
+from labs.runner.discovery import warn_once
 from labs.runner.failures import header_of_simulation
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.programs import simulated_program
 from labs.runner.selection import select_one
-from labs.simulation.choices import DELAY, DISK, FATE, LOCK, NEVER, Choice
+from labs.simulation.choices import DELAY_PREFIX, DISK_PREFIX, FATE_PREFIX, INFINITE_DELAY, LOCK_PREFIX, Choice
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
-from labs.support.text import counted
+from labs.support.text import pluralize
 from labs.support.usage import BadUsage
 
-SHOWN: Final = 40
+MAX_CHOICES_SHOWN: Final = 40
 """At most this many choices of a run are shown."""
 VERSION: Final = 1
 """The version of the format of `Schedule`. Increase it when a field changes its meaning or is removed."""
@@ -125,9 +125,9 @@ class _Versioned(msgspec.Struct):
 def job_of(course: Course, item: GradedItem, seed: int, submission: Path | None, patience: float) -> SimJob:
     """Return the job that runs a graded test once and records all its choices. Raises `BadUsage`."""
     if submission is not None:
-        check_offered(course, submission, item.suite.package, "sim")
+        check_runnable(course, submission, item.suite.package, "sim")
     options = TestOptions(course=course, submission=submission, patience=patience)
-    go = simulated_program(options, item.suite.package, remark)
+    go = simulated_program(options, item.suite.package, warn_once)
     return item.job(options, [seed], go=go, note_choices=True, header=header_of_simulation(item, seed, "", go))
 
 
@@ -145,48 +145,55 @@ def run(worker: SimWorker, job: SimJob, choices: Sequence[Choice] | None, folder
 # --- in words --------------------------------------------------------------------------------------------------------
 
 
-DELAYS: Final = "message delays"
-STEPS: Final = "test steps"
-KINDS: Final = (DELAYS, "message faults", "late locks", "disk events", "server and link faults", STEPS)
+DELAY_KIND: Final = "message delays"
+TEST_STEP_KIND: Final = "test steps"
+CHOICE_KINDS: Final = (
+    DELAY_KIND,
+    "message faults",
+    "late locks",
+    "disk events",
+    "server and link faults",
+    TEST_STEP_KIND,
+)
 """The kinds of choices. Disk events are the times of syncs and the data that disks lost. Test steps are operations that
 the test chooses at random."""
 
 
 def kind_of(choice: Choice) -> str:
-    """Return the kind of a choice, one of `KINDS`."""
-    if choice.of.startswith(DELAY):
-        return DELAYS
-    if choice.of.startswith(FATE):
+    """Return the kind of a choice, one of `CHOICE_KINDS`."""
+    if choice.of.startswith(DELAY_PREFIX):
+        return DELAY_KIND
+    if choice.of.startswith(FATE_PREFIX):
         return "message faults"
-    if choice.of.startswith(LOCK):
+    if choice.of.startswith(LOCK_PREFIX):
         return "late locks"
-    if choice.of.startswith(DISK):
+    if choice.of.startswith(DISK_PREFIX):
         return "disk events"
-    return "server and link faults" if choice.of in ("storm", "attack") else STEPS
+    return "server and link faults" if choice.of in ("storm", "attack") else TEST_STEP_KIND
 
 
 def is_timing(choice: Choice) -> bool:
     """Whether a choice is an ordinary variation of timing, which also occurs without any fault."""
-    return choice.of.startswith((DELAY, LOCK, DISK)) and isinstance(choice.value, float)
+    return choice.of.startswith((DELAY_PREFIX, LOCK_PREFIX, DISK_PREFIX)) and isinstance(choice.value, float)
 
 
-NOTHING: Final = "nothing"
+NO_FAULT_TEXT: Final = "nothing"
 """The text for a choice whose outcome is that no fault happens, or that the test takes no step."""
 _BEFORE_METHOD: Final = {"request": "", "reply": "the reply to ", "failure": "the error for the failed "}
 
 
-def count(choices: Sequence[Choice]) -> str:
+def describe_counts(choices: Sequence[Choice]) -> str:
     """Return the number of choices of each kind in words, such as `2 message delays, 1 disk event`."""
     kinds = [kind_of(choice) for choice in choices]
-    counts = [counted(kinds.count(kind), kind.removesuffix("s")) for kind in KINDS if kind in kinds]
+    counts = [pluralize(kinds.count(kind), kind.removesuffix("s")) for kind in CHOICE_KINDS if kind in kinds]
     return ", ".join(counts) or "nothing"
 
 
 def listing(choices: Sequence[Choice]) -> str:
     """Describe the first choices, one on each line, and say how many more there are."""
-    lines = [describe(choice) for choice in choices[:SHOWN]]
-    if len(choices) > SHOWN:
-        lines.append(f"… and {len(choices) - SHOWN} more")
+    lines = [describe(choice) for choice in choices[:MAX_CHOICES_SHOWN]]
+    if len(choices) > MAX_CHOICES_SHOWN:
+        lines.append(f"… and {len(choices) - MAX_CHOICES_SHOWN} more")
     return "\n".join(lines)
 
 
@@ -195,33 +202,33 @@ def describe(choice: Choice) -> str:
     outcome = outcome_of(choice)
     if choice.method:
         outcome = f"{_BEFORE_METHOD[choice.leg]}{choice.method} {outcome}"
-    elif choice.of.startswith(DELAY):  # the files of earlier releases have no methods
+    elif choice.of.startswith(DELAY_PREFIX):  # the files of earlier releases have no methods
         outcome = f"message {choice.number} {outcome}"
-    elif choice.of.startswith(FATE):
+    elif choice.of.startswith(FATE_PREFIX):
         outcome = f"request {choice.number} {outcome}"
-    elif choice.of.startswith(DISK):
+    elif choice.of.startswith(DISK_PREFIX):
         outcome = f"{choice.number} {outcome}"
     return f"{choice.time:9.4f} s  {subject_of(choice)}: {outcome}"
 
 
 def subject_of(choice: Choice) -> str:
     """Return what a choice is about, such as a link or `storm`."""
-    if choice.of.startswith(LOCK):  # "lock of SERVER in PLACE"
-        return choice.of.removeprefix(LOCK).partition(" ")[0]
-    return re.sub(f"^({DELAY}|{FATE})", "", choice.of)
+    if choice.of.startswith(LOCK_PREFIX):  # "lock of SERVER in PLACE"
+        return choice.of.removeprefix(LOCK_PREFIX).partition(" ")[0]
+    return re.sub(f"^({DELAY_PREFIX}|{FATE_PREFIX})", "", choice.of)
 
 
 def outcome_of(choice: Choice) -> str:
     """Describe the outcome of a choice, for example `takes 1.2 ms` for a message."""
     if choice.value in ([], ""):
-        return NOTHING
-    if choice.of.startswith(FATE):
+        return NO_FAULT_TEXT
+    if choice.of.startswith(FATE_PREFIX):
         return _fate(choice)
-    if choice.of.startswith(LOCK):
+    if choice.of.startswith(LOCK_PREFIX):
         lateness = f"{1000 * choice.value:.1f} ms late" if choice.value else "on time"
         return f"comes {lateness} to the Lock at {choice.place}"
-    if choice.of.startswith((DELAY, DISK)) and isinstance(choice.value, float):
-        return "never arrives" if choice.value >= NEVER else f"takes {1000 * choice.value:.1f} ms"
+    if choice.of.startswith((DELAY_PREFIX, DISK_PREFIX)) and isinstance(choice.value, float):
+        return "never arrives" if choice.value >= INFINITE_DELAY else f"takes {1000 * choice.value:.1f} ms"
     if isinstance(choice.value, list):
         return " ".join(_words(part) for part in choice.value)
     return str(choice.value)

@@ -1,25 +1,25 @@
 """A session of `lab debug`, without the terminal: go to any moment of a run, inspect it, and change what happens next.
 
-Going to another moment only needs the recorded events. To show the state at a moment, a `RunPlayer` plays the run again
-up to that moment. It is the same run, because everything in it comes from the seed.
+Going to another moment only needs the recorded events. To show the state at a moment, a `DebugBackend` plays the run
+again up to that moment. It is the same run, because everything in it comes from the seed.
 """
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple, Protocol
 
-from labs.debugger.divergence import Nearest, nearest
-from labs.debugger.messages import Field, MessageInFlight, RecordedRun, ServerLook, StoppedRun
-from labs.debugger.timeline import Timeline, Wanted
+from labs.debugger.divergence import NearestPassingRun, nearest_passing_run
+from labs.debugger.messages import Field, MessageInFlight, RecordedRun, RunSnapshot, ServerSnapshot
+from labs.debugger.timeline import EventPredicate, Timeline
 from labs.prompt.grammar import BadCommand
-from labs.simulation.choices import NEVER, Choice
+from labs.simulation.choices import INFINITE_DELAY, Choice
 from labs.simulation.one_run import Outcome
 from labs.traces.events import Event
 from labs.traces.history import Operation
 
 
-class RunPlayer(Protocol):
-    """Plays runs of one test. `player.WorkerPlayer` does this in a worker process."""
+class DebugBackend(Protocol):
+    """Plays runs of one test. `player.DebugWorkerClient` does this in a worker process."""
 
     def record(self, instead: Sequence[Choice]) -> RecordedRun:
         """Record the whole run, with the choices in `instead` replacing the run's own. Raises `CommandRefused`."""
@@ -30,7 +30,7 @@ class RunPlayer(Protocol):
     def record_schedule(self, schedule: Sequence[Choice], outcome_only: bool) -> RecordedRun:
         """Record the run with this schedule. All other choices have their simplest outcome. Raises `CommandRefused`."""
 
-    def look(self, instead: Sequence[Choice], time: float) -> StoppedRun:
+    def look(self, instead: Sequence[Choice], time: float) -> RunSnapshot:
         """Play the run with these choices, and return its state after all events of this time.
 
         Raises `CommandRefused`.
@@ -63,11 +63,11 @@ class Difference(NamedTuple):
 class DebugSession:
     """The user's position in the run of one test with one seed, and the changes they made."""
 
-    def __init__(self, player: RunPlayer) -> None:
+    def __init__(self, player: DebugBackend) -> None:
         self._player = player
         self._runs: dict[tuple[tuple[str, int, float], ...], Timeline] = {}
         """All recorded runs. The key is the choices that were changed."""
-        self._looks: dict[int, StoppedRun] = {}
+        self._looks: dict[int, RunSnapshot] = {}
         """For each position in the current run that was shown so far, the state of the servers."""
         self.changes: list[RunChange] = []
         self.place = 0
@@ -76,14 +76,14 @@ class DebugSession:
     # --- where we are ------------------------------------------------------------------------------------------------
 
     @property
-    def look(self) -> StoppedRun:
+    def look(self) -> RunSnapshot:
         """The state at the current position. Raises `CommandRefused`."""
         return self.look_at(self.place)
 
-    def look_at(self, place: int) -> StoppedRun:
+    def look_at(self, place: int) -> RunSnapshot:
         """Return the state at any position. Raises `CommandRefused`."""
         if place not in self._looks:
-            if len(self._looks) >= KEPT_LOOKS:
+            if len(self._looks) >= MAX_CACHED_SNAPSHOTS:
                 oldest = next(iter(self._looks))
                 del self._looks[oldest]
             self._looks[place] = self._player.look(self.instead, self.timeline.time(place))
@@ -94,7 +94,7 @@ class DebugSession:
         """The choices that the user has changed."""
         return [change.choice for change in self.changes]
 
-    def server(self, name: str) -> ServerLook:
+    def server(self, name: str) -> ServerSnapshot:
         """Return the state of a server or clerk at the current position. Raises `CommandRefused`."""
         return server_in(self.look, name)
 
@@ -125,7 +125,7 @@ class DebugSession:
             raise CommandRefused("this is the end of the run" if count > 0 else "this is the beginning of the run")
         self.place = place
 
-    def find(self, wanted: Wanted, description: str, back: bool = False) -> None:
+    def find(self, wanted: EventPredicate, description: str, back: bool = False) -> None:
         """Go forward to just after the next wanted event. If `back` is true, go back to just after the last one.
 
         Raises `CommandRefused` if there is none. `description` names the event in the error message.
@@ -147,7 +147,7 @@ class DebugSession:
 
     def drop(self, label: str) -> RunChange:
         """Lose a message. The caller is not told. Raises `CommandRefused`."""
-        return self._choose(self.flight(label), NEVER, "never arrives")
+        return self._choose(self.flight(label), INFINITE_DELAY, "never arrives")
 
     def delay(self, label: str, seconds: float) -> RunChange:
         """Let a message arrive this many seconds later. Raises `CommandRefused`."""
@@ -161,7 +161,7 @@ class DebugSession:
 
     def flight(self, label: str) -> MessageInFlight:
         """Return the message in flight with this label. Raises `CommandRefused`."""
-        flights = labelled(self.look.flights)
+        flights = label_messages(self.look.flights)
         flight = flights.get(label.removeprefix("#"))
         if flight is None:
             labels = ", ".join(flights) or "none"
@@ -196,11 +196,11 @@ class DebugSession:
 
     # --- comparing runs ----------------------------------------------------------------------------------------------
 
-    def nearest(self, progress: Callable[[str], object]) -> Nearest | None:
+    def nearest(self, progress: Callable[[str], object]) -> NearestPassingRun | None:
         """Find a run near this one that passes (see `labs.debugger.divergence`). Raises `CommandRefused`."""
         if self.timeline.outcome.status == "passed":
             raise CommandRefused("this run passes, and `diverge` needs one that fails")
-        return nearest(self.timeline.outcome.choices, self._player.record_schedule, progress)
+        return nearest_passing_run(self.timeline.outcome.choices, self._player.record_schedule, progress)
 
     def other_seed(self, seed: int) -> Timeline:
         """Record the run of another seed. Raises `CommandRefused`."""
@@ -218,9 +218,9 @@ class DebugSession:
         return self._runs[key]
 
 
-KEPT_LOOKS: Final = 200
+MAX_CACHED_SNAPSHOTS: Final = 200
 """At most this many states are kept in memory."""
-SAME_INSTANT: Final = 1e-6
+TIME_EPSILON: Final = 1e-6
 """Times that differ by less than this, in seconds, count as equal."""
 
 
@@ -237,7 +237,7 @@ def _wrong_answer(outcome: Outcome) -> Operation | None:
 def _is_answer_to(operation: Operation, event: Event) -> bool:
     if event.kind != "answer" or event.src != operation.client or operation.return_ is None:
         return False
-    return abs(event.t - operation.return_) < SAME_INSTANT
+    return abs(event.t - operation.return_) < TIME_EPSILON
 
 
 def arrival(flight: MessageInFlight) -> float:
@@ -251,7 +251,7 @@ def just_after(time: float) -> float:
     return time + 1e-9
 
 
-def labelled(flights: Sequence[MessageInFlight]) -> dict[str, MessageInFlight]:
+def label_messages(flights: Sequence[MessageInFlight]) -> dict[str, MessageInFlight]:
     """Label each message with the number of its call. Further messages of the same call get a letter: 7, 7b, 7c."""
     by_label: dict[str, MessageInFlight] = {}
     for flight in flights:
@@ -264,7 +264,7 @@ def labelled(flights: Sequence[MessageInFlight]) -> dict[str, MessageInFlight]:
     return by_label
 
 
-def server_in(look: StoppedRun, name: str) -> ServerLook:
+def server_in(look: RunSnapshot, name: str) -> ServerSnapshot:
     """Return the state of a server or clerk. Raises `CommandRefused`."""
     for server in look.servers:
         if server.name == name:
@@ -273,7 +273,7 @@ def server_in(look: StoppedRun, name: str) -> ServerLook:
     raise CommandRefused(f"there is no server or clerk {name!r}. There are: {names}")
 
 
-def differences(before: ServerLook | None, after: ServerLook) -> list[Difference]:
+def differences(before: ServerSnapshot | None, after: ServerSnapshot) -> list[Difference]:
     """Return the parts of a server's state that have changed."""
     old = _paths(before.fields) if before is not None else {}
     new = _paths(after.fields)

@@ -8,30 +8,30 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from labs.debugger.divergence import COARSE, Divergence, partings, simple
-from labs.debugger.event_lines import message_in_words
-from labs.debugger.messages import MessageInFlight, ServerLook, TaskLook
+from labs.debugger.divergence import TIMING_INDEPENDENT_KINDS, Divergence, first_divergences, with_simplest_outcome
+from labs.debugger.event_lines import describe_message
+from labs.debugger.messages import MessageInFlight, ServerSnapshot, TaskSnapshot
 from labs.debugger.schedules import describe
-from labs.debugger.session import CommandRefused, DebugSession, Difference, differences, labelled, server_in
+from labs.debugger.session import CommandRefused, DebugSession, Difference, differences, label_messages, server_in
 from labs.debugger.timeline import Instant, Timeline, is_fault, is_operation, message_to
-from labs.prompt.grammar import Arguments, BadCommand, Command, complete, explain, find
-from labs.support.text import shown, visible
+from labs.prompt.grammar import Arguments, BadCommand, Command, complete, find, format_help
+from labs.support.text import printable_line, shown
 from labs.traces.events import Event
 
-AROUND: Final = 5
+CONTEXT_MOMENTS: Final = 5
 """`events` shows this many moments before and after the current one."""
-COMMON: Final = 3
+MOMENTS_BEFORE_DIVERGENCE: Final = 3
 """`diverge` shows this many moments before the first difference between the two runs."""
-APART: Final = 4
+MOMENTS_AFTER_DIVERGENCE: Final = 4
 """From the first difference on, `diverge` shows this many moments of each run."""
-PARTINGS: Final = 6
+MAX_DIVERGENCES_SHOWN: Final = 6
 """`diverge` lists the first difference of at most this many servers and clerks."""
-DIFFERENCES: Final = 8
+MAX_DIFFERENCES_SHOWN: Final = 8
 """The maximum number of changes of state that are shown after a step."""
 INDENT: Final = " " * 23
 """Stands before each change of state, so that it is indented below the events of its moment."""
 
-NO_VARIABLES: Final = (
+NO_GO_VARIABLES_MESSAGE: Final = (
     "The debugger cannot show the variables of a server in Go. Print them with log.Printf, and read them with `log`."
 )
 
@@ -44,7 +44,7 @@ class Shell:
         self.console = console
         self._save = save
         """Saves the run as a schedule, and returns the command that replays it."""
-        self._seen: dict[str, tuple[int, ServerLook]] = {}
+        self._seen: dict[str, tuple[int, ServerSnapshot]] = {}
         """For each server, the state that was last shown to the user, and the moment to which it belongs."""
         self._line = ""
         """The last line that was carried out."""
@@ -72,7 +72,7 @@ class Shell:
     def complete(self, words: list[str]) -> list[str]:
         """Return the words that the user can type next."""
         names = self.names()
-        messages = [label for label, flight in labelled(self.session.look.flights).items() if flight.choice]
+        messages = [label for label, flight in label_messages(self.session.look.flights).items() if flight.choice]
         choices = {
             "WHAT": ["op", "fault", *names],
             "WHERE": ["start", "end"],
@@ -163,10 +163,10 @@ class Shell:
         for server in after.servers:
             if server.name in old and server.state != "killed":
                 changes += [(server.name, difference) for difference in differences(old[server.name], server)]
-        for name, difference in changes[:DIFFERENCES]:
+        for name, difference in changes[:MAX_DIFFERENCES_SHOWN]:
             self.console.print(_difference(name, difference))
-        if len(changes) > DIFFERENCES:
-            self.console.print(Text(f"{INDENT}… and {len(changes) - DIFFERENCES} more changes", "dim"))
+        if len(changes) > MAX_DIFFERENCES_SHOWN:
+            self.console.print(Text(f"{INDENT}… and {len(changes) - MAX_DIFFERENCES_SHOWN} more changes", "dim"))
         if session.place == len(session.timeline):
             self.verdict()
 
@@ -178,7 +178,7 @@ class Shell:
         else:
             self.console.print(Text(f"the end: {outcome.status}", "bold red"))
             for line in outcome.message.splitlines():
-                self.console.print(Text(visible(line), "red"))
+                self.console.print(Text(printable_line(line), "red"))
 
     def _moment(self, at: int, moment: Instant, is_current: bool = False, timeline: Timeline | None = None) -> None:
         """Print the events of the moment with the number `at`. Give a `timeline` if the moment is of another run."""
@@ -190,7 +190,7 @@ class Shell:
     def events(self, given: Arguments) -> None:
         """Show the N moments before and after this one."""
         session = self.session
-        around = given.number("N", otherwise=AROUND)
+        around = given.number("N", otherwise=CONTEXT_MOMENTS)
         first = max(1, session.place - around)
         last = min(len(session.timeline), session.place + around)
         for at in range(first, last + 1):
@@ -218,16 +218,16 @@ class Shell:
             raise CommandRefused("no server is running yet. Use `step` to go on")
         is_go = bool(self.session.timeline.outcome.go)
         if parts and is_go:
-            raise CommandRefused(f"there is no server {shown(parts[0])}. {NO_VARIABLES}")
+            raise CommandRefused(f"there is no server {shown(parts[0])}. {NO_GO_VARIABLES_MESSAGE}")
         paths = [field.path for server in servers for field in server.fields]
         if parts and not any(_matches(path, parts) for path in paths):
             raise CommandRefused(f"no server ({', '.join(sorted(known))}) and no part of their state has this name")
         for server in servers:
             self._server(server, parts)
         if is_go:
-            self.console.print(Text(NO_VARIABLES, "dim"))
+            self.console.print(Text(NO_GO_VARIABLES_MESSAGE, "dim"))
 
-    def _server(self, server: ServerLook, parts: list[str]) -> None:
+    def _server(self, server: ServerSnapshot, parts: list[str]) -> None:
         """Show the state of a server. If `parts` is not empty, show only fields whose names contain one of them."""
         seen_at, before = self._seen.get(server.name, (None, None))
         self._seen[server.name] = self.session.place, server
@@ -269,7 +269,7 @@ class Shell:
         for operation in look.operations:
             self.console.print(Text(f"  not answered yet: {operation}", "cyan"))
 
-    def _task(self, task: TaskLook, only_last_line: bool) -> None:
+    def _task(self, task: TaskSnapshot, only_last_line: bool) -> None:
         self.console.print(Text(f"  {task.kind} {task.name}", "dim"))
         stack = task.places[-1:] if only_last_line else task.places
         style = "dim" if only_last_line else ""
@@ -281,7 +281,7 @@ class Shell:
 
         Each message has the number of its call. Use it with `deliver`, `drop` and `delay`.
         """
-        flights = labelled(self.session.look.flights)
+        flights = label_messages(self.session.look.flights)
         if not flights:
             self.console.print("no message is in flight")
             return
@@ -297,7 +297,7 @@ class Shell:
             return f"no reply to {flight.method} will come"
         kind = "request" if flight.what == "request" else "reply"
         event = self._past_event(kind, flight.id)
-        message = flight.method if event is None else message_in_words(event)
+        message = flight.method if event is None else describe_message(event)
         return f"{message} (reply to {flight.method})" if kind == "reply" else message
 
     def _past_event(self, kind: str, call_id: int) -> Event | None:
@@ -399,7 +399,7 @@ class Shell:
             )
         self.console.print(f"The nearest run that passes ({nearest.runs} runs tried) differs in this:")
         self.console.print(Text(f"  here   {describe(nearest.choice).strip()}", "red"))
-        self.console.print(Text(f"  there  {describe(simple(nearest.choice)).strip()}", "green"))
+        self.console.print(Text(f"  there  {describe(with_simplest_outcome(nearest.choice)).strip()}", "green"))
         if not nearest.alone:
             self.console.print("  and without all later delays and faults")
         failing, passing = self.session.timeline, nearest.timeline
@@ -407,13 +407,13 @@ class Shell:
         self.console.print(
             Text(f"\nBoth are the same up to moment {last_common}, {failing.time(last_common):.4f} s:", "bold")
         )
-        for at in range(max(1, last_common - COMMON + 1), last_common + 1):
+        for at in range(max(1, last_common - MOMENTS_BEFORE_DIVERGENCE + 1), last_common + 1):
             self._moment(at, failing.moments[at - 1])
         for name, timeline, style in (("here", failing, "bold red"), ("there", passing, "bold green")):
             self.console.print(Text(f"then {name}", style))
-            for at in range(last_common + 1, min(last_common + APART, len(timeline)) + 1):
+            for at in range(last_common + 1, min(last_common + MOMENTS_AFTER_DIVERGENCE, len(timeline)) + 1):
                 self._moment(at, timeline.moments[at - 1], timeline=timeline)
-        self._partings(partings(failing, passing), passing)
+        self._partings(first_divergences(failing, passing), passing)
 
     def _compare_with_seed(self, seed: int) -> None:
         other_run = self.session.other_seed(seed)
@@ -423,7 +423,10 @@ class Shell:
         self.console.print(
             "Messages take other times with that seed, so only operations, faults and logs are compared."
         )
-        self._partings(partings(self.session.timeline, other_run, lambda event: event.kind in COARSE), other_run)
+        self._partings(
+            first_divergences(self.session.timeline, other_run, lambda event: event.kind in TIMING_INDEPENDENT_KINDS),
+            other_run,
+        )
 
     def _partings(self, divergences: list[Divergence], other_run: Timeline) -> None:
         """Print the first difference of each server between the current run and `other_run`."""
@@ -432,57 +435,57 @@ class Shell:
             return
         this_run = self.session.timeline
         self.console.print(Text("\nThe first difference of each server:", "bold"))
-        for divergence in divergences[:PARTINGS]:
+        for divergence in divergences[:MAX_DIVERGENCES_SHOWN]:
             time = this_run.time(divergence.place)
             self.console.print(Text(f"{divergence.owner}, at moment {divergence.place}, {time:.4f} s", "bold"))
             self.console.print(Text(f"  here   {_event_or_end(this_run, divergence.event)}", "red"))
             self.console.print(Text(f"  there  {_event_or_end(other_run, divergence.other_event)}", "green"))
-        if len(divergences) > PARTINGS:
-            self.console.print(Text(f"… and {len(divergences) - PARTINGS} more", "dim"))
+        if len(divergences) > MAX_DIVERGENCES_SHOWN:
+            self.console.print(Text(f"… and {len(divergences) - MAX_DIVERGENCES_SHOWN} more", "dim"))
 
     # --- help --------------------------------------------------------------------------------------------------------
 
     def help(self, given: Arguments) -> None:
         """Explain a command, or list all commands."""
-        self.console.print(explain(COMMANDS, given.word("COMMAND")))
+        self.console.print(format_help(COMMANDS, given.word("COMMAND")))
         if not given:
-            self.console.print(TEACHING)
+            self.console.print(HELP_INTRO)
 
 
-TEACHING: Final = """
+HELP_INTRO: Final = """
 A run is a sequence of moments. `step` goes to the next one, and shows what it changed in the servers.
 Begin at the end: `failure` goes to the moment that shows why the run fails. From there `last pb-1` goes back to the
 last message that reached pb-1, and `state pb-1` shows what pb-1 knew at that moment.
 You can also change what happens: `flight` lists the messages in flight. `deliver` one of them next, or `drop` it, and
 see whether the test still fails. An empty line repeats the last command."""
 
-MOVE: Final = "Move"
-LOOK: Final = "Look"
-CHOOSE: Final = "Change what happens"
-MORE: Final = "More"
+MOVE_TOPIC: Final = "Move"
+INSPECT_TOPIC: Final = "Look"
+CHANGE_TOPIC: Final = "Change what happens"
+MORE_TOPIC: Final = "More"
 
 COMMANDS: Final = (
-    Command("step [N]", MOVE, "step 10", Shell.step),
-    Command("back [N]", MOVE, "back 10", Shell.back),
-    Command("next WHAT...", MOVE, "next pb-1", Shell.next),
-    Command("last WHAT...", MOVE, "last pb-1", Shell.last),
-    Command("failure", MOVE, "failure", Shell.failure),
-    Command("goto WHERE", MOVE, "goto 1.5s", Shell.goto),
-    Command("events [N]", LOOK, "events 10", Shell.events),
-    Command("state [PARTS...]", LOOK, "state pb-1 view", Shell.state),
-    Command("where [SERVERS...]", LOOK, "where pb-1", Shell.where),
-    Command("flight", LOOK, "flight", Shell.flight),
-    Command("timers", LOOK, "timers", Shell.timers),
-    Command("links", LOOK, "links", Shell.links),
-    Command("log SERVERS...", LOOK, "log pb-1", Shell.log),
-    Command("deliver NUMBER", CHOOSE, "deliver 43", Shell.deliver),
-    Command("drop NUMBER", CHOOSE, "drop 43", Shell.drop),
-    Command("delay NUMBER MS", CHOOSE, "delay 43 400", Shell.delay),
-    Command("choices", CHOOSE, "choices", Shell.choices),
-    Command("undo", CHOOSE, "undo", Shell.undo),
-    Command("diverge [SEED]", MORE, "diverge", Shell.diverge),
-    Command("save FILE", MORE, "save mine.json", Shell.save),
-    Command("help [COMMAND]", MORE, "help next", Shell.help),
+    Command("step [N]", MOVE_TOPIC, "step 10", Shell.step),
+    Command("back [N]", MOVE_TOPIC, "back 10", Shell.back),
+    Command("next WHAT...", MOVE_TOPIC, "next pb-1", Shell.next),
+    Command("last WHAT...", MOVE_TOPIC, "last pb-1", Shell.last),
+    Command("failure", MOVE_TOPIC, "failure", Shell.failure),
+    Command("goto WHERE", MOVE_TOPIC, "goto 1.5s", Shell.goto),
+    Command("events [N]", INSPECT_TOPIC, "events 10", Shell.events),
+    Command("state [PARTS...]", INSPECT_TOPIC, "state pb-1 view", Shell.state),
+    Command("where [SERVERS...]", INSPECT_TOPIC, "where pb-1", Shell.where),
+    Command("flight", INSPECT_TOPIC, "flight", Shell.flight),
+    Command("timers", INSPECT_TOPIC, "timers", Shell.timers),
+    Command("links", INSPECT_TOPIC, "links", Shell.links),
+    Command("log SERVERS...", INSPECT_TOPIC, "log pb-1", Shell.log),
+    Command("deliver NUMBER", CHANGE_TOPIC, "deliver 43", Shell.deliver),
+    Command("drop NUMBER", CHANGE_TOPIC, "drop 43", Shell.drop),
+    Command("delay NUMBER MS", CHANGE_TOPIC, "delay 43 400", Shell.delay),
+    Command("choices", CHANGE_TOPIC, "choices", Shell.choices),
+    Command("undo", CHANGE_TOPIC, "undo", Shell.undo),
+    Command("diverge [SEED]", MORE_TOPIC, "diverge", Shell.diverge),
+    Command("save FILE", MORE_TOPIC, "save mine.json", Shell.save),
+    Command("help [COMMAND]", MORE_TOPIC, "help next", Shell.help),
 )
 
 

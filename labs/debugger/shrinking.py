@@ -21,16 +21,23 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from labs.course import Course
-from labs.debugger.schedules import Schedule, count, job_of, kind_of, listing, run
+from labs.debugger.schedules import Schedule, describe_counts, job_of, kind_of, listing, run
 from labs.runner.selection import select_one
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
-from labs.support.paths import command, runs_folder, short
-from labs.support.text import counted
-from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage
+from labs.support.paths import command, display_path, runs_folder
+from labs.support.text import pluralize
+from labs.support.usage import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage
 
-ORDER: Final = ("late locks", "message delays", "disk events", "server and link faults", "test steps", "message faults")
+SHRINK_ORDER: Final = (
+    "late locks",
+    "message delays",
+    "disk events",
+    "server and link faults",
+    "test steps",
+    "message faults",
+)
 """The order in which kinds of choices are left out. Kinds whose choices influence many other choices come first."""
 
 
@@ -77,7 +84,7 @@ def shrink(
                 "Repeating the run gave a different run, so it cannot be shrunk. Something in it does not depend on the"
                 " seed alone."
             )
-            return FAILED
+            return EXIT_FAILED
         shrinker = Shrinker(trial, first, runs, seconds, status.update)
         interrupted = False
         try:
@@ -88,20 +95,22 @@ def shrink(
         again = run(worker, job, best.choices)
     if again.digest != best.digest:
         console.print("Repeating the shrunk run gave a different run, so nothing was saved.")
-        return FAILED
+        return EXIT_FAILED
     message = item.with_episode(best.message.strip(), best.arose)
     Schedule.of(item, patience, message, best).write(out)
-    console.print(f"before  {count(first.choices)}; {first.messages} messages in {first.virtual_seconds:.1f} s")
-    console.print(f"after   {count(best.choices)}; {best.messages} messages in {best.virtual_seconds:.1f} s")
+    console.print(
+        f"before  {describe_counts(first.choices)}; {first.messages} messages in {first.virtual_seconds:.1f} s"
+    )
+    console.print(f"after   {describe_counts(best.choices)}; {best.messages} messages in {best.virtual_seconds:.1f} s")
     why_stopped = ""
     if not shrinker.done:
         why_stopped = " (interrupted)" if interrupted else " (the limit)"
-    console.print(f"took    {counted(shrinker.runs, 'run')}, {shrinker.elapsed:.0f} s{why_stopped}")
+    console.print(f"took    {pluralize(shrinker.runs, 'run')}, {shrinker.elapsed:.0f} s{why_stopped}")
     console.print(listing(best.choices) or "The test fails without any random delay or fault.")
     console.print(f"\n{message}\n")
-    submission_option = f" --submission {shlex.quote(short(submission))}" if submission else ""
-    console.print(f"replay  {command()} replay {shlex.quote(short(out))}{submission_option}")
-    return INTERRUPTED if interrupted else PASSED
+    submission_option = f" --submission {shlex.quote(display_path(submission))}" if submission else ""
+    console.print(f"replay  {command()} replay {shlex.quote(display_path(out))}{submission_option}")
+    return EXIT_INTERRUPTED if interrupted else EXIT_PASSED
 
 
 class Shrinker:
@@ -144,7 +153,7 @@ class Shrinker:
         pieces = 1
         while not self.spent and not self.done:
             before = self.best.choices
-            sizes = [self._thin_out(kind, pieces) for kind in ORDER]
+            sizes = [self._thin_out(kind, pieces) for kind in SHRINK_ORDER]
             pieces *= 2
             if max(sizes) <= 1:  # this round has tried to leave out each single choice
                 self._simplify()
@@ -165,7 +174,7 @@ class Shrinker:
         if outcome.status != "failed" or outcome.finding.signature != self._signature:
             return False
         self.best = outcome
-        self._progress(f"run {self.runs}, {self.elapsed:.0f} s: {count(outcome.choices)} left")
+        self._progress(f"run {self.runs}, {self.elapsed:.0f} s: {describe_counts(outcome.choices)} left")
         return True
 
     def _thin_out(self, kind: str, pieces: int) -> int:

@@ -5,13 +5,13 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import Final
 
-from labs.debugger.event_lines import in_words
+from labs.debugger.event_lines import describe_event
 from labs.debugger.messages import RecordedRun
 from labs.simulation.one_run import Outcome
 from labs.traces import kinds
 from labs.traces.events import HARNESS, Event
 from labs.traces.kinds import OPERATIONS
-from labs.traces.naming import named
+from labs.traces.naming import with_field_names
 from labs.traces.wording import content, format_value
 
 FAULTS: Final = kinds.FAULTS | {"lose request", "lose reply"}
@@ -25,7 +25,7 @@ class Instant:
     events: tuple[Event, ...]
 
 
-Wanted = Callable[[Event], bool]
+EventPredicate = Callable[[Event], bool]
 """A condition for a search in the events."""
 
 
@@ -36,7 +36,7 @@ class Timeline:
         self.outcome: Outcome = recording.outcome
         self._asked: dict[tuple[str, int], Event] = {}
         self._answered: dict[int, Event] = {}
-        events = list(named(recording.events))
+        events = list(with_field_names(recording.events))
         for event in events:
             if event.kind in ("request", "call"):
                 self._asked.setdefault((event.kind, event.id), event)
@@ -79,7 +79,7 @@ class Timeline:
     def words(self, event: Event) -> str:
         """Describe an event in one line."""
         kind = "call" if event.kind in OPERATIONS else "request"
-        return in_words(event, self._asked.get((kind, event.id)), self._answered.get(event.id))
+        return describe_event(event, self._asked.get((kind, event.id)), self._answered.get(event.id))
 
     def mentions(self, event: Event, text: str) -> bool:
         """Whether this text is in the line of an event, or in a part of its message that the line leaves out."""
@@ -87,15 +87,15 @@ class Timeline:
             event.kind in ("request", "reply") and text in format_value(content(event))
         )
 
-    def forward(self, place: int, wanted: Wanted) -> int | None:
+    def forward(self, place: int, wanted: EventPredicate) -> int | None:
         """Search forward for a wanted event. Return the position just after it, or None if there is none."""
         return self._first(range(place + 1, len(self) + 1), wanted)
 
-    def backward(self, place: int, wanted: Wanted) -> int | None:
+    def backward(self, place: int, wanted: EventPredicate) -> int | None:
         """Search backward for a wanted event. Return the position just after it, or None if there is none."""
         return self._first(range(place - 1, 0, -1), wanted)
 
-    def _first(self, places: Iterable[int], wanted: Wanted) -> int | None:
+    def _first(self, places: Iterable[int], wanted: EventPredicate) -> int | None:
         for place in places:
             if any(wanted(event) for event in self.moments[place - 1].events):
                 return place
@@ -117,7 +117,7 @@ class Timeline:
 # --- conditions ------------------------------------------------------------------------------------------------------
 
 
-def message_to(server: str) -> Wanted:
+def message_to(server: str) -> EventPredicate:
     """Match everything that reaches this server or clerk: requests, replies, and notices that no reply will come."""
     return lambda event: (
         (event.kind == "arrive" and event.dst == server) or (event.kind in ("return", "fail") and event.src == server)

@@ -4,10 +4,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from labs.go.modules import MODULE
+from labs.go.modules import MODULE_NAME
 
-COMMAND: Final[tuple[str, ...]] = ("./lab-server",)
-TAGS: Final = "-tags=netgo,osusergo"
+SERVER_COMMAND: Final[tuple[str, ...]] = ("./lab-server",)
+BUILD_TAGS: Final = "-tags=netgo,osusergo"
 BUILD_ENVIRONMENT: Final = {
     "GO111MODULE": "on",
     "GOENV": "off",
@@ -20,14 +20,14 @@ BUILD_ENVIRONMENT: Final = {
     "CGO_ENABLED": "1",
     "CC": "cc",
 }
-CHANGED: Final = Path("_changed")
+OVERLAY_FOLDER: Final = Path("_changed")
 """The copy's folder for the files of an overlay. Go ignores a folder whose name begins with an underscore."""
 
 
-def build_words(race: bool) -> tuple[str, ...]:
+def build_command(race: bool) -> tuple[str, ...]:
     """Return the command that builds the servers. It must run in a folder with `go_submission.sources`."""
-    options = ("-race", TAGS) if race else (TAGS,)
-    return ("go", "build", *options, "-o", COMMAND[0], "./kit/main")
+    options = ("-race", BUILD_TAGS) if race else (BUILD_TAGS,)
+    return ("go", "build", *options, "-o", SERVER_COMMAND[0], "./kit/main")
 
 
 def with_relative_paths(words: Sequence[str], code: Path) -> tuple[str, ...]:
@@ -36,7 +36,7 @@ def with_relative_paths(words: Sequence[str], code: Path) -> tuple[str, ...]:
     `go build -trimpath` would also shorten the paths of Go's library, and so compile it again.
     """
     quote = "'" if '"' in str(code) else '"'
-    trim = f"-trimpath {quote}{code / CHANGED};{code}{quote}"
+    trim = f"-trimpath {quote}{code / OVERLAY_FOLDER};{code}{quote}"
     # A package gets only the last -gcflags that matches it, so each of them needs the option.
     arguments = [f"{word} {trim}" if word.startswith("-gcflags=") else word for word in words[2:]]
-    return (*words[:2], f"-gcflags={MODULE}/...={trim}", *arguments)
+    return (*words[:2], f"-gcflags={MODULE_NAME}/...={trim}", *arguments)

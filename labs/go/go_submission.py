@@ -13,23 +13,23 @@ from pathlib import Path
 from typing import Final, Protocol
 
 from labs.go import installation
-from labs.go.go_build import CHANGED
+from labs.go.go_build import OVERLAY_FOLDER
 from labs.go.imports import rewrite
-from labs.go.modules import MODULE, NEW_LOOPS, OLDEST, GoModule
+from labs.go.modules import LOOPVAR_GO_MINOR, MIN_GO_MINOR, MODULE_NAME, GoModule
 from labs.go.variants import GoVariant, without_comments
-from labs.support.files import matching
+from labs.support.files import glob_files
 from labs.support.usage import BadUsage
 
-LARGEST: Final = 16 * 2**20
+MAX_SOURCE_BYTES: Final = 16 * 2**20
 """The most bytes of source that are read from a submission."""
 
-_LARGEST_GO_MOD: Final = 2**16
-_LONGEST_IMPORT: Final = 500
+_MAX_GO_MOD_BYTES: Final = 2**16
+_MAX_IMPORT_LENGTH: Final = 500
 _HERE: Final = Path(__file__).parent
 _GO_MOD: Final = Path("go.mod")
 _KIT: Final = Path("kit")
-_STAND_INS: Final = {"net": "sockets", "net/rpc": "rpc", "encoding/gob": "gob"}
-_STANDARD: Final = re.compile(
+_SHIM_PACKAGES: Final = {"net": "sockets", "net/rpc": "rpc", "encoding/gob": "gob"}
+_STDLIB_PACKAGE: Final = re.compile(
     "(archive|bufio|bytes|cmp|compress|container|context|crypto|database|debug|embed|encoding|errors|expvar|flag|fmt|go"
     "|hash|html|image|index|io|iter|log|maps|math|mime|net|os|path|plugin|reflect|regexp|runtime|slices|sort|strconv"
     "|strings|structs|sync|syscall|testing|text|time|unicode|unique|unsafe|weak)(/.*)?"
@@ -62,18 +62,18 @@ def language_flags(labs: Sequence[GoLab], folder: Path, installed: int) -> tuple
         elif module.version:
             language = module.language
         else:  # Go assumes 1.16. Programs mean the same in 1.21, and earlier releases have allowed its features
-            language = min(installed, NEW_LOOPS - 1)
-        flags.append(f"-gcflags={Path(MODULE, package)}=-lang=go1.{language}")
+            language = min(installed, LOOPVAR_GO_MINOR - 1)
+        flags.append(f"-gcflags={Path(MODULE_NAME, package)}=-lang=go1.{language}")
     return tuple(flags)
 
 
-def missing_compiler(folder: Path, chosen_in: Path | None = None, oldest: int = OLDEST) -> str:
+def missing_compiler(folder: Path, chosen_in: Path | None = None, oldest: int = MIN_GO_MINOR) -> str:
     """Name the Go that a submission needs, if `installation.find(chosen_in)` is not good enough. Else return ""."""
     module = _module(folder, _nearest_go_mod(folder, Path("src")))
-    needed = f"Go {module.version} or newer" if module.minor > oldest else f"Go 1.{OLDEST} or newer"
+    needed = f"Go {module.version} or newer" if module.minor > oldest else f"Go 1.{MIN_GO_MINOR} or newer"
     try:
         found = installation.find(chosen_in)
-    except installation.NoGo as error:
+    except installation.GoUnavailable as error:
         is_broken_default = chosen_in is None and shutil.which("go")
         return f"{needed} as the default for all folders ({error})" if is_broken_default else f"{needed} ({error})"
     if found.minor >= max(module.minor, oldest):  # patch releases do not change the language
@@ -92,7 +92,7 @@ def _nearest_go_mod(folder: Path, package: Path) -> Path | None:
 def _module(folder: Path, go_mod: Path | None) -> GoModule:
     if go_mod is not None:
         with suppress(OSError), (folder / go_mod).open(encoding="utf-8-sig", errors="replace") as stream:
-            return GoModule.parse(stream.read(_LARGEST_GO_MOD))
+            return GoModule.parse(stream.read(_MAX_GO_MOD_BYTES))
     return GoModule()
 
 
@@ -101,7 +101,7 @@ def is_root(folder: Path) -> bool:
     return _is_file(folder, _GO_MOD) or any(_go_files(folder, each) for each in _entries(folder, Path("src")))
 
 
-def offers(lab: GoLab, folder: Path) -> bool:
+def has_lab(lab: GoLab, folder: Path) -> bool:
     """Whether the submission has this lab in Go."""
     if _base(lab, folder) is None:
         return False
@@ -116,18 +116,18 @@ def variants_of(lab: GoLab, folder: Path) -> list[GoVariant]:
     @cache
     def code_of(package: str) -> bytes:
         pieces = []
-        room = LARGEST
+        room = MAX_SOURCE_BYTES
         for file in _go_files(folder, base / package):
             with suppress(OSError), (folder / file).open("rb") as stream:  # the build reports unreadable files
                 pieces.append(stream.read(room))
                 room -= len(pieces[-1])
         return b"\n".join(map(without_comments, pieces))
 
-    variants = (GoVariant(file) for file in matching(lab.folder, ["go/variants/*.go"]).values())
+    variants = (GoVariant(file) for file in glob_files(lab.folder, ["go/variants/*.go"]).values())
     return [variant for variant in variants if variant.fits(code_of)]
 
 
-def own_files(labs: Sequence[GoLab], folder: Path) -> list[Path]:
+def submission_files(labs: Sequence[GoLab], folder: Path) -> list[Path]:
     """Return the submission's files that a lab needs, relative to `folder`.
 
     `labs` are this lab, followed by the labs that it builds on.
@@ -143,10 +143,10 @@ def sources(labs: Sequence[GoLab], folder: Path) -> dict[Path, bytes]:
 def skeleton(labs: Sequence[GoLab]) -> dict[Path, Path]:
     """Return the source of each file of a new submission, by its path in the submission."""
     files = {file.relative_to(_HERE): file for file in (_HERE / _GO_MOD, _HERE / _KIT / "kit.go")}
-    files |= matching(_HERE, [f"{_KIT}/internal/**/*.go"])
+    files |= glob_files(_HERE, [f"{_KIT}/internal/**/*.go"])
     for lab in labs:
         start = lab.folder / "go" / "start"
-        files |= matching(start, ["**/*.go"])
+        files |= glob_files(start, ["**/*.go"])
     return dict(sorted(files.items()))
 
 
@@ -156,7 +156,7 @@ def kit_for_simulation() -> dict[Path, bytes]:
 
 
 def _kit(top: Path) -> dict[Path, bytes]:
-    return {file.relative_to(top): file.read_bytes() for file in matching(top / _KIT, ["**/*.go"]).values()}
+    return {file.relative_to(top): file.read_bytes() for file in glob_files(top / _KIT, ["**/*.go"]).values()}
 
 
 class _GoSources:
@@ -176,7 +176,7 @@ class _GoSources:
         go_mod = _nearest_go_mod(folder, base)
         self._module = _module(folder, go_mod)
         self._top_of_module = go_mod.parent if go_mod else base
-        self._room = LARGEST
+        self._room = MAX_SOURCE_BYTES
         self.packages: list[Path] = []
         self._variants = {each.name: each for each in variants_of(labs[0], folder)}
         self._add_roles()
@@ -220,17 +220,17 @@ class _GoSources:
 
     def _import(self, file: Path, path: str) -> str:
         """Translate the import `path` in `file` for the copy. If it names a package of the submission, note that."""
-        if path in _STAND_INS:
-            return f"{MODULE}/kit/standins/{_STAND_INS[path]}"
+        if path in _SHIM_PACKAGES:
+            return f"{MODULE_NAME}/kit/standins/{_SHIM_PACKAGES[path]}"
         if path == "C":
             raise BadUsage(f"{file} imports C. Use only Go and its standard library.")
         for package in self._candidates(file, path):
             if package.is_relative_to(_KIT):
-                return Path(MODULE, package).as_posix()
+                return Path(MODULE_NAME, package).as_posix()
             if package in self.packages or _go_files(self._folder, package):
                 if package not in self.packages:
                     self.packages.append(package)
-                return Path(MODULE, package).as_posix()
+                return Path(MODULE_NAME, package).as_posix()
         name = posixpath.basename(path)
         for lab in self._labs[1:]:
             if any(role.stem == name for role in _roles(lab)):
@@ -249,13 +249,13 @@ class _GoSources:
         if path.startswith("."):
             path = posixpath.normpath(posixpath.join(file.parent.as_posix(), path))
         parts = path.split("/")
-        if len(path) > _LONGEST_IMPORT or not all(re.fullmatch(r"\w[\w.~+-]*", part) for part in parts):
+        if len(path) > _MAX_IMPORT_LENGTH or not all(re.fullmatch(r"\w[\w.~+-]*", part) for part in parts):
             return []
         folders = []
         is_ours = file.is_relative_to(_KIT)  # the roles do not know the name of the student's module
         if self._module.name and Path(path).is_relative_to(self._module.name) and not is_ours:
             folders.append(self._top_of_module / Path(path).relative_to(self._module.name))
-        if _STANDARD.fullmatch(path) or _go_files(self._folder, self._top_of_module / "vendor" / path):
+        if _STDLIB_PACKAGE.fullmatch(path) or _go_files(self._folder, self._top_of_module / "vendor" / path):
             return folders
         for skipped in range(len(parts)):
             folders += [top.joinpath(*parts[skipped:]) for top in (self._base, Path())]
@@ -269,7 +269,7 @@ class _GoSources:
         if not patterns:
             return
         for data in _files_below(self._folder, file.parent):
-            if data.parts[0] in (_KIT.name, CHANGED.name, "vendor"):  # these folders would change the build
+            if data.parts[0] in (_KIT.name, OVERLAY_FOLDER.name, "vendor"):  # these folders would change the build
                 continue
             inner = data.relative_to(file.parent)
             paths = [path.as_posix() for path in (inner, *inner.parents)]  # a pattern may name a whole folder
@@ -285,12 +285,14 @@ class _GoSources:
                 raise BadUsage(f"cannot read {self._folder / file}: {error.strerror}") from None
             self._room -= len(self.own[file])
             if self._room < 0:
-                raise BadUsage(f"{self._folder} has more than {LARGEST // 2**20} MiB of Go. Remove generated files.")
+                raise BadUsage(
+                    f"{self._folder} has more than {MAX_SOURCE_BYTES // 2**20} MiB of Go. Remove generated files."
+                )
         return self.own[file]
 
 
 def _roles(lab: GoLab) -> list[Path]:
-    return list(matching(lab.folder, ["go/roles/*.go"]).values())
+    return list(glob_files(lab.folder, ["go/roles/*.go"]).values())
 
 
 def _base(lab: GoLab, folder: Path) -> Path | None:

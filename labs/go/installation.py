@@ -18,19 +18,19 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from labs.support.environment import for_servers
-from labs.support.text import printable, shortened
+from labs.support.text import printable, truncate_middle
 
-_ONLY_DEFAULT: Final = "LAB_DEFAULT_GO"
-IN_GRADING: Final = {_ONLY_DEFAULT: "1", "GOTOOLCHAIN": "local"}
+_DEFAULT_GO_VARIABLE: Final = "LAB_DEFAULT_GO"
+GRADING_ENVIRONMENT: Final = {_DEFAULT_GO_VARIABLE: "1", "GOTOOLCHAIN": "local"}
 """With these variables, a command takes the default Go even without the sandbox."""
-ANSWER_WITHIN: Final = 300.0
+GO_ENV_TIMEOUT: Final = 300.0
 """The time limit in seconds for `go env`, which may have to download a toolchain."""
 
-_NO_SWITCH: Final = {"GOTOOLCHAIN": "local", "GO111MODULE": "off"}
-_ASKED: Final = ("GOVERSION", "GOHOSTOS", "GOHOSTARCH", "GOROOT", "GOCACHE", "GOTMPDIR")
+_LOCAL_TOOLCHAIN_ENVIRONMENT: Final = {"GOTOOLCHAIN": "local", "GO111MODULE": "off"}
+_GO_ENV_VARIABLES: Final = ("GOVERSION", "GOHOSTOS", "GOHOSTARCH", "GOROOT", "GOCACHE", "GOTMPDIR")
 
 
-class NoGo(Exception):
+class GoUnavailable(Exception):
     """There is no Go that works. The message says why."""
 
 
@@ -58,24 +58,27 @@ class GoInstallation(NamedTuple):
 
 
 def find(folder: Path | None = None) -> GoInstallation:
-    """Return the Go of a folder that the user trusts. With None, or if it has none, the default Go. Raises `NoGo`."""
+    """Return the Go of a folder that the user trusts. With None, or if it has none, the default Go. Raises `GoUnavailable`."""
     program = shutil.which("go")
     if program is None:
-        raise NoGo("there is no `go` in PATH")
-    if folder is not None and _ONLY_DEFAULT not in os.environ:
+        raise GoUnavailable("there is no `go` in PATH")
+    if folder is not None and _DEFAULT_GO_VARIABLE not in os.environ:
         if (folder / "src/go.mod").is_file():
             folder /= "src"
-        for settings in ({}, _NO_SWITCH):  # a switch fails without a network, but the installed Go may be new enough
-            with suppress(NoGo):
+        for settings in (
+            {},
+            _LOCAL_TOOLCHAIN_ENVIRONMENT,
+        ):  # a switch fails without a network, but the installed Go may be new enough
+            with suppress(GoUnavailable):
                 return _ask(program, folder.absolute(), settings)
-    return _ask(program, Path(__file__).parent.parent, _NO_SWITCH)
+    return _ask(program, Path(__file__).parent.parent, _LOCAL_TOOLCHAIN_ENVIRONMENT)
 
 
 def version_text(folder: Path | None = None) -> str:
     """Return the version of `find(folder)`, such as "go1.22.9", or "" without Go. In grading, name no folder."""
     try:
         return find(folder).name
-    except NoGo:
+    except GoUnavailable:
         return ""
 
 
@@ -84,7 +87,7 @@ def _ask(program: str, folder: Path, settings: dict[str, str]) -> GoInstallation
     times = tuple(os.stat(file).st_mtime_ns for file in (program, folder / "go.mod") if os.path.exists(file))
     answer = _answer(os.path.abspath(program), folder, frozenset(environment.items()), times)
     if isinstance(answer, str):
-        raise NoGo(answer)
+        raise GoUnavailable(answer)
     return answer
 
 
@@ -95,17 +98,17 @@ def _answer(
     """Run `go env`, and return its answer or an error message. It runs again if the `_times` of its files change."""
     try:
         output = subprocess.check_output(
-            [program, "env", "-json", *_ASKED],
+            [program, "env", "-json", *_GO_ENV_VARIABLES],
             cwd=folder,
             env=dict(environment),
             stdin=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
-            timeout=ANSWER_WITHIN,
+            timeout=GO_ENV_TIMEOUT,
         )
         values = json.loads(output)
-        version, system, processor, root, build_cache, temporary_folder = (values[name] for name in _ASKED)
+        version, system, processor, root, build_cache, temporary_folder = (values[name] for name in _GO_ENV_VARIABLES)
     except subprocess.CalledProcessError as error:
-        return f"`go env` fails: {printable(shortened(error.stderr.decode(errors='replace').strip()))}"
+        return f"`go env` fails: {printable(truncate_middle(error.stderr.decode(errors='replace').strip()))}"
     except (OSError, subprocess.TimeoutExpired, ValueError, KeyError) as error:
         return f"`go env` fails: {error}"
     release = re.search(r"go1\.(\d+)[\w.]*", version)  # some distributions add their name or their experiments

@@ -3,11 +3,11 @@
 import re
 from typing import Final, NamedTuple
 
-MODULE: Final = "labs"
+MODULE_NAME: Final = "labs"
 """The name of the copy's module."""
-OLDEST: Final = 19
+MIN_GO_MINOR: Final = 19
 """The kit needs Go 1.19."""
-NEW_LOOPS: Final = 22
+LOOPVAR_GO_MINOR: Final = 22
 """From Go 1.22 on, each turn of a loop has its own variable."""
 
 
@@ -34,9 +34,9 @@ class GoModule(NamedTuple):
     @property
     def language(self) -> int:
         """The N of the language Go 1.N. An older version, or none, becomes 1.19, in which programs mean the same."""
-        return max(self.minor, OLDEST)
+        return max(self.minor, MIN_GO_MINOR)
 
     def for_copy(self) -> bytes:
         """Return a `go.mod` with this language and these settings, but without a toolchain or other modules."""
         settings = "".join(f"godebug {each}\n" for each in self.settings)
-        return f"module {MODULE}\n\ngo 1.{self.language}\n{settings}".encode()
+        return f"module {MODULE_NAME}\n\ngo 1.{self.language}\n{settings}".encode()

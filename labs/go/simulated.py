@@ -4,7 +4,7 @@ from typing import Any, Final
 
 import msgspec
 
-EPOCH: Final = 1_800_000_000 * 10**9
+START_TIME_NS: Final = 1_800_000_000 * 10**9
 """The clock of a program when a run begins, in nanoseconds since 1970."""
 
 
@@ -19,7 +19,7 @@ class GoProgram(msgspec.Struct):
     """The values of `cluster.parameters` that follow from the skeleton with which the solution was written."""
 
 
-def environment(seed: int, now: int = EPOCH, lives: int = 0) -> dict[str, str]:
+def environment(seed: int, now: int = START_TIME_NS, lives: int = 0) -> dict[str, str]:
     """Return the whole environment of a simulated process. `lives` is how often this server was started before.
 
     The user's variables are left out. They would change the process's heap, so a seed would not repeat a run.

@@ -17,7 +17,7 @@ from typing import Final
 
 from common.snapshot import CodeLine, Task, stack_text
 
-BEGINNING: Final = re.compile(r"^goroutine \d+ [^\[\n]{0,200}\[", re.MULTILINE)
+GOROUTINE_HEADER: Final = re.compile(r"^goroutine \d+ [^\[\n]{0,200}\[", re.MULTILINE)
 """Matches the first line of a stack."""
 RUNNING: Final = "is running"
 IN_SYSTEM_CALL: Final = "is in a system call"
@@ -30,11 +30,11 @@ SENDING: Final = "waits to send on a channel"
 RECEIVING: Final = "waits to receive from a channel"
 SLEEPING: Final = "sleeps"
 
-_LONGEST_LINE: Final = 1000
-_PLACE: Final = re.compile(r"\s+(\S.*\.go):(\d{1,9})\b")
+_MAX_LINE_LENGTH: Final = 1000
+_LOCATION: Final = re.compile(r"\s+(\S.*\.go):(\d{1,9})\b")
 _CONSTRUCTOR: Final = re.compile(r"[\w/]+\.(?:Make|StartServer|New)\w*\s")
 """Matches the name of a function that creates a server or a part of it, by the conventions of the course and of Go."""
-_IN_SIMULATION: Final = {"lockstep.nap(": LOOPING, "lockstep.beLate(": "comes late to a Lock"}
+_SIMULATION_ACTIVITIES: Final = {"lockstep.nap(": LOOPING, "lockstep.beLate(": "comes late to a Lock"}
 """Maps a function of the simulation to the activity of each goroutine that has this function in its stack."""
 # Each key is a text to look for in a goroutine's first line, which shows its state, and in the function that the
 # solution has called. The first key that is found gives the goroutine's activity. The state alone is not enough:
@@ -56,11 +56,11 @@ _ACTIVITIES: Final = {
 
 def goroutines(text: str) -> list[Task]:
     """Return the goroutines that are running the solution's own code, or that were started by this code."""
-    tasks = [_goroutine(stack) for stack in re.split(r"\n\n+", text) if BEGINNING.match(stack)]
+    tasks = [_goroutine(stack) for stack in re.split(r"\n\n+", text) if GOROUTINE_HEADER.match(stack)]
     return [task for task in tasks if task.places]
 
 
-def with_lines(tasks: list[Task], source: Path) -> list[Task]:
+def with_source_lines(tasks: list[Task], source: Path) -> list[Task]:
     """Add the text of each line from the folder `source`. The tasks must be trusted: they could name any file."""
     for task in tasks:
         task.places = [
@@ -69,7 +69,7 @@ def with_lines(tasks: list[Task], source: Path) -> list[Task]:
     return tasks
 
 
-def where(tasks: list[Task]) -> str:
+def format_top_frames(tasks: list[Task]) -> str:
     """Describe the innermost lines of the first of these goroutines. Each line begins with a line break."""
     return stack_text(tasks[0].places) if tasks else ""
 
@@ -81,7 +81,7 @@ def _goroutine(stack: str) -> Task:
     if not places:  # the stack has no line of the solution, as after `go wg.Done()`, so use the line that started it
         function, _, place = creator.partition("\n")
         places, _ = _own_places([function.partition(" in goroutine ")[0] + "()", place])
-    activities = [activity for mark, activity in _IN_SIMULATION.items() if mark in stack]
+    activities = [activity for mark, activity in _SIMULATION_ACTIVITIES.items() if mark in stack]
     activities += [activity for mark, activity in _ACTIVITIES.items() if mark in state + callee]
     name = places[-1].function if places else ""
     is_handler = "node.Dispatcher.run(" in stack
@@ -95,7 +95,7 @@ def _own_places(lines: list[str]) -> tuple[list[CodeLine], str]:
     places: list[CodeLine] = []
     callee = ""
     for function, line in pairwise(lines):
-        place = _PLACE.match(line[:_LONGEST_LINE])
+        place = _LOCATION.match(line[:_MAX_LINE_LENGTH])
         if place and not place[1].startswith(("/", "kit/")):
             places.append(CodeLine(place[1], int(place[2]), _name(function)))
         elif place and not places:

@@ -2,15 +2,15 @@
 
 from typing import Final
 
-WORDS: Final = {
+GO_TERMS: Final = {
     "after an `await`": "after an `Unlock`",
     "a list or dict": "a slice or map",
 }
 
 
-def in_words_of(language: str, hint: str) -> str:
+def translate_hint(language: str, hint: str) -> str:
     """Return a hint for a solution in this language. See `Cluster.language`."""
     if language == "go":
-        for python, go in WORDS.items():
+        for python, go in GO_TERMS.items():
             hint = hint.replace(python, go)
     return hint

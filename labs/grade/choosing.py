@@ -8,8 +8,8 @@ from labs.grade.ledger.facts import HandedIn
 from labs.grade.ledger.grades import Grade
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.rules import Ledger
-from labs.grade.running.shelf import shelved
-from labs.support.text import visible
+from labs.grade.running.shelf import inactive_folder
+from labs.support.text import printable_line
 from labs.support.usage import BadUsage
 
 
@@ -22,13 +22,13 @@ def show(ledger: Ledger, grades: Iterable[Grade]) -> None:
             details.append("nothing was handed in")
         if grade.timing.extension:
             details.append(f"extension {grade.timing.extension_text}")
-        print(visible(f"{grade.label}: {'; '.join(details)}" if details else grade.label))
+        print(printable_line(f"{grade.label}: {'; '.join(details)}" if details else grade.label))
         for hand_in in grade.hand_ins:
-            print(visible(f"  {hand_in.number}. {hand_in}"))
+            print(printable_line(f"  {hand_in.number}. {hand_in}"))
         for time in student.uploads_without_files:
             if not time:  # it could not be read
                 continue
-            when = deadlines.shown(time, ledger.deadline) if ledger.deadline.due else time
+            when = deadlines.format_time(time, ledger.deadline) if ledger.deadline.due else time
             print(f"  also uploaded at {when}, but the download lacks these files")
 
 
@@ -46,11 +46,11 @@ def choice(ledger: Ledger, students: Sequence[str], team: Sequence[str], number:
     if len(contents) > 1:
         raise BadUsage("the members of this team have different lists of hand-ins. Name one of them with --student")
     if None in contents:
-        raise BadUsage(visible(f"{students[0]} has no hand-in {number}. To see them, use --hand-ins"))
+        raise BadUsage(printable_line(f"{students[0]} has no hand-in {number}. To see them, use --hand-ins"))
     chosen = histories[0][number - 1]
     fact = decisions.choice(ledger, chosen, team, now())
     is_in_place = chosen.digest in ("", ledger.students[team[0]].work.digest)
-    if not is_in_place and not any(shelved(work, out).is_dir() for work in fact.works):
+    if not is_in_place and not any(inactive_folder(work, out).is_dir() for work in fact.works):
         raise BadUsage(
             f"{out} no longer has these files. Name {chosen.source} in lab grade once more, and choose again"
         )

@@ -5,14 +5,14 @@ from msgspec.structs import replace
 from labs.grade.intake import dates, platforms
 from labs.grade.intake.platforms.download_format import LatenessSource
 from labs.grade.ledger import hand_ins
-from labs.grade.ledger.facts import Clues, Collected, ListedExtension, Work
+from labs.grade.ledger.facts import Collected, ListedExtension, TimeHints, Work
 from labs.grade.ledger.rules import Ledger
 from labs.grade.ledger.student import Student
 from labs.grade.running.submissions import Submission
 from labs.support.text import shown_part
 
 
-def collected(
+def collect_time_hints(
     before: Ledger, after: Ledger, submissions: list[Submission], has_roster_option: bool, time: float
 ) -> Collected:
     """Return the new clues and extensions in the submissions that one `lab grade` has found.
@@ -36,7 +36,7 @@ def collected(
         number = hand_ins.number_of(work, student.history)
         if not (number and submission.digest):
             continue
-        old_clues = student.clues.get(number, Clues())
+        old_clues = student.clues.get(number, TimeHints())
         clues = _with_submission(old_clues, submission, student, number)
         is_from_earlier_release = _is_from_earlier_release(before.students.get(entry.id), number)
         if entry.listed_time and not entry.upload.time and (has_roster_option or is_from_earlier_release):
@@ -48,8 +48,8 @@ def collected(
 
 def _extension(text: str) -> ListedExtension:
     try:
-        days, until = dates.extension(text) if text else (0.0, "")
-    except dates.UnclearTime:
+        days, until = dates.parse_extension(text) if text else (0.0, "")
+    except dates.TimeParseError:
         return ListedExtension(shown_part(text))
     return ListedExtension(text, days, until) if days or until else ListedExtension()
 
@@ -61,7 +61,7 @@ def _is_from_earlier_release(student: Student | None, number: int) -> bool:
     return student.history[number - 1].other_labs is None  # earlier releases did not record this field
 
 
-def _with_submission(clues: Clues, submission: Submission, student: Student, number: int) -> Clues:
+def _with_submission(clues: TimeHints, submission: Submission, student: Student, number: int) -> TimeHints:
     """Return `clues` with what the download and the student's Git repository say about hand-in `number`.
 
     If `clues` already has the time of a commit, that time stays: the hand-in had the same files then.
@@ -80,15 +80,15 @@ def _with_submission(clues: Clues, submission: Submission, student: Student, num
     )
 
 
-def _with_list(clues: Clues, written: str, student: Student, number: int, may_count: bool) -> Clues:
+def _with_list(clues: TimeHints, written: str, student: Student, number: int, may_count: bool) -> TimeHints:
     """Return `clues` with the time that is `written` in the student's row of the class list.
 
     The list shows the time of the student's newest upload, which need not be hand-in `number`. If `may_count` is false,
     the time can raise a question, but does not become the time of the hand-in.
     """
     try:
-        time = dates.read(written).iso
-    except dates.UnclearTime:
+        time = dates.parse_time(written).iso
+    except dates.TimeParseError:
         return replace(clues, unreadable_in_list=shown_part(written))
     clues = replace(clues, unreadable_in_list="")
     others = [work for other_number, work in enumerate(student.history, 1) if other_number != number]
@@ -102,7 +102,7 @@ def _with_list(clues: Clues, written: str, student: Student, number: int, may_co
     return replace(clues, listed=time, listed_counts=is_time_of_this_hand_in)
 
 
-def _may_have_time(work: Work, clues: Clues, time: str) -> bool:
+def _may_have_time(work: Work, clues: TimeHints, time: str) -> bool:
     """Whether a time in the class list may be that of this hand-in."""
     return time == clues.relisted or (_is_timed_by_list(work) and not clues.listed)
 

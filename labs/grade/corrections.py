@@ -11,14 +11,14 @@ from typing import Final
 from labs.grade.intake import staff_table
 from labs.grade.ledger.facts import Adjustment, reason_key
 from labs.grade.ledger.grades import Grade
-from labs.grade.names import Names
+from labs.grade.names import NameResolver
 from labs.support.usage import BadUsage
 
 _AMOUNT: Final = re.compile(r"'?([-+]?(?:\d+[.,]?\d*|[.,]\d+)(?:e[-+]?\d+)?)(?:(%)|points?|pts)?", re.IGNORECASE)
 """A number (group 1), perhaps after a spreadsheet's apostrophe. A percent sign (group 2) or "points" may follow."""
 
 
-def amount(text: str, what: str = "a correction") -> tuple[float, bool]:
+def parse_amount(text: str, what: str = "a correction") -> tuple[float, bool]:
     """Read an amount such as "-2.5" or "-10%". Return its number, and whether it is a percentage. Raises `BadUsage`."""
     plain = unicodedata.normalize("NFKC", text)
     plain = re.sub(r"(?<!\d)\s+|\s+(?!\d)", "", plain)  # remove white space, except between two digits
@@ -32,17 +32,17 @@ def amount(text: str, what: str = "a correction") -> tuple[float, bool]:
 
 def adjustment(grade: Grade, text: str, reason: str, team: str = "") -> Adjustment:
     """Return a correction of this grade. `text` is its amount, such as "-2.5" or "-10%". Raises `BadUsage`."""
-    number, is_percentage = amount(text)
+    number, is_percentage = parse_amount(text)
     return Adjustment(grade.id, reason, number, 100 if is_percentage else grade.max_points, team)
 
 
 def from_table(
-    file: Path, table: staff_table.StaffTable, reason: str | None, grades: Mapping[str, Grade], names: Names
+    file: Path, table: staff_table.StaffTable, reason: str | None, grades: Mapping[str, Grade], names: NameResolver
 ) -> list[Adjustment]:
     """Return the corrections in a table. `reason` is for the rows without one. Raises `BadUsage`."""
     adjustments: dict[tuple[str, str], Adjustment] = {}
     for entry in table.entries:
-        with in_line(file, entry.line):
+        with error_location(file, entry.line):
             students, team = names.of_entry(entry)
             if not students:
                 continue
@@ -59,7 +59,7 @@ def from_table(
 
 
 @contextmanager
-def in_line(file: Path | None, line: int) -> Iterator[None]:
+def error_location(file: Path | None, line: int) -> Iterator[None]:
     """Add the place in a file to the message of a `BadUsage`."""
     try:
         yield

@@ -11,16 +11,16 @@ from labs.course import Course
 from labs.grade.intake.entry import StudentEntry
 from labs.grade.ledger import scale
 from labs.grade.ledger.facts import JournalHeader, Work
-from labs.grade.ledger.grades import Grade, joined
-from labs.grade.ledger.rules import GradingStage, Ledger, to_run
-from labs.grade.output.result_files import HAND_INS
+from labs.grade.ledger.grades import Grade, join_notes
+from labs.grade.ledger.rules import GradingStage, Ledger, pending_runs
+from labs.grade.output.result_files import HAND_INS_FOLDER
 from labs.grade.output.summary import times_of
 from labs.grade.running import budget
 from labs.grade.running.grader import GradingResources
-from labs.grade.running.submissions import Submission, take_in
-from labs.processes.quota import TESTS_PER_CORE, tests_at_once
-from labs.support.paths import short
-from labs.support.text import readable, visible
+from labs.grade.running.submissions import Submission, import_submission
+from labs.processes.quota import TESTS_PER_CORE, max_parallel_tests
+from labs.support.paths import display_path
+from labs.support.text import printable_filename, printable_line
 
 
 def inspect(course: Course, entries: Iterable[StudentEntry]) -> list[Submission]:
@@ -28,8 +28,8 @@ def inspect(course: Course, entries: Iterable[StudentEntry]) -> list[Submission]
     submissions = []
     with tempfile.TemporaryDirectory(prefix="lab-dry-run-") as folder:
         for entry in entries:
-            submissions.append(take_in(course, entry, Path(folder)))
-            unpacking.discard(Path(folder, HAND_INS))
+            submissions.append(import_submission(course, entry, Path(folder)))
+            unpacking.discard(Path(folder, HAND_INS_FOLDER))
     return submissions
 
 
@@ -43,7 +43,7 @@ def show(submissions: list[Submission], works: Iterable[Work], ledger: Ledger) -
     teams = set()
     todo: set[str] = set()
     for stage in GradingStage:
-        for run in to_run(ledger, stage):
+        for run in pending_runs(ledger, stage):
             team = tuple(work.id for work in run.team)
             teams.add(team)
             todo.update(team)
@@ -70,8 +70,8 @@ def _state(work: Work, todo: Collection[str], without_lab: Collection[str]) -> s
 
 def _line(work: Work, submission: Submission, ledger: Ledger) -> str:
     student = work.id if work.name == work.id else f"{work.id} ({work.name})"
-    details = joined(
-        readable(_files(work, submission.entry)),
+    details = join_notes(
+        printable_filename(_files(work, submission.entry)),
         f"team {work.team}" if work.team else "",
         "marked as late" if work.late else "",
         times_of(ledger, ledger.students[work.id]),
@@ -79,7 +79,7 @@ def _line(work: Work, submission: Submission, ledger: Ledger) -> str:
         work.doubt,
         work.remark,
     )
-    return visible(f"{student}: {details}" if details else student)
+    return printable_line(f"{student}: {details}" if details else student)
 
 
 def _files(work: Work, entry: StudentEntry) -> str:
@@ -87,10 +87,10 @@ def _files(work: Work, entry: StudentEntry) -> str:
     if parts := ", ".join(part.rstrip("/") for part in entry.only):
         return parts
     source = entry.source or work.source
-    return short(Path(source)) if source else ""
+    return display_path(Path(source)) if source else ""
 
 
-def show_effort(
+def show_estimate(
     course: Course, runs: int, header: JournalHeader, grades: Iterable[Grade], plan: GradingResources
 ) -> None:
     """Print the tests and a rough time. The time comes from earlier grades, if the folder has some."""
@@ -100,11 +100,11 @@ def show_effort(
     if earlier_seconds:
         seconds = statistics.mean(earlier_seconds) * math.ceil(runs / parallelism.at_once)
     else:
-        at_once = min(parallelism.at_once * parallelism.workers, tests_at_once(TESTS_PER_CORE))
+        at_once = min(parallelism.at_once * parallelism.workers, max_parallel_tests(TESTS_PER_CORE))
         busy_cores = at_once / TESTS_PER_CORE
-        seconds = runs * tests * budget.CORE_SECONDS_PER_TEST / busy_cores
+        seconds = runs * tests * budget.CPU_SECONDS_PER_TEST / busy_cores
     time = f"{seconds / 3600:.0f} h" if seconds > 2 * 3600 else f"{math.ceil(seconds / 60)} min"
-    print(f"{scale.name(course, header)}: {scale.described(header)}")
+    print(f"{scale.name(course, header)}: {scale.describe_scale(header)}")
     if runs:
         noun = "runs" if runs > 1 else "run"
         print(f"{runs} {noun}: roughly {time} on this machine, and longer if many tests fail")

@@ -11,7 +11,7 @@ from typing import Final
 
 from rich.text import Text
 
-from labs.course import VARIABLE, Course
+from labs.course import ENVIRONMENT_VARIABLE, Course
 from labs.course.version import version
 from labs.grade import dry_run, lateness, other_lab, receiving
 from labs.grade.intake import export, finding, roster
@@ -19,30 +19,30 @@ from labs.grade.intake.columns import is_blank
 from labs.grade.intake.entry import StudentEntry
 from labs.grade.lateness import DeadlineOptions
 from labs.grade.ledger import rules, scale
-from labs.grade.ledger.commands import Commands
+from labs.grade.ledger.commands import CommandBuilder
 from labs.grade.ledger.facts import (
-    Dated,
+    DatesChanged,
     Fact,
+    GradingSettings,
     JournalHeader,
-    Results,
     Selection,
-    Settings,
     Tested,
+    WorkResults,
 )
 from labs.grade.ledger.grades import Grade, test_grades
-from labs.grade.ledger.journal import FILE, ColumnChosen, Journal, locked, now, resume_course
+from labs.grade.ledger.journal import JOURNAL_FILE, ColumnChosen, Journal, locked, now, resume_course
 from labs.grade.output import classroom, provenance, result_files, summary
 from labs.grade.output.publishing import prepare, publish, write_class
 from labs.grade.running import shelf
-from labs.grade.running.grader import Grader, GradingResources, terminal
-from labs.grade.running.submissions import Submission, take_in
+from labs.grade.running.grader import Grader, GradingResources, make_console
+from labs.grade.running.submissions import Submission, import_submission
 from labs.scoring.confidence import Policy
 from labs.scoring.results import Attempt
 from labs.support.files import is_empty
-from labs.support.text import visible
-from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
+from labs.support.text import printable_line
+from labs.support.usage import EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 
-REPORT_EVERY: Final = 10.0
+REPORT_INTERVAL: Final = 10.0
 """During grading, wait at least this many seconds before writing the files about the whole class again."""
 
 
@@ -80,12 +80,12 @@ class GradeOptions:
     @property
     def class_list(self) -> Path:
         """The file of `--roster`, or else the folder's copy of an earlier one, which need not exist."""
-        return self.roster or self.out / result_files.ROSTER
+        return self.roster or self.out / result_files.ROSTER_FILE
 
     @property
-    def commands(self) -> Commands:
+    def commands(self) -> CommandBuilder:
         """The commands that this `lab grade` suggests."""
-        return Commands(self.out, has_sandbox=self.plan.limits is not None)
+        return CommandBuilder(self.out, has_sandbox=self.plan.limits is not None)
 
 
 def grade(request: GradeOptions) -> int:
@@ -103,10 +103,13 @@ def grade(request: GradeOptions) -> int:
         _check_folder(request.out, source_paths)
         return _preview(request, entries, has_labels)
     _make_folder(request.out, source_paths)
-    with locked(request.out), unless_refused(journal := _journal(request), request.out):  # read it under the lock
+    with (
+        locked(request.out),
+        rollback_on_bad_usage(journal := _journal(request), request.out),
+    ):  # read it under the lock
         if journal.header:  # refuse wrong options before anything is unpacked
             _announce_column(journal, request, _header(journal, request, []))
-        submissions = [take_in(request.course, entry, request.out) for entry in entries]
+        submissions = [import_submission(request.course, entry, request.out) for entry in entries]
         if journal.header is None:
             header = _header(journal, request, submissions)
             _announce_column(journal, request, header)
@@ -115,7 +118,7 @@ def grade(request: GradeOptions) -> int:
         doubt = _column_doubt(journal, request, journal.header)
         _remember_options(journal, request, [*source_paths, *finding.repositories(entries)])
         known = journal.ledger.works
-        with shelf.switching(known, journal.ledger.after(*facts).works, request.out):
+        with shelf.swap_files(known, journal.ledger.after(*facts).works, request.out):
             for fact in facts:
                 journal.add(fact)
         works = journal.ledger.works
@@ -123,9 +126,9 @@ def grade(request: GradeOptions) -> int:
             result_files.remove_student(request.out, known[name].folder)
         without_files = [name for name, work in works.items() if not work.digest and work != known.get(name)]
         status = run_missing(journal, request, without_files)
-    if doubt and status != INTERRUPTED:
+    if doubt and status != EXIT_INTERRUPTED:
         print(doubt)
-        status = INCONCLUSIVE
+        status = EXIT_INCONCLUSIVE
     if request.github and (only_grade := rules.grade(journal.ledger, entries[0].id)):
         classroom.write(only_grade.for_student(), lab=provenance.lab_of(journal))
     return status
@@ -136,21 +139,23 @@ def _journal(request: GradeOptions) -> Journal:
 
 
 @contextmanager
-def unless_refused(journal: Journal, out: Path) -> Iterator[None]:
+def rollback_on_bad_usage(journal: Journal, out: Path) -> Iterator[None]:
     """Undo the changes to the journal, the submissions and the class list if the `with` block raises `BadUsage`.
 
     Nothing is undone once a test has begun.
     """
-    complete_bytes = (out / FILE).read_bytes().rfind(b"\n") + 1  # a killed grader may have left half a line at the end
+    complete_bytes = (out / JOURNAL_FILE).read_bytes().rfind(
+        b"\n"
+    ) + 1  # a killed grader may have left half a line at the end
     runs = dict(journal.runs)
-    class_list = out / result_files.ROSTER
+    class_list = out / result_files.ROSTER_FILE
     old_class_list = class_list.read_bytes() if class_list.is_file() else None
     try:
         yield
     except BadUsage:
         if journal.runs == runs:
-            with shelf.switching(journal.ledger.works, journal.at_start.works, out):
-                os.truncate(out / FILE, complete_bytes)
+            with shelf.swap_files(journal.ledger.works, journal.at_start.works, out):
+                os.truncate(out / JOURNAL_FILE, complete_bytes)
             if old_class_list is None:
                 class_list.unlink(missing_ok=True)
             else:
@@ -172,14 +177,14 @@ def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: boo
     has_column = _announce_column(journal, request, header)
     if doubt := _column_doubt(journal, request, header):
         print(doubt)
-    dry_run.show_effort(request.course, runs, header, journal.grades.values(), request.plan)
+    dry_run.show_estimate(request.course, runs, header, journal.grades.values(), request.plan)
     known = journal.ledger.works
     has_unknown_student = not has_labels and any(work.id not in known for work in works)
     is_unclear = has_unknown_student or any(work.unmatched or work.doubt for work in works)
     grades = prepare(journal, ledger, request.class_list, request.column).grades
-    has_doubts = summary.show_decisions(terminal(), None, journal.ledger, ledger, grades)
+    has_doubts = summary.show_decisions(make_console(), None, journal.ledger, ledger, grades)
     print("This was a dry run: no test has run, and nothing was written")
-    return INCONCLUSIVE if is_unclear or has_doubts or doubt or not has_column else PASSED
+    return EXIT_INCONCLUSIVE if is_unclear or has_doubts or doubt or not has_column else EXIT_PASSED
 
 
 # --- running ---------------------------------------------------------------------------------------------------------
@@ -199,7 +204,7 @@ class _ResultSaver:
         """Update Gradescope's file, in case Gradescope stops us. The grade is the one that a timeout would give now."""
         name = run.team[0].id
         tests = test_grades(run.tests, attempts, {}, "not run yet")
-        results = Results("timed out", "not run yet", tests, version=version(self._journal.course))
+        results = WorkResults("timed out", "not run yet", tests, version=version(self._journal.course))
         ledger = self.ledger.of([name]).after(Tested([name], results, now()))
         grade = rules.grade(ledger, name)
         assert grade, "no test is lacking after a timeout"
@@ -212,7 +217,7 @@ class _ResultSaver:
         grades = _grades_of(tested.students, self.ledger)
         for grade in grades:
             result_files.write_student(self._request.out, grade, self._request.gradescope, self._lab)
-        if grades and time.monotonic() - self._reported_at > REPORT_EVERY:
+        if grades and time.monotonic() - self._reported_at > REPORT_INTERVAL:
             self._reported_at = time.monotonic()
             write_class(self._journal, self._request.out)
         return grades
@@ -230,7 +235,7 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
     `without_files` are the students who have a new grade that needs no run.
     """
     _check_removed(journal.ledger, journal, request.commands)
-    console = terminal()
+    console = make_console()
     earlier_calls = len(journal.efforts)
     earlier_runs = dict(journal.runs)
     grader = Grader(request.out, journal, request.plan.or_as_before(journal), _ResultSaver(journal, request))
@@ -248,7 +253,7 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
         status = publish(console, request.commands, journal, efforts, request.gradescope, bool(request.roster))
     if interrupted:
         console.print(Text("interrupted: the same command goes on from here", "red"))
-    return INTERRUPTED if interrupted else status
+    return EXIT_INTERRUPTED if interrupted else status
 
 
 # --- who has handed in what ------------------------------------------------------------------------------------------
@@ -272,7 +277,7 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     lab = _lab_of(journal, request.out) or " ".join(request.lab)
     known = list(journal.ledger.works)
     column = request.column or journal.column
-    saved_list = request.out / result_files.ROSTER
+    saved_list = request.out / result_files.ROSTER_FILE
     if request.roster or not saved_list.is_file():
         return finding.find(request.course, request.sources, request.roster, single, known, lab, column), True
     problem = "its paths are relative to its old place"
@@ -283,7 +288,7 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     except BadUsage as error:
         problem = str(error)
     entries = finding.find(request.course, request.sources, None, single)
-    print(visible(f"The folder's copy of the class list is not used: {problem}"))
+    print(printable_line(f"The folder's copy of the class list is not used: {problem}"))
     return entries, False
 
 
@@ -301,17 +306,17 @@ def _lab_of(journal: Journal, out: Path) -> str:
 def _facts(ledger: rules.Ledger, request: GradeOptions, submissions: list[Submission], has_labels: bool) -> list[Fact]:
     """Return what this command adds to the folder before any test runs. Raises `BadUsage`."""
     deadline = request.deadline.applied_to(ledger)
-    earlier_list = request.out / result_files.ROSTER if request.roster else None
+    earlier_list = request.out / result_files.ROSTER_FILE if request.roster else None
     facts: list[Fact] = [deadline] if deadline != ledger.deadline else []
     graded = receiving.graded_packages(request.course, ledger)
     other_lab.check(ledger, deadline, [each.work(graded) for each in submissions], request.out, bool(request.lab))
-    time = lateness.handed_in_at(request.handed_in, deadline) if request.handed_in else ""
+    time = lateness.parse_hand_in_time(request.handed_in, deadline) if request.handed_in else ""
     if submissions:
         facts += receiving.facts(
             request.course, ledger.after(*facts), submissions, request.sources, has_labels, earlier_list, time
         )
-    if time and (students := receiving.to_date(ledger, ledger.after(*facts), submissions, time)):
-        facts.append(Dated([], dict.fromkeys(students, time), now()))
+    if time and (students := receiving.students_to_redate(ledger, ledger.after(*facts), submissions, time)):
+        facts.append(DatesChanged([], dict.fromkeys(students, time), now()))
     return facts
 
 
@@ -334,14 +339,14 @@ def _check_folder(out: Path, source_paths: list[Path]) -> None:
 def _is_empty_or_ours(out: Path) -> bool:
     if not out.is_dir():
         return False
-    return is_empty(out) or (out / FILE).is_file()
+    return is_empty(out) or (out / JOURNAL_FILE).is_file()
 
 
 def _make_folder(out: Path, source_paths: list[Path]) -> None:
     _check_folder(out, source_paths)
     try:
         out.mkdir(parents=True, exist_ok=True)
-        (out / FILE).open("ab").close()  # the next command accepts a folder with this file
+        (out / JOURNAL_FILE).open("ab").close()  # the next command accepts a folder with this file
         if not (out / ".gitignore").exists():
             (out / ".gitignore").write_text("*\n")  # grades must not get into a repository by mistake
     except OSError as error:
@@ -372,10 +377,10 @@ def _remember_options(journal: Journal, request: GradeOptions, sources: list[Pat
         result_files.write_roster(request.out, request.roster)
 
 
-def _check_removed(ledger: rules.Ledger, journal: Journal, commands: Commands) -> None:
+def _check_removed(ledger: rules.Ledger, journal: Journal, commands: CommandBuilder) -> None:
     """Raise `BadUsage` if tests have to run, but some of the folder's tests no longer exist."""
     stages = (rules.GradingStage.PUBLIC, rules.GradingStage.HIDDEN)
-    if journal.removed and any(rules.to_run(ledger, stage) for stage in stages):
+    if journal.removed and any(rules.pending_runs(ledger, stage) for stage in stages):
         raise BadUsage(
             f"{commands.out} was graded with tests that no longer exist, such as {min(journal.removed)}. "
             f"First bring the class to today's tests: {commands.regrade()}"
@@ -394,8 +399,8 @@ def _header(journal: Journal, request: GradeOptions, submissions: list[Submissio
     else:
         selection = _selection(stored, request, submissions)
         tests = scale.selected(request.course, selection)
-    old = stored.settings if stored else Settings((), None, until_confident=False, policy="all", patience=1.0)
-    settings = Settings(
+    old = stored.settings if stored else GradingSettings((), None, until_confident=False, policy="all", patience=1.0)
+    settings = GradingSettings(
         tuple(test.test for test in tests),
         request.repeat or old.repeat,
         request.until_confident or old.until_confident,
@@ -403,7 +408,7 @@ def _header(journal: Journal, request: GradeOptions, submissions: list[Submissio
         old.patience if request.patience == 1.0 else request.patience,
         request.reference or old.reference,
     )
-    header = JournalHeader(settings, tests, now(), selection, os.environ.get(VARIABLE, ""))
+    header = JournalHeader(settings, tests, now(), selection, os.environ.get(ENVIRONMENT_VARIABLE, ""))
     if stored:
         scale.check_same(request.course, stored, header, request.commands)
     return stored or header
@@ -444,7 +449,7 @@ def _announce_column(journal: Journal, request: GradeOptions, header: JournalHea
     except BadUsage as error:
         if request.column or journal.header is None:
             raise
-        print(visible(f"Column: a new one, because {error}"))
+        print(printable_line(f"Column: a new one, because {error}"))
         return False
     details = f", out of {column.maximum:g}" if column.maximum else ""
     if column.position is None:
@@ -453,7 +458,7 @@ def _announce_column(journal: Journal, request: GradeOptions, header: JournalHea
         cells = [row.cells[column.position].strip() for row in table.student_rows]
         if filled := sum(not is_blank(cell) for cell in cells):
             details += f". It has entries for {filled} of the students already"
-    print(visible(f"Column: {column.name!r}{details}"))
+    print(printable_line(f"Column: {column.name!r}{details}"))
     return True
 
 
@@ -465,7 +470,7 @@ def _column_doubt(journal: Journal, request: GradeOptions, header: JournalHeader
     other = other_lab.of_column(request.course, header, table, request.column)
     if not other:
         return ""
-    return visible(f"Please check: the column {request.column!r} looks like that of {other}. Is it right?")
+    return printable_line(f"Please check: the column {request.column!r} looks like that of {other}. Is it right?")
 
 
 def _labs_found(course: Course, submissions: list[Submission]) -> tuple[str, ...]:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from labs.grade import corrections
 from labs.grade.intake import dates
 from labs.grade.ledger import deadlines
-from labs.grade.ledger.facts import Dated, Deadline, Extension
+from labs.grade.ledger.facts import DatesChanged, Deadline, Extension
 from labs.grade.ledger.rules import Ledger
 from labs.support.usage import BadUsage
 
@@ -33,12 +33,12 @@ class DeadlineOptions:
             return replace(deadline, due="")
         if self.due is not None:
             with _reading(self.due):
-                clock, zone = dates.read(self.due)
+                clock, zone = dates.parse_time(self.due)
             if not (zone or deadline.zone):
                 raise BadUsage(f"the due date needs a time zone. Write it like {_EXAMPLE}")
             deadline = replace(deadline, due=clock.isoformat(" ", "minutes"), zone=zone or deadline.zone)
         if self.late_penalty is not None:
-            number, is_percentage = corrections.amount(self.late_penalty.replace("none", "0"), "--late-penalty")
+            number, is_percentage = corrections.parse_amount(self.late_penalty.replace("none", "0"), "--late-penalty")
             if is_percentage:
                 deadline = replace(deadline, penalty=abs(number) / 100, points=0.0)
             else:
@@ -48,21 +48,21 @@ class DeadlineOptions:
                 raise BadUsage(f"--late-days needs a whole number or none, and not {self.late_days!r}")
             deadline = replace(deadline, most_days=None if self.late_days == "none" else int(self.late_days))
         if self != DeadlineOptions():
-            need_due_date(deadline)
+            require_due_date(deadline)
         return deadline
 
 
-def need_due_date(deadline: Deadline) -> None:
+def require_due_date(deadline: Deadline) -> None:
     """Raise `BadUsage` if there is no due date."""
     if not deadline.due:
         raise BadUsage(f"these grades have no due date. Add one, such as --due {_EXAMPLE}")
 
 
-def handed_in_at(text: str, deadline: Deadline) -> str:
+def parse_hand_in_time(text: str, deadline: Deadline) -> str:
     """Convert the time of a hand-in, as staff write it, to ISO format. Raises `BadUsage`."""
-    need_due_date(deadline)
+    require_due_date(deadline)
     with _reading(text):
-        time = dates.read(text).iso
+        time = dates.parse_time(text).iso
     if deadlines.has_wrong_year(time, deadline):
         raise BadUsage(f"the time {time} is long before the due date, {deadline.due}. Correct the year")
     return time
@@ -72,12 +72,17 @@ def handed_in_at(text: str, deadline: Deadline) -> str:
 def _reading(text: str) -> Iterator[None]:
     try:
         yield
-    except dates.UnclearTime as error:
-        raise BadUsage(f"cannot read the time {text[: dates.LONGEST]!r}: {error}") from None
+    except dates.TimeParseError as error:
+        raise BadUsage(f"cannot read the time {text[: dates.MAX_DATE_LENGTH]!r}: {error}") from None
 
 
 def add(
-    dated: Dated, ledger: Ledger, students: Iterable[str], team: str, extension: str | None, handed_in: str | None
+    dated: DatesChanged,
+    ledger: Ledger,
+    students: Iterable[str],
+    team: str,
+    extension: str | None,
+    handed_in: str | None,
 ) -> None:
     """Add to `dated` an extension for these students, the time of their hand-in, or both. Raises `BadUsage`."""
     for name in students:
@@ -85,14 +90,14 @@ def add(
             if any(each.student == name for each in dated.extensions):
                 raise BadUsage(f"{name} has two extensions. Keep one")
             with _reading(extension):
-                days, until = dates.extension(extension)
+                days, until = dates.parse_extension(extension)
             dated.extensions.append(Extension(name, days, until, team))
         if handed_in:
-            time = "" if handed_in == "none" else handed_in_at(handed_in, ledger.deadline)
+            time = "" if handed_in == "none" else parse_hand_in_time(handed_in, ledger.deadline)
             _add_time(dated, ledger, name, time)
 
 
-def _add_time(dated: Dated, ledger: Ledger, name: str, time: str) -> None:
+def _add_time(dated: DatesChanged, ledger: Ledger, name: str, time: str) -> None:
     student = ledger.students[name]
     if not student.number:
         raise BadUsage(f"{name} has handed in nothing. Grade the work first")

@@ -6,15 +6,15 @@ from pathlib import Path
 from typing import Final
 
 from labs.grade.intake import roster, staff_table
-from labs.grade.intake.owners import in_any_order
+from labs.grade.intake.owners import name_key
 from labs.grade.ledger.grades import Grade
-from labs.grade.output.result_files import ROSTER
+from labs.grade.output.result_files import ROSTER_FILE
 from labs.support.usage import BadUsage
 
-_FORMS: Final[tuple[Callable[[str], str], ...]] = (
-    lambda name: roster.plain(name).casefold(),
-    lambda name: roster.loose(name.strip().removesuffix(".0")),
-    in_any_order,
+_NORMALIZERS: Final[tuple[Callable[[str], str], ...]] = (
+    lambda name: roster.normalize_name(name).casefold(),
+    lambda name: roster.loose_id(name.strip().removesuffix(".0")),
+    name_key,
 )
 """Functions that simplify a name before it is compared, the strictest first.
 
@@ -22,7 +22,7 @@ Class lists and downloads are matched with the same rules.
 """
 
 
-class Names:
+class NameResolver:
     """Finds students by their names and by any of their ids in the class list, and teams by their names."""
 
     def __init__(self, grades: Mapping[str, Grade], out: Path) -> None:
@@ -34,15 +34,15 @@ class Names:
         spellings = []
         for name, grade in grades.items():
             spellings += [(name, name), (grade.name, name)]
-        if (out / ROSTER).is_file():
-            spellings += self._add_class_list(roster.read(out / ROSTER))
-        self._students = _Spellings(spellings)
-        self._teams = _Spellings((team, team) for team in self._team_of.values())
+        if (out / ROSTER_FILE).is_file():
+            spellings += self._add_class_list(roster.read(out / ROSTER_FILE))
+        self._students = _SpellingIndex(spellings)
+        self._teams = _SpellingIndex((team, team) for team in self._team_of.values())
 
     def _add_class_list(self, table: roster.Roster) -> list[tuple[str, str]]:
         """Note who is in the class list, and in which team. Return pairs of a spelling and its student's id."""
         names = list(self._grades)
-        index = roster.Index((name, number) for number, name in enumerate(names))
+        index = roster.IdIndex((name, number) for number, name in enumerate(names))
         graded_teams = set(self._team_of.values())
         spellings = []
         for row, listed_id in table.students([name] for name in names):
@@ -53,7 +53,7 @@ class Names:
             self._listed.add(name)
             if table.team(row) not in graded_teams and not self._team_of[name]:
                 self._team_of[name] = table.team(row)  # its members are graded alone
-            spellings += [(table.cell(row, column), name) for column in roster.IDS]
+            spellings += [(table.cell(row, column), name) for column in roster.ID_HEADINGS]
         return spellings
 
     def ids(self, students: Iterable[str], teams: Iterable[str] = ()) -> tuple[str, ...]:
@@ -70,7 +70,7 @@ class Names:
             yield members, self._grades[members[0]].team
         yield self.ids(students), ""
 
-    def of_entry(self, entry: staff_table.Entry) -> tuple[tuple[str, ...], str]:
+    def of_entry(self, entry: staff_table.StaffTableRow) -> tuple[tuple[str, ...], str]:
         """Return whom a row of a table names: `((id,), "")` for a student, or `(ids of the members, name)` for a team.
 
         A summary row, such as an average, names nobody.
@@ -124,19 +124,19 @@ class Names:
         return tuple(name for name, team in self._team_of.items() if team in called)
 
 
-class _Spellings:
-    """Finds the students or teams that a spelling may mean. It tries the `_FORMS` in order, until one gives a match."""
+class _SpellingIndex:
+    """Finds the students or teams that a spelling may mean. It tries the `_NORMALIZERS` in order, until one gives a match."""
 
     def __init__(self, meanings: Iterable[tuple[str, str]]) -> None:
         self._meanings: dict[tuple[int, str], set[str]] = defaultdict(set)
         for spelling, meaning in meanings:
-            for level, form in enumerate(_FORMS):
+            for level, form in enumerate(_NORMALIZERS):
                 if form(spelling):
                     self._meanings[level, form(spelling)].add(meaning)
 
     def find(self, spelling: str) -> set[str]:
         """Return a new set with all that this spelling may stand for."""
-        for level, form in enumerate(_FORMS):
+        for level, form in enumerate(_NORMALIZERS):
             if meanings := self._meanings.get((level, form(spelling))):
                 return set(meanings)
         return set()

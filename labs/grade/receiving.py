@@ -14,8 +14,8 @@ from labs.grade.ledger.journal import now
 from labs.grade.ledger.rules import Ledger
 from labs.grade.ledger.student import Student
 from labs.grade.running import submissions
-from labs.grade.running.submissions import Submission, Works
-from labs.support.text import visible
+from labs.grade.running.submissions import Submission, WorkByStudent
+from labs.support.text import printable_line
 from labs.support.usage import BadUsage
 
 
@@ -43,7 +43,7 @@ def facts(
     dropped = _dropped(received, ledger, dropped_before, earlier_list) if earlier_list else dropped_before
     found = _without_dropped(found, dropped, ledger)
     listed_sources = _listed_sources(ledger, earlier_list) if earlier_list and not sources else set()
-    works = submissions.current(found, ledger, sources, listed_sources, has_labels)
+    works = submissions.current_works(found, ledger, sources, listed_sources, has_labels)
     known, time = ledger.works, now()
     _announce(found, works, ledger, sources)
 
@@ -52,7 +52,7 @@ def facts(
         new.append(Dropped(sorted(dropped), time))
     if has_labels:
         for old in submissions.withdrawn(works, known, sources):
-            print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
+            print(printable_line(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
             new.append(Withdrawn(old.id, time))
     if others := _other_new_attempts(found, attempts, ledger):
         new.append(SetAside(others, time))
@@ -63,7 +63,7 @@ def facts(
         new.append(aside)
 
     after = ledger.after(*new)
-    collected = clues.collected(ledger, after, received, earlier_list is not None, time)
+    collected = clues.collect_time_hints(ledger, after, received, earlier_list is not None, time)
     if new or collected.clues or collected.extensions or _awaited(after) != _awaited(after.after(collected)):
         new.append(collected)
     return new
@@ -79,7 +79,7 @@ def _attempts(received: list[Submission], graded: set[str], ledger: Ledger) -> d
     return attempts
 
 
-def _other_new_attempts(found: Works, attempts: dict[str, list[Work]], ledger: Ledger) -> list[Work]:
+def _other_new_attempts(found: WorkByStudent, attempts: dict[str, list[Work]], ledger: Ledger) -> list[Work]:
     """Return the attempts that are neither in the ledger nor the student's work in `found`."""
     others = []
     for name, newest in found.items():
@@ -87,7 +87,7 @@ def _other_new_attempts(found: Works, attempts: dict[str, list[Work]], ledger: L
     return [work for work in others if not ledger.number_of(work)]
 
 
-def _without_dropped(found: Works, dropped: set[str], ledger: Ledger) -> dict[str, Work]:
+def _without_dropped(found: WorkByStudent, dropped: set[str], ledger: Ledger) -> dict[str, Work]:
     """Return `found` without the work of the students who have left the class.
 
     New, unmatched work under the name of such a student may belong to the former team. So it stays, with another id.
@@ -118,7 +118,7 @@ def graded_packages(course: Course, ledger: Ledger) -> set[str]:
     return {suite.package for suite in suites if suite}
 
 
-def to_date(before: Ledger, after: Ledger, received: list[Submission], time: str) -> list[str]:
+def students_to_redate(before: Ledger, after: Ledger, received: list[Submission], time: str) -> list[str]:
     """Return the students whose already recorded work gets the `time` of `--handed-in`. Raises `BadUsage`.
 
     New work has got this time already, in `facts`. Recorded work gets it only if the command has found no new work,
@@ -162,9 +162,9 @@ def _to_correct(ledger: Ledger, works: list[Work], time: str) -> list[str]:
     for work in works:
         if work.id not in dated:
             continue
-        is_later = deadlines.local(time, ledger.deadline) > deadlines.local(dated[work.id], ledger.deadline)
+        is_later = deadlines.local_time(time, ledger.deadline) > deadlines.local_time(dated[work.id], ledger.deadline)
         if is_later and _first_source(work, ledger.students[work.id]) != work.source:
-            print(visible(f"{work.id}: these files came before, so they keep their time, {dated[work.id]}"))
+            print(printable_line(f"{work.id}: these files came before, so they keep their time, {dated[work.id]}"))
         else:
             students.append(work.id)
     return students
@@ -209,7 +209,7 @@ def _dropped(received: list[Submission], ledger: Ledger, dropped_before: set[str
     names_in_new_rows = {rows[name] for name in rows.keys() - known.keys()}
     dropped = {name for name in without_row if known[name].name not in names_in_new_rows}
     if newly_dropped := sorted(dropped - dropped_before):
-        print(visible(f"No longer in the class list, and so not exported: {', '.join(newly_dropped)}"))
+        print(printable_line(f"No longer in the class list, and so not exported: {', '.join(newly_dropped)}"))
     return dropped
 
 
@@ -229,7 +229,7 @@ def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Le
         student = ledger.students[new.id]
         number = ledger.number_of(new) or len(student.history) + 1
         text = f"hand-in {number} ({new.label}) {objection.reason}"
-        print(visible(f"{new.id}: {text}. Hand-in {student.number} ({student.work.label}) still counts"))
+        print(printable_line(f"{new.id}: {text}. Hand-in {student.number} ({student.work.label}) still counts"))
         if new.source not in student.places or not hand_ins.are_same(student.places[new.source], new):
             fact.works.append(new)
         if not objection.is_certain:
@@ -237,7 +237,7 @@ def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Le
     return fact
 
 
-def _announce(found: Works, works: Works, ledger: Ledger, sources: Sequence[Path]) -> None:
+def _announce(found: WorkByStudent, works: WorkByStudent, ledger: Ledger, sources: Sequence[Path]) -> None:
     """Print a line for each student whose graded work is replaced or gone.
 
     So staff can notice if a file has the name of the wrong student.
@@ -248,9 +248,11 @@ def _announce(found: Works, works: Works, ledger: Ledger, sources: Sequence[Path
             continue
         if new.digest == old.digest:
             if found[name].is_missing and submissions.is_from(new, sources) and not new.team:
-                print(visible(f"{name}: {old.source} no longer has this work. It keeps its {old.points:g} points"))
+                print(
+                    printable_line(f"{name}: {old.source} no longer has this work. It keeps its {old.points:g} points")
+                )
         elif new.source not in ("", old.source) and not new.unmatched:
-            print(visible(f"{name}: {new.source} replaces {old.source}, which got {old.points:g} points"))
+            print(printable_line(f"{name}: {new.source} replaces {old.source}, which got {old.points:g} points"))
         else:
             change = "the files have changed" if new.digest else "there are no files to grade any more"
-            print(visible(f"{name}: {change}. The earlier ones got {old.points:g} points"))
+            print(printable_line(f"{name}: {change}. The earlier ones got {old.points:g} points"))

@@ -14,21 +14,21 @@ from labs.grade import choosing, corrections, grading_run, lateness
 from labs.grade.intake import staff_table
 from labs.grade.lateness import DeadlineOptions
 from labs.grade.ledger import decisions, rules, scale
-from labs.grade.ledger.commands import Commands
-from labs.grade.ledger.decisions import with_partners
-from labs.grade.ledger.facts import Dated, Fact, JournalHeader, Regraded, Results, Tested, Work, by_team
-from labs.grade.ledger.grades import Effort, Grade, TestGrade, is_hidden
-from labs.grade.ledger.journal import FILE, Journal, RunsDiscarded, locked, now, resume_course
-from labs.grade.names import Names
+from labs.grade.ledger.commands import CommandBuilder
+from labs.grade.ledger.decisions import with_teammates
+from labs.grade.ledger.facts import DatesChanged, Fact, JournalHeader, Regraded, Tested, Work, WorkResults, by_team
+from labs.grade.ledger.grades import Grade, GradingStats, TestGrade, is_hidden
+from labs.grade.ledger.journal import JOURNAL_FILE, Journal, RunsDiscarded, locked, now, resume_course
+from labs.grade.names import NameResolver
 from labs.grade.output.publishing import prepare, publish
-from labs.grade.output.result_files import ROSTER, SUBMISSIONS
+from labs.grade.output.result_files import ROSTER_FILE, SUBMISSIONS_FOLDER
 from labs.grade.output.summary import show_decisions, times_of
-from labs.grade.running.grader import Grader, GradingResources, terminal
-from labs.grade.running.shelf import files_of, switching
+from labs.grade.running.grader import Grader, GradingResources, make_console
+from labs.grade.running.shelf import active_folder, swap_files
 from labs.runner.selection import catalogue
 from labs.scoring.results import Attempt
-from labs.support.text import printable, visible
-from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
+from labs.support.text import printable, printable_line
+from labs.support.usage import EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,9 +64,9 @@ class RegradeOptions:
     """Whether to "keep" or to "replace" the numbers that were typed into the gradebook."""
 
     @property
-    def commands(self) -> Commands:
+    def commands(self) -> CommandBuilder:
         """The commands that this `lab regrade` suggests."""
-        return Commands(self.out, has_sandbox=self.plan.limits is not None)
+        return CommandBuilder(self.out, has_sandbox=self.plan.limits is not None)
 
     @property
     def corrects(self) -> bool:
@@ -81,7 +81,7 @@ class RegradeOptions:
 
 def regrade(request: RegradeOptions) -> int:
     """Grade the selected tests again, and show the old and new points. Return the exit status. Raises `BadUsage`."""
-    if not (request.out / FILE).is_file():
+    if not (request.out / JOURNAL_FILE).is_file():
         raise BadUsage(f"expected the output folder of a lab grade, but {request.out} is none")
     with locked(request.out):
         request = replace(request, course=resume_course(request.out) or request.course)
@@ -89,7 +89,7 @@ def regrade(request: RegradeOptions) -> int:
         if journal.header is None:
             raise BadUsage(f"nothing has been graded in {request.out} yet: use lab grade")
         old = journal.grades
-        names = Names(old, request.out)
+        names = NameResolver(old, request.out)
         is_about_time = request.dates or request.deadline != DeadlineOptions()
         exclusive_tasks = [request.hand_ins, request.choose, is_about_time, request.gradebook]
         tasks = [*exclusive_tasks, request.corrects, request.points, request.keyword or request.only]
@@ -112,44 +112,44 @@ def regrade(request: RegradeOptions) -> int:
         return _run_again(journal, journal.header, request, old)
 
 
-def _apply(journal: Journal, facts: list[Fact], request: RegradeOptions, efforts: Sequence[Effort] = ()) -> int:
+def _apply(journal: Journal, facts: list[Fact], request: RegradeOptions, efforts: Sequence[GradingStats] = ()) -> int:
     """Add facts, unless this is a dry run, and show what they change. Return the exit status."""
     if request.dry_run:
         after = journal.ledger.after(*facts)
-        return _preview(journal.ledger, after, prepare(journal, after, request.out / ROSTER).grades)
+        return _preview(journal.ledger, after, prepare(journal, after, request.out / ROSTER_FILE).grades)
     for fact in facts:
         journal.add(fact)
     journal.add_places()
-    return publish(terminal(), request.commands, journal, efforts)
+    return publish(make_console(), request.commands, journal, efforts)
 
 
 def _preview(before: rules.Ledger, after: rules.Ledger, grades: dict[str, Grade]) -> int:
     """End a dry run that would lead to these grades. Return the exit status."""
-    has_doubts = show_decisions(terminal(), None, before, after, grades)
+    has_doubts = show_decisions(make_console(), None, before, after, grades)
     print("This is a dry run, so no grade changes.")
     needs_attention = has_doubts or any(grade.needs_attention for grade in grades.values())
-    return INCONCLUSIVE if needs_attention else PASSED
+    return EXIT_INCONCLUSIVE if needs_attention else EXIT_PASSED
 
 
 def _unchanged(journal: Journal, request: RegradeOptions) -> int:
     """Print the open questions, at the end of a command that has changed nothing. Return the exit status."""
     ledger = journal.ledger
-    grades = prepare(journal, ledger, request.out / ROSTER).grades
-    has_doubts = show_decisions(terminal(), request.commands, ledger, ledger, grades)
-    return INCONCLUSIVE if has_doubts else PASSED
+    grades = prepare(journal, ledger, request.out / ROSTER_FILE).grades
+    has_doubts = show_decisions(make_console(), request.commands, ledger, ledger, grades)
+    return EXIT_INCONCLUSIVE if has_doubts else EXIT_PASSED
 
 
 def _choose(journal: Journal, request: RegradeOptions, number: int) -> int:
     """Let another hand-in count. Its tests run, unless it still has its results."""
-    team = with_partners(request.students, journal.grades)
+    team = with_teammates(request.students, journal.grades)
     fact = choosing.choice(journal.ledger, request.students, team, number, request.out)
     after = journal.ledger.after(fact)
     verb = "would count" if request.dry_run else "counts"
     print(printable(f"{fact.works[0].label} {verb} for {', '.join(team)}"))
     if request.dry_run:
         return _apply(journal, [fact], request)
-    with grading_run.unless_refused(journal, request.out):
-        with switching(journal.ledger.works, after.works, request.out):
+    with grading_run.rollback_on_bad_usage(journal, request.out):
+        with swap_files(journal.ledger.works, after.works, request.out):
             journal.add(fact)
         options = grading_run.GradeOptions(request.course, sources=(), out=request.out, plan=request.plan)
         return grading_run.run_missing(journal, options, without_files=[])
@@ -158,22 +158,22 @@ def _choose(journal: Journal, request: RegradeOptions, number: int) -> int:
 # --- without running tests -------------------------------------------------------------------------------------------
 
 
-def _date(journal: Journal, request: RegradeOptions, names: Names) -> int:
+def _date(journal: Journal, request: RegradeOptions, names: NameResolver) -> int:
     """Change the deadline, grant extensions, or say when work was handed in."""
     deadline = request.deadline.applied_to(journal.ledger)
     ledger = journal.ledger.after(deadline)
-    dated = Dated(extensions=[], times={}, time=now(), due=deadline.due if request.deadline.due else "")
+    dated = DatesChanged(extensions=[], times={}, time=now(), due=deadline.due if request.deadline.due else "")
     if bool(request.extension or request.handed_in) != bool(request.students or request.teams):
         raise BadUsage("--extension and --handed-in need --student or --team. The other times are for the whole class")
     if request.dates:
-        lateness.need_due_date(deadline)
+        lateness.require_due_date(deadline)
     for students, team in names.groups(request.students, request.teams):
         lateness.add(dated, ledger, students, team, request.extension, request.handed_in)
     table = None
     if request.extensions:
         table = staff_table.read(request.extensions, ("extension", "handed in"))
         for entry in table.entries:
-            with corrections.in_line(request.extensions, entry.line):
+            with corrections.error_location(request.extensions, entry.line):
                 students, team = names.of_entry(entry)
                 extension, handed_in = entry.values.get("extension"), entry.values.get("handed in")
                 lateness.add(dated, ledger, students, team, extension, handed_in)
@@ -184,14 +184,14 @@ def _date(journal: Journal, request: RegradeOptions, names: Names) -> int:
         shown = list(ledger.students)
     for name in dict.fromkeys(shown):
         times = times_of(ledger, ledger.students[name]) or "no extension, and no work"
-        print(visible(f"{name}: {times}"))
+        print(printable_line(f"{name}: {times}"))
     _mention_partners("No extension", extended, journal.grades)
     return _with_table(table, _apply(journal, [deadline, dated], request))
 
 
 def _decide_typed_grades(journal: Journal, request: RegradeOptions) -> int:
     """Keep or replace the class list's numbers for the chosen students, or else for all with an open question."""
-    export = prepare(journal, journal.ledger, request.out / ROSTER).export
+    export = prepare(journal, journal.ledger, request.out / ROSTER_FILE).export
     if export is None:
         raise BadUsage(f"--gradebook needs a class list, but {request.out} has none. Run lab grade with --roster FILE")
     typed, keeps = export.typed, request.gradebook == "keep"
@@ -200,12 +200,12 @@ def _decide_typed_grades(journal: Journal, request: RegradeOptions) -> int:
         if cell := typed.comparisons.get(name):
             decided[name] = typed.histories[name].after_decision(cell, keeps)
             verb = "would get" if request.dry_run else "gets"
-            print(visible(f"{name}: the export {verb} {cell.listed if keeps else cell.computed:g}"))
+            print(printable_line(f"{name}: the export {verb} {cell.listed if keeps else cell.computed:g}"))
         else:
-            print(visible(f"{name}: the class list has no number that the export could replace"))
+            print(printable_line(f"{name}: the class list has no number that the export could replace"))
     cells = typed.histories | decided
     if request.dry_run:
-        grades = prepare(journal, journal.ledger, request.out / ROSTER, cells=cells).grades
+        grades = prepare(journal, journal.ledger, request.out / ROSTER_FILE, cells=cells).grades
         return _preview(journal.ledger, journal.ledger, grades)
     journal.add_cells(cells)
     return _apply(journal, [], request)
@@ -216,13 +216,13 @@ def _with_table(table: staff_table.StaffTable | None, status: int) -> int:
     if table is None:
         return status
     for line in (*table.notes, *table.doubts):
-        print(visible(line))
-    return INCONCLUSIVE if table.doubts else status
+        print(printable_line(line))
+    return EXIT_INCONCLUSIVE if table.doubts else status
 
 
 def _mention_partners(heading: str, students: list[str], grades: Mapping[str, Grade]) -> None:
     """Print the partners of these students who are not among `students`, after `heading`."""
-    if partners := [name for name in with_partners(students, grades) if name not in students]:
+    if partners := [name for name in with_teammates(students, grades) if name not in students]:
         print(printable(f"{heading}, although in the same team: {', '.join(partners)}. For whole teams, use --team"))
 
 
@@ -233,17 +233,17 @@ def _reweight(journal: Journal, stored: JournalHeader, request: RegradeOptions) 
     )
     if request != allowed:
         raise BadUsage("--points is for the whole class and all tests. Use it alone, or with --dry-run")
-    header = scale.today(request.course, stored, request.tests)
+    header = scale.current_header(request.course, stored, request.tests)
     if added := set(header.settings.tests) - set(stored.settings.tests):
         raise BadUsage(f"there are no results for new tests, such as {min(added)}. Leave out --points to run them")
     if not scale.differ(stored, header):
-        print(f"The points have not changed: {scale.described(stored)}")
+        print(f"The points have not changed: {scale.describe_scale(stored)}")
         return _unchanged(journal, request)
-    print(f"Today's scale has {scale.described(header)} (before: {scale.described(stored)})")
+    print(f"Today's scale has {scale.describe_scale(header)} (before: {scale.describe_scale(stored)})")
     return _apply(journal, [Regraded({}, now(), header)], request)
 
 
-def _correct(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade], names: Names) -> int:
+def _correct(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade], names: NameResolver) -> int:
     """Correct grades by hand."""
     if request.keyword is not None or request.only:
         raise BadUsage("a correction runs no tests: correct the grade first, and then use lab regrade again")
@@ -284,14 +284,14 @@ class _RegradeResults:
 
     def save(self, tested: Tested) -> list[Grade]:
         self.ledger.note(tested)
-        if rules.lacking(self.ledger, self.ledger.students[tested.students[0]]):
+        if rules.pending_tests(self.ledger, self.ledger.students[tested.students[0]]):
             return []
         regraded = self._saved.of(tested.students).after(self.fact(tested.students))
         return list(rules.grades(regraded).values())
 
     def fact(self, students: Collection[str]) -> Regraded:
         """Return the regrade of these students, whose tests have finished."""
-        results = {name: rules.finished(self.ledger, self.ledger.students[name]) for name in students}
+        results = {name: rules.final_results(self.ledger, self.ledger.students[name]) for name in students}
         return Regraded(results, now(), self._header, self._best)
 
 
@@ -300,7 +300,7 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
     is_full = not (request.students or request.only) and request.keyword is None
     header = stored
     if is_full:
-        today = scale.today(request.course, stored, request.tests)
+        today = scale.current_header(request.course, stored, request.tests)
         if scale.differ(stored, today):
             header = today
     wanted = _wanted(journal, header, request, old)
@@ -313,14 +313,14 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
         print("nothing to grade again")
         return _unchanged(journal, request)
     results = _RegradeResults(journal.ledger, header, wanted, request.best)
-    console = terminal()
+    console = make_console()
     with interruptible():
         try:
             efforts = Grader(request.out, journal, request.plan.or_as_before(journal), results).run(console)
         except KeyboardInterrupt:
             message = "interrupted: the same command goes on from here. Until it has finished, no grade changes"
             console.print(Text(message, "red"))
-            return INTERRUPTED
+            return EXIT_INTERRUPTED
     fact = results.fact(wanted)
     errors = {}
     for name, new in fact.results.items():
@@ -334,25 +334,25 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
                 "no grade has changed, because these submissions loaded before and no longer do: "
                 f"{', '.join(sorted(errors))}\n\n{min(errors)}: {errors[min(errors)].strip()}\n\n"
                 "Install what is missing, or use the release that graded them. You can also correct their files "
-                f"in {request.out.absolute() / SUBMISSIONS}, or choose the other students with --student."
+                f"in {request.out.absolute() / SUBMISSIONS_FOLDER}, or choose the other students with --student."
             )
         )
     if header is not stored:
         verb = "would get" if request.dry_run else "now has"
         print(
             f"The whole class {verb} today's tests and points: "
-            f"{scale.described(header)} (before: {scale.described(stored)})"
+            f"{scale.describe_scale(header)} (before: {scale.describe_scale(stored)})"
         )
     elif not is_full:
         with suppress(BadUsage):  # for example, hidden tests that were not chosen are gone
-            if scale.differ(stored, scale.today(request.course, stored)):
-                print(scale.kept(stored, request.commands))
+            if scale.differ(stored, scale.current_header(request.course, stored)):
+                print(scale.outdated_scale_message(stored, request.commands))
     title = "These would change" if request.dry_run else "These have changed"
     _show_results(old, rules.grades(journal.ledger.after(fact)), wanted, title)
     return _apply(journal, [fact], request, efforts)
 
 
-def _load_error(old: Grade, new: Results) -> str:
+def _load_error(old: Grade, new: WorkResults) -> str:
     """Return why a submission, or one of its labs, no longer loads. Return "" if it loads, or passed no test before."""
     passed_suites = {test.suite for test in old.tests if test.status == "passed"}
     if passed_suites and new.outcome in ("refused", "not built"):
@@ -371,12 +371,12 @@ def _wanted(
     if header is journal.header:
         for test in sorted(journal.removed):
             print(f"{test} no longer exists, so its old results stay")
-        wanted = _chosen(journal, replace(request, students=with_partners(request.students, old)), old)
+        wanted = _chosen(journal, replace(request, students=with_teammates(request.students, old)), old)
     else:
         wanted = {name: set(header.settings.tests) for name, grade in old.items() if grade.digest}
     works = journal.ledger.works
     without_files = [name for name, tests in wanted.items() if tests and not _still_has_files(works[name], request.out)]
-    gone = with_partners(without_files, old)
+    gone = with_teammates(without_files, old)
     if gone and set(header.settings.tests) - set(journal.header.settings.tests):
         raise BadUsage(f"the new tests cannot run without the files of {', '.join(gone)}. Run lab grade again first")
     wanted = {name: tests for name, tests in wanted.items() if tests and name not in gone}
@@ -387,7 +387,7 @@ def _wanted(
 def _check_copies(works: list[Work], out: Path) -> None:
     """Raise `BadUsage` if staff have corrected the files of only some members of a team."""
     for team in by_team(works, lambda work: work):
-        first, *others = [files_of(work, out) for work in team]
+        first, *others = [active_folder(work, out) for work in team]
         for folder in others:
             if unpacking.digest(first) != unpacking.digest(folder):
                 raise BadUsage(f"{first} and {folder} belong to one team, but differ. Make the same correction in both")
@@ -395,7 +395,7 @@ def _check_copies(works: list[Work], out: Path) -> None:
 
 def _still_has_files(work: Work, out: Path) -> bool:
     """Whether the files of a submission still exist. If not, tell the user. The submission then keeps its grade."""
-    folder = files_of(work, out)
+    folder = active_folder(work, out)
     if not folder.is_dir():
         print(f"{work.id} is left out, since {folder} is gone: lab grade copies the submission again")
     return folder.is_dir()
@@ -443,7 +443,7 @@ def _show_results(old: Mapping[str, Grade], new: Mapping[str, Grade], names: Col
         if difference or changes:
             points = f"{before.points:g}", f"{after.points:g}"
             table.add_row(Text(after.label), *points, _coloured(difference), Text("\n".join(changes)))
-    console = terminal()
+    console = make_console()
     if table.row_count:
         console.print(table)
     if table.row_count < len(names):

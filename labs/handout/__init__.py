@@ -15,34 +15,34 @@ from typing import Final
 
 from labs import starter
 from labs.course import Course
-from labs.course.manifest import MANIFEST, Lab
+from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.course.version import version
-from labs.handout.course_files import add_course, place
+from labs.handout.course_files import add_course, lab_folder
 from labs.handout.guides import add_guides
 from labs.runner.course_tests import load_course
 from labs.runner.discovery import check_stages, check_tests
 from labs.starter import Language
 from labs.starter.official import save_originals
-from labs.starter.update import LIST, Changes, apply, write_list
+from labs.starter.update import CHECKSUM_FILE, UpdateResult, apply, write_checksums
 from labs.support import paths
 from labs.support.files import all_files, copy, copy_all, is_empty
 from labs.support.usage import BadUsage
 
 HERE: Final = Path(__file__).parent
-WORKFLOW: Final = ".github/workflows/classroom.yml"
-REPOSITORY: Final = (
+WORKFLOW_FILE: Final = ".github/workflows/classroom.yml"
+REPOSITORY_FILES: Final = (
     *("lab", "requirements.txt", "setup.cfg", "setup.py", "LICENSE", ".gitignore", ".gitattributes"),
     "docs/pictures",
 )
 """The files and folders that students get besides the harness, labs and guides. `setup.py` puts them into a wheel."""
-SETTINGS: Final = {
+SETTINGS_FILES: Final = {
     "student.toml": "pyproject.toml",
     "conftest.py.in": "conftest.py",
     "settings.json": ".vscode/settings.json",
     "launch.json": ".vscode/launch.json",
 }
 """The settings of students' tools. Maps each file in our folder `settings/` to its path in a handout."""
-STAFF: Final = ("labs/benchmark", "labs/checking.py", "labs/handout", "labs/mistakes")
+STAFF_ONLY_PATHS: Final = ("labs/benchmark", "labs/checking.py", "labs/handout", "labs/mistakes")
 """Parts of the harness that only staff need. Students get neither these parts nor the commands that use them."""
 
 
@@ -53,7 +53,7 @@ def handout(
     compiled: bool = False,
     workflow: str = "",
     language: Language = "python",
-) -> Changes:
+) -> UpdateResult:
     """Make a repository for students in `folder`, or update the one that is already there.
 
     The repository contains the solutions of the labs in `references`. If `compiled` is true, it does not contain their
@@ -61,7 +61,7 @@ def handout(
     has files, but is no earlier handout.
     """
     has_files = folder.is_dir() and not is_empty(folder, ignored={".git"})
-    if has_files and not (folder / LIST).is_file():
+    if has_files and not (folder / CHECKSUM_FILE).is_file():
         raise BadUsage(f"{folder} contains other files. Choose an empty folder or an earlier handout")
     for lab in course.labs:
         if lab.solution.is_relative_to(folder.resolve()):
@@ -70,10 +70,10 @@ def handout(
         fresh = Path(scratch)
         build(course, fresh, references, compiled, grading=bool(workflow), language=language)
         if workflow:
-            (fresh / WORKFLOW).parent.mkdir(parents=True)
-            (fresh / WORKFLOW).write_text(workflow)
+            (fresh / WORKFLOW_FILE).parent.mkdir(parents=True)
+            (fresh / WORKFLOW_FILE).write_text(workflow)
         save_originals(fresh)
-        write_list(fresh)
+        write_checksums(fresh)
         return apply(fresh, folder)
 
 
@@ -91,10 +91,10 @@ def build(
     check_tests(course, (file for suite in course.suites for file in suite.files if file.is_file()), strict=True)
     check_stages(course, course.labs)
     add_course(course, folder, references, compiled, language)
-    copy_all(_harness(course, STAFF if grading else (*STAFF, "labs/grade")), folder)
+    copy_all(_harness(course, STAFF_ONLY_PATHS if grading else (*STAFF_ONLY_PATHS, "labs/grade")), folder)
     add_guides(project_folder(), folder)
     (folder / "lab").chmod(0o755)
-    for template, name in SETTINGS.items():
+    for template, name in SETTINGS_FILES.items():
         copy(HERE / "settings" / template, folder / name)
     if compiled:
         (folder / "labs" / "python-version").write_text("{}.{}\n".format(*sys.version_info))  # ./lab reads this
@@ -108,7 +108,9 @@ def build(
     if first.stages:
         start += ", and read to the end of stage 1"
     blanks = {"@LABS@": rows, "@LAB@": first.name, "@FIRST@": start, "@MESSAGES@": _messages(first)}
-    (folder / "README.md").write_text(filled(HERE / ("student-go.md" if language == "go" else "student.md"), blanks))
+    (folder / "README.md").write_text(
+        fill_template(HERE / ("student-go.md" if language == "go" else "student.md"), blanks)
+    )
 
 
 def given_code(course: Course) -> list[str]:
@@ -122,11 +124,11 @@ def given_code(course: Course) -> list[str]:
 
 
 def project_folder() -> Path:
-    """Return the folder that contains the guides and the other files of `REPOSITORY`."""
+    """Return the folder that contains the guides and the other files of `REPOSITORY_FILES`."""
     return paths.root() if paths.is_checkout() else HERE / "project"
 
 
-def filled(template: Path, blanks: dict[str, str]) -> str:
+def fill_template(template: Path, blanks: dict[str, str]) -> str:
     """Return the text of a file, with each blank replaced by its value."""
     any_blank = "|".join(re.escape(blank) for blank in blanks)
     return re.sub(any_blank, lambda match: blanks[match[0]], template.read_text())
@@ -135,17 +137,19 @@ def filled(template: Path, blanks: dict[str, str]) -> str:
 def _harness(course: Course, left_out: Sequence[str]) -> dict[Path, Path]:
     """Return the source of each file of a handout that belongs to no lab."""
     project, packages = project_folder(), paths.packages_folder().resolve()
-    sources = {name: project / name for name in REPOSITORY} | {name: packages / name for name in ("common", "labs")}
+    sources = {name: project / name for name in REPOSITORY_FILES} | {
+        name: packages / name for name in ("common", "labs")
+    }
     if not paths.is_checkout():
         sources["labs/runner/pytest_entry"] = packages / "distributed_systems_labs_pytest"
     skipped = {packages / name for name in (*left_out, "labs/graded", "labs/course.toml")}
     # Staff may keep their labs in the harness's folder, also labs that are not in this course.
-    skipped |= {file.parent for file in sources["labs"].glob(f"*/**/{MANIFEST}")}
+    skipped |= {file.parent for file in sources["labs"].glob(f"*/**/{MANIFEST_FILE}")}
     skipped |= {lab.solution / lab.package for lab in course.known.values()}
     files = {}
     for name, source in sources.items():
         for file in all_files(source) if source.is_dir() else [source]:
-            if name in REPOSITORY or skipped.isdisjoint((file, *file.parents)):
+            if name in REPOSITORY_FILES or skipped.isdisjoint((file, *file.parents)):
                 files[name / file.relative_to(source)] = file
     return files
 
@@ -161,7 +165,7 @@ def _row(lab: Lab, folder: Path) -> str:
 
 def _page_of(lab: Lab, folder: Path) -> Path | None:
     """Return a lab's assignment in a handout. An optional part shares its package, and has a page of its own there."""
-    homes = (place(lab), f"mine/{lab.package}", lab.package)
+    homes = (lab_folder(lab), f"mine/{lab.package}", lab.package)
     pages = [page for home in homes for page in sorted(folder.glob(f"{home}/*.md"))]
 
     def rank(page: Path) -> tuple[bool, bool, bool]:
@@ -175,7 +179,7 @@ def _page_of(lab: Lab, folder: Path) -> Path | None:
 def _messages(lab: Lab) -> str:
     """Return the path of a lab's official messages in a handout."""
     file = lab.file(lab.messages)
-    return f"{place(lab)}/{file.name}" if file else f"{lab.messages.replace('.', '/')}.py"
+    return f"{lab_folder(lab)}/{file.name}" if file else f"{lab.messages.replace('.', '/')}.py"
 
 
 def _adapt_tools(settings: Path) -> None:
@@ -186,7 +190,7 @@ def _adapt_tools(settings: Path) -> None:
             '"."]': f'"{path}", "."]',
             '"$MYPY_CONFIG_FILE_DIR"]': f'"$MYPY_CONFIG_FILE_DIR/{path}", "$MYPY_CONFIG_FILE_DIR"]',
         }
-        settings.write_text(filled(settings, longer_lists))
+        settings.write_text(fill_template(settings, longer_lists))
 
 
 def _adapt_setup(course: Course, folder: Path) -> None:

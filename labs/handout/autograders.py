@@ -15,20 +15,20 @@ import click
 
 from labs.course import Course
 from labs.grade.ledger.scale import hidden_files
-from labs.handout import HERE, build, filled
+from labs.handout import HERE, build, fill_template
 from labs.runner.selection import select
 from labs.starter import Language
-from labs.support.files import all_files, matching
+from labs.support.files import all_files, glob_files
 from labs.support.usage import BadUsage
 
-GRADESCOPE_SECONDS: Final = 540.0
+GRADESCOPE_TIMEOUT: Final = 540.0
 """By default Gradescope stops an autograder after 600 seconds. The remaining seconds are for starting and stopping."""
-GRADESCOPE_MOST_SECONDS: Final = 2340.0
+MAX_GRADESCOPE_TIMEOUT: Final = 2340.0
 """Gradescope's longest timeout, 40 minutes, less one minute for starting and stopping."""
-OVERTIME: Final = 40.0
+GRACE_PERIOD: Final = 40.0
 """If `lab grade` is still running this many seconds after its time limit, the script `run_autograder` stops it."""
-GITHUB_SECONDS: Final = 3000.0
-SETUP_GO: Final = """\
+GITHUB_TIMEOUT: Final = 3000.0
+SETUP_GO_STEP: Final = """\
       - uses: actions/setup-go@v6
         with:
           go-version: stable # it builds each module in the version that its go.mod names
@@ -36,7 +36,7 @@ SETUP_GO: Final = """\
       - name: Compile Go's library
         run: ./lab --version && .venv/bin/python -m labs.sandbox.toolchains
 """
-ZIP: Final = "autograder.zip"
+AUTOGRADER_ZIP: Final = "autograder.zip"
 
 
 def gradescope(
@@ -57,13 +57,13 @@ def gradescope(
     _check(course, labs)
     if hidden:
         select(course, hidden_files(course, hidden), strict=True)
-    file = folder / ZIP
+    file = folder / AUTOGRADER_ZIP
     if file.exists():
-        raise BadUsage(f"there is already an {ZIP} in {folder}. Remove it, or choose another folder")
+        raise BadUsage(f"there is already an {AUTOGRADER_ZIP} in {folder}. Remove it, or choose another folder")
     with TemporaryDirectory() as scratch:
         project = Path(scratch, "project")
         build(course, project, references, grading=True, language=language)
-        seconds = _fit_gradescope(seconds or GRADESCOPE_SECONDS)
+        seconds = _fit_gradescope(seconds or GRADESCOPE_TIMEOUT)
         options = _options(labs, references)
         if hidden:
             options += ' --tests "$root/source/hidden"'
@@ -71,14 +71,14 @@ def gradescope(
             "@OPTIONS@": options,
             "@SECONDS@": f"{seconds:g}",
             "@LANGUAGE@": language,
-            "@DEADLINE@": str(math.ceil(seconds + OVERTIME)),
+            "@DEADLINE@": str(math.ceil(seconds + GRACE_PERIOD)),
         }
         folder.mkdir(parents=True, exist_ok=True)
         with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
             for script in all_files(HERE / "gradescope"):
-                _add(archive, script.name, filled(script, blanks).encode(), executable=True)
+                _add(archive, script.name, fill_template(script, blanks).encode(), executable=True)
             if hidden:
-                for name, each in matching(hidden).items():
+                for name, each in glob_files(hidden).items():
                     _add(archive, f"hidden/{name}", each.read_bytes(), executable=False)
             for each in all_files(project):
                 executable = os.access(each, os.X_OK)
@@ -95,23 +95,23 @@ def github(
 ) -> str:
     """Return the workflow for a repository for students. Raises `BadUsage`."""
     _check(course, labs)
-    seconds = seconds or GITHUB_SECONDS
+    seconds = seconds or GITHUB_TIMEOUT
     blanks = {
         "@OPTIONS@": _options(labs, references),
         "@SECONDS@": f"{seconds:g}",
         "@MINUTES@": f"{min(seconds / 60 + 10, 360):.0f}",  # GitHub allows six hours
-        "# @GO@\n": SETUP_GO if language == "go" else "",
+        "# @GO@\n": SETUP_GO_STEP if language == "go" else "",
         "@PYTHON@": f"{sys.version_info.major}.{sys.version_info.minor}",  # a compiled reference needs this version
     }
-    return filled(HERE / "github" / "classroom.yml", blanks)
+    return fill_template(HERE / "github" / "classroom.yml", blanks)
 
 
 def _fit_gradescope(seconds: float) -> float:
     """Return a time limit that Gradescope allows, and warn if its default timeout is too short for it."""
-    if seconds > GRADESCOPE_MOST_SECONDS:
-        seconds = GRADESCOPE_MOST_SECONDS
+    if seconds > MAX_GRADESCOPE_TIMEOUT:
+        seconds = MAX_GRADESCOPE_TIMEOUT
         click.echo(f"Gradescope allows at most 40 minutes, so the tests get only {seconds:g} seconds.", err=True)
-    if seconds > GRADESCOPE_SECONDS:
+    if seconds > GRADESCOPE_TIMEOUT:
         minutes = math.ceil(seconds / 60) + 1
         click.echo(f"Set Gradescope's timeout to at least {minutes} minutes, or slow submissions score 0.", err=True)
     return seconds

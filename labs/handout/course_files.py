@@ -13,18 +13,18 @@ import msgspec
 import tomli_w
 
 from labs import starter
-from labs.course import COURSE, Course, built_in, editions, helpers
-from labs.course.manifest import MANIFEST, Lab
+from labs.course import COURSE_FILE, Course, built_in_labs, editions, helpers
+from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.handout.guides import for_handout
 from labs.runner.course_tests import course_tests
 from labs.runner.discovery import graded_items
-from labs.scoring.results import rounded
+from labs.scoring.results import round_points
 from labs.starter import Language
 from labs.starter.pages import copy_for, has_passages
-from labs.support.files import copy, copy_all, matching
+from labs.support.files import copy, copy_all, glob_files
 from labs.support.usage import BadUsage
 
-_ONLY_FOR: Final = """
+_PYTHON_VERSION_GUARD: Final = """
 import sys
 
 if sys.version_info[:2] != ({0}, {1}):
@@ -45,22 +45,22 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
     for lab in needed:
         start = starter.starting_files(course, lab)
         if lab.tutorial:
-            _add_tutorial(lab, start, folder / place(lab))
+            _add_tutorial(lab, start, folder / lab_folder(lab))
             continue
-        copy_for(course, start, folder / place(lab) / "start" / lab.package)  # for `lab new`
+        copy_for(course, start, folder / lab_folder(lab) / "start" / lab.package)  # for `lab new`
         parts = ["roles/*", "variants/*"] if editions.has_own_skeleton(lab) else ["**/*"]
-        copy_all(matching(lab.folder / "go", parts), folder / place(lab) / "go")
+        copy_all(glob_files(lab.folder / "go", parts), folder / lab_folder(lab) / "go")
         if lab.name in references:
             _add_solution(course, lab, folder / lab.package, compiled)
         elif chosen := starter.language_of(lab, language):
             copy_for(course, starter.files_for(course, lab, chosen), folder / "mine")
-        _state_points(course, lab, [folder / home / lab.package for home in (f"{place(lab)}/start", "mine", ".")])
+        _state_points(course, lab, [folder / home / lab.package for home in (f"{lab_folder(lab)}/start", "mine", ".")])
     for top in ("mine", "tests", "examples"):
         for page in folder.glob(f"{top}/**/*.md"):
             text = page.read_bytes().decode(errors="surrogateescape")  # staff may have saved it in any encoding
             page.write_bytes(for_handout(text).encode(errors="surrogateescape"))
     if edition := course.settings.edition:
-        copy(editions.file_of(edition), folder / "tests/graded" / edition / COURSE)
+        copy(editions.file_of(edition), folder / "tests/graded" / edition / COURSE_FILE)
     if course.file:
         _add_settings(course, folder, references, language)
 
@@ -78,7 +78,7 @@ def _add_settings(course: Course, folder: Path, references: Sequence[str], langu
             files = starter.files_for(course, course.known[name], language)
             from_staff = {path: file for path, file in files.items() if file.is_relative_to(given.skeleton)}
             copy_all(from_staff, folder / "mine")
-    _write_toml(folder / COURSE, settings)
+    _write_toml(folder / COURSE_FILE, settings)
 
 
 def _state_points(course: Course, lab: Lab, packages: list[Path]) -> None:
@@ -93,7 +93,7 @@ def _state_points(course: Course, lab: Lab, packages: list[Path]) -> None:
             is_changed |= grades[suite.name] != [item.grade for item in items]
     if not is_changed:
         return
-    totals = {name: rounded(sum(grade.points for grade in each)) for name, each in grades.items() if each}
+    totals = {name: round_points(sum(grade.points for grade in each)) for name, each in grades.items() if each}
     correction = ["> **Your course has its own points.** They replace all that this page says about points.", ">"]
     for name, total in totals.items():
         essential = "; ".join(grade.title for grade in grades[name] if grade.essential) or "none"
@@ -112,15 +112,15 @@ def _insert_below_heading(page: Path, lines: list[str]) -> None:
     page.write_bytes(text[:start] + paragraph + text[start:].lstrip(b"\r\n"))
 
 
-def place(lab: Lab) -> str:
+def lab_folder(lab: Lab) -> str:
     """Return the folder of a lab's manifest and tests in a handout."""
-    return f"examples/{lab.name}" if lab.tutorial and lab in built_in() else f"tests/graded/{lab.name}"
+    return f"examples/{lab.name}" if lab.tutorial and lab in built_in_labs() else f"tests/graded/{lab.name}"
 
 
 def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
     """Add a lab's manifest and the code that it names. A lab that the course only builds on gets no tests."""
     manifest = msgspec.to_builtins(lab, enc_hook=str)
-    target = folder / place(lab)
+    target = folder / lab_folder(lab)
     for key in ("folder", "edition", "tests", "solution", "skeleton", "mistakes"):
         del manifest[key]
     if not lab.tutorial:
@@ -128,13 +128,13 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
     files = [file for suite in lab.suites for file in suite.files if lab in course.labs]
     for file in files:
         if not file.is_file():
-            raise BadUsage(f"{file} is missing. Write it, or correct the suites in {lab.folder / MANIFEST}")
+            raise BadUsage(f"{file} is missing. Write it, or correct the suites in {lab.folder / MANIFEST_FILE}")
     for key in ("messages", "layout", "table", "history"):
         if code := lab.file(manifest[key]):
             manifest[key] = code.name
             files.append(code)
-    _write_toml(target / MANIFEST, manifest)
-    copy_all(matching(lab.folder, ["order.toml"]), target)
+    _write_toml(target / MANIFEST_FILE, manifest)
+    copy_all(glob_files(lab.folder, ["order.toml"]), target)
     modules = (manifest[key] for key in ("messages", "layout", "table", "history"))
     named_helpers = list(helpers.files_of(modules, course.helper_folders))
     for file in helpers.needed_by([*files, *named_helpers], course.helper_folders):
@@ -148,23 +148,23 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
 
 def _home(course: Course, helper: Path) -> str:
     """Return the folder of a helper module in a handout: that of its own lab, even if the course lacks this lab."""
-    for lab in (*course.labs, *built_in()):
+    for lab in (*course.labs, *built_in_labs()):
         if helper.parent.resolve() in (lab.tests, lab.folder):
-            return place(lab)
+            return lab_folder(lab)
     return f"tests/graded/{helper.parent.name}"
 
 
 def _add_tutorial(lab: Lab, start: dict[Path, Path], target: Path) -> None:
-    texts = matching(lab.folder, lab.assignment)
+    texts = glob_files(lab.folder, lab.assignment)
     copy_all(texts, target)
     copy_all({name: start[name] for name in start.keys() - texts}, target / "start" / lab.package)
-    copy_all(matching(lab.solution / lab.package), target / "solution" / lab.package)
+    copy_all(glob_files(lab.solution / lab.package), target / "solution" / lab.package)
 
 
 def _add_solution(course: Course, lab: Lab, target: Path, compiled: bool) -> None:
     """Add the solution of a lab. If `compiled` is true, leave out the source of all files that students write."""
     start = starter.starting_files(course, lab)
-    solution = matching(lab.solution / lab.package)
+    solution = glob_files(lab.solution / lab.package)
     if not solution:
         raise BadUsage(f"--reference {lab.name} needs a solution in {lab.solution / lab.package}")
     copy_for(course, starter.assignment(course, lab), target)
@@ -176,7 +176,7 @@ def _add_solution(course: Course, lab: Lab, target: Path, compiled: bool) -> Non
             py_compile.compile(str(source), f"{target / name}c", dfile=source.name, doraise=True, optimize=2)
     if compiled:
         if (init := target / "__init__.py").is_file():
-            init.write_text(init.read_text() + _ONLY_FOR.format(*sys.version_info))
+            init.write_text(init.read_text() + _PYTHON_VERSION_GUARD.format(*sys.version_info))
         (target / ".gitignore").write_text("!*.pyc\n")  # the user's global .gitignore may exclude *.pyc
 
 

@@ -18,16 +18,16 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from labs.linearizability.keys.deciding import Undecided, decide
+from labs.linearizability.keys.deciding import UndecidedKey, decide
 from labs.linearizability.keys.explain import explain, order_before
 from labs.linearizability.keys.search import Budget, LimitExceeded
 from labs.linearizability.values import shown
-from labs.support.garbage import no_collection
+from labs.support.garbage import gc_disabled
 from labs.traces.history import Operation
 
 STEP_LIMIT: Final = 2_000_000
 """The maximum number of steps for all searches in one history together. In each step, a search tries one operation."""
-ENDLESS: Final = 1e14
+UNLIMITED_STEPS: Final = 1e14
 """More steps than any search takes. It is not `math.inf`, because `ENDLESS - left` must give the steps used."""
 
 
@@ -65,7 +65,7 @@ def check(operations: Iterable[Operation], step_limit: float = STEP_LIMIT) -> Ve
     An operation without a return may have taken effect at any time after its call, or never. Events with the same
     time count as concurrent.
     """
-    with no_collection():  # a check makes many objects but no cycles, so collections would only cost time
+    with gc_disabled():  # a check makes many objects but no cycles, so collections would only cost time
         _, explained = check_lazily(list(operations), step_limit, is_thorough=True)
         return explained()
 
@@ -81,7 +81,7 @@ def check_lazily(operations: list[Operation], step_limit: float, is_thorough: bo
     outcome = decide(keys, step_limit)
     if outcome is None:
         return True, lambda: Verdict(True)
-    if isinstance(outcome, Undecided):
+    if isinstance(outcome, UndecidedKey):
         return None, lambda: Verdict(None, _gave_up(outcome.key, step_limit, outcome.reason), key=outcome.key)
 
     def explained() -> Verdict:
@@ -103,7 +103,7 @@ def _check_transactions(operations: list[Operation], step_limit: float, is_thoro
     def refuted(anomaly: serial_explain.SerialAnomaly) -> Verdict:
         return Verdict(False, anomaly.text, anomaly.operations, anomaly.anomaly, anomaly.key)
 
-    if misread := serial_explain.misread(operations):
+    if misread := serial_explain.find_internal_anomaly(operations):
         return False, lambda: refuted(misread)
     tied_keys: set[str] = set()
     for each in operations:
@@ -114,12 +114,12 @@ def _check_transactions(operations: list[Operation], step_limit: float, is_thoro
     if ok is False:
         return ok, explain_others
     history = [each for each in operations if each.op == "txn" or each.key in tied_keys]
-    work = Budget(ENDLESS)
+    work = Budget(UNLIMITED_STEPS)
     try:
         serial_search.require_order(history, Budget(step_limit), work)
-    except serial_steps.NoOrder as flaw:
+    except serial_steps.NoSerialOrder as flaw:
         near = flaw.near
-        return False, lambda: refuted(serial_explain.explain(history, near, ENDLESS - work.left))
+        return False, lambda: refuted(serial_explain.explain(history, near, UNLIMITED_STEPS - work.left))
     except LimitExceeded:
         return None, lambda: Verdict(
             None,

@@ -10,7 +10,7 @@ keys had before the transaction ([1 2] in the second example), and the last writ
 from collections.abc import Container, Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
-from labs.linearizability.values import encoded, listed, literal, marked, shown
+from labs.linearizability.values import encode_list, encode_value, literal, marked, shown
 from labs.traces.history import Operation
 
 Verb = Literal["read", "write", "append"]
@@ -55,7 +55,7 @@ def parse(value: Any) -> list[MicroOperation]:
             got = shown(marked(each))
             raise ValueError(f"expected a txn to have [:r key value], [:w key value] or [:append key value], got {got}")
         step_value = each[2] if len(each) > 2 else None
-        steps.append(MicroOperation(verb, encoded(each[1]), step_value))
+        steps.append(MicroOperation(verb, encode_value(each[1]), step_value))
     return steps
 
 
@@ -68,7 +68,7 @@ def _verb(step: object) -> Verb | None:
     return None
 
 
-def are_same(asked: Sequence[MicroOperation], done: Sequence[MicroOperation]) -> bool:
+def equal_ignoring_results(asked: Sequence[MicroOperation], done: Sequence[MicroOperation]) -> bool:
     """Return whether two lists of micro-operations differ only in the results of their reads."""
     if len(asked) != len(done):
         return False
@@ -111,7 +111,7 @@ def transaction(
     return txn
 
 
-def undone(steps: Sequence[MicroOperation], has_failed: bool) -> Iterator[tuple[str, str]]:
+def uncommitted_writes(steps: Sequence[MicroOperation], has_failed: bool) -> Iterator[tuple[str, str]]:
     """Yield each key and value that a txn wrote but did not commit: the txn failed, or wrote the key again."""
     last_writes = {step.key: step for step in steps if step.verb == "write"}
     for step in steps:
@@ -122,10 +122,10 @@ def undone(steps: Sequence[MicroOperation], has_failed: bool) -> Iterator[tuple[
 
 def _encoded(step: MicroOperation, is_list: bool) -> str:
     if step.verb == "append":
-        return listed([step.value])
+        return encode_list([step.value])
     if step.verb == "write" and is_list:
         raise ValueError(f"key {shown(step.key)} has both writes and appends. Check each workload on its own")
     # A list without any appends is read as [] or nil.
     if isinstance(step.value, tuple | list) and (is_list or not step.value):
-        return listed(step.value)
-    return encoded(step.value)
+        return encode_list(step.value)
+    return encode_value(step.value)

@@ -5,20 +5,20 @@ from typing import Final
 
 from labs.linearizability.micro_operations import MicroOperation, Transaction
 from labs.linearizability.ranks import original
-from labs.linearizability.values import Name, marked, pair, shown
+from labs.linearizability.values import EdnName, format_pair, marked, shown
 from labs.traces.history import Operation
 
-CLIENT_SHOWN: Final = 60
+MAX_CLIENT_NAME_LENGTH: Final = 60
 """Longer names of clients are cut after this many characters."""
-NIL: Final = marked(Name("nil"))
+NIL: Final = marked(EdnName("nil"))
 
 
 def describe(operation: Operation, digits: int | None = None) -> str:
     """Describe an operation in words, with its real times. By default, they have as many `digits` as they need."""
     call = f"{operation.op.capitalize()}({_arguments(operation)})"
     client = operation.client
-    if len(client) > CLIENT_SHOWN:
-        client = client[:CLIENT_SHOWN] + "…"
+    if len(client) > MAX_CLIENT_NAME_LENGTH:
+        client = client[:MAX_CLIENT_NAME_LENGTH] + "…"
     begin, finish = original(operation).call, original(operation).return_
     if operation.return_ is None or finish is None:
         return f"{call} by {client} ({time_text(begin, digits or 3)} to no answer yet)"
@@ -70,7 +70,7 @@ def _step_text(step: MicroOperation) -> str:
 
 def _values(values: Iterable[tuple[str, str | None]]) -> str:
     """Format keys and their values as a map. A pair that occurs several times is shown once."""
-    pairs = [pair(shown(key), shown(value or "")) for key, value in dict.fromkeys(values)]
+    pairs = [format_pair(shown(key), shown(value or "")) for key, value in dict.fromkeys(values)]
     return "{" + ", ".join(pairs) + "}"
 
 

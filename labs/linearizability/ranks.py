@@ -15,20 +15,20 @@ RETURN: Final = 1
 """The two kinds of events, numbered so that a call is sorted before a return with the same time."""
 
 
-class Ranked(Operation, kw_only=True, gc=False):
+class RankedOperation(Operation, kw_only=True, gc=False):
     """An operation with ranks instead of times: the positions of its call and return among all calls and returns."""
 
     original: Operation
 
 
-def ranked(history: Iterable[Operation]) -> list[Ranked]:
+def ranked(history: Iterable[Operation]) -> list[RankedOperation]:
     """Return the history with each time replaced by its position in the order of all calls and returns."""
     operations = list(history)
     events = [(each.call, CALL, number) for number, each in enumerate(operations)]
     events += [(each.return_, RETURN, number) for number, each in enumerate(operations) if each.return_ is not None]
     ranks = {(kind, number): float(rank) for rank, (_, kind, number) in enumerate(sorted(events))}
     return [
-        Ranked(
+        RankedOperation(
             each.client,
             each.op,
             each.key,
@@ -45,4 +45,4 @@ def ranked(history: Iterable[Operation]) -> list[Ranked]:
 
 def original(operation: Operation) -> Operation:
     """Return the operation with its real times."""
-    return operation.original if isinstance(operation, Ranked) else operation
+    return operation.original if isinstance(operation, RankedOperation) else operation

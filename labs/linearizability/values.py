@@ -1,7 +1,7 @@
 """Keys and values that are not strings.
 
-The checker compares only strings. So any other value becomes its JSON text between two marks (`OPEN` and `CLOSE`),
-which keeps 4 apart from "4". The marks are characters that Unicode reserves for use inside programs.
+The checker compares only strings. So any other value becomes its JSON text between two marks (`OPEN_MARK` and
+`CLOSE_MARK`), which keeps 4 apart from "4". The marks are characters that Unicode reserves for use inside programs.
 
 Transactions can append to lists. Such a list is stored as one string, which has the texts of the items in order. So
 appending to a list is the same as appending to a string.
@@ -13,111 +13,111 @@ from typing import Any, Final
 
 from labs.support import text
 
-OPEN: Final = "\ufdd0"
-CLOSE: Final = "\ufdd1"
+OPEN_MARK: Final = "\ufdd0"
+CLOSE_MARK: Final = "\ufdd1"
 END_OF_ITEM: Final = "\ufdd2"
 
 
-class Name(str):
+class EdnName(str):
     """A keyword (with its colon) or a symbol of EDN, the data notation in which Jepsen writes histories.
 
     As a value, a name differs from the string with the same letters.
     """
 
 
-class EdnNumber(Name):
+class EdnNumber(EdnName):
     """A float or a decimal of EDN. In EDN, unlike in JSON, 1 and 1.0 are different values."""
 
 
-class Members(dict[str, object]):
+class EdnSet(dict[str, object]):
     """An EDN set. The key of each member is its `literal`, because a Python set treats 1 and true as equal."""
 
 
-def encoded(value: object) -> str:
+def encode_value(value: object) -> str:
     """Return the string that stands for a value. None is the empty string, which every key holds at first."""
     if value is None:
         return ""
-    return value if type(value) is str and not value.startswith(OPEN) else marked(value)
+    return value if type(value) is str and not value.startswith(OPEN_MARK) else marked(value)
 
 
 def marked(value: object) -> str:
     """Return the text of a value between the marks."""
-    return OPEN + literal(value) + CLOSE
+    return OPEN_MARK + literal(value) + CLOSE_MARK
 
 
-def listed(items: Iterable[object]) -> str:
+def encode_list(items: Iterable[object]) -> str:
     """Return the string that stands for a list to which transactions append."""
-    return "".join([f"{OPEN}{literal(item)}{END_OF_ITEM}" for item in items])
+    return "".join([f"{OPEN_MARK}{literal(item)}{END_OF_ITEM}" for item in items])
 
 
 def is_list(value: str) -> bool:
-    """Return whether this is a result of `listed`, with at least one item."""
+    """Return whether this is a result of `encode_list`, with at least one item."""
     return value.endswith(END_OF_ITEM)
 
 
 def literal(value: object) -> str:
     """Return a text that is the same for two values only if they are equal."""
-    if type(value) is int or isinstance(value, Name):
+    if type(value) is int or isinstance(value, EdnName):
         return str(value)
     match value:
         case float() if value.is_integer():
             return str(int(value))
         case list() | tuple():
             return "[" + ", ".join(map(literal, value)) + "]"
-        case Members():
+        case EdnSet():
             return "#{" + ", ".join(sorted(value)) + "}"
         case dict():
-            pairs = sorted(pair(literal(key), literal(each)) for key, each in value.items())
+            pairs = sorted(format_pair(literal(key), literal(each)) for key, each in value.items())
             return "{" + ", ".join(pairs) + "}"
     return json.dumps(value, ensure_ascii=False)
 
 
-def pair(key: str, value: str) -> str:
+def format_pair(key: str, value: str) -> str:
     """Join the texts of a key and its value, as in `"a": 1`. An EDN keyword gets no second colon: `:a 1`."""
     return f"{key} {value}" if key.startswith(":") else f"{key}: {value}"
 
 
-def plain(value: object) -> Any:
+def to_json_value(value: object) -> Any:
     """Convert a value of EDN to types that JSON has."""
     match value:
         case EdnNumber():
             return float(value.removesuffix("M"))
-        case Members():
-            return list(map(plain, value.values()))
+        case EdnSet():
+            return list(map(to_json_value, value.values()))
         case dict():
-            return {_plain_key(key): plain(each) for key, each in value.items()}
+            return {_plain_key(key): to_json_value(each) for key, each in value.items()}
         case tuple() | list():
-            return list(map(plain, value))
-    return str(value) if isinstance(value, Name) else value
+            return list(map(to_json_value, value))
+    return str(value) if isinstance(value, EdnName) else value
 
 
 def _plain_key(key: object) -> Any:
     """Convert the key of a map to a string. The EDN reader keeps a string key as its literal, with the quotes."""
-    if isinstance(key, Name) and key[0] == '"':
+    if isinstance(key, EdnName) and key[0] == '"':
         return json.loads(key)
     return str(key)
 
 
-def bare(value: str) -> str:
-    """Return the text without the marks `OPEN` and `CLOSE`."""
-    return value.replace(OPEN, "").replace(CLOSE, "")
+def strip_marks(value: str) -> str:
+    """Return the text without the marks `OPEN_MARK` and `CLOSE_MARK`."""
+    return value.replace(OPEN_MARK, "").replace(CLOSE_MARK, "")
 
 
 def shown(value: str, start: int = 0) -> str:
     """Format a value, from character `start` on. Only strings get quotes. Of a long list, show the end."""
-    if not value.startswith(OPEN):
+    if not value.startswith(OPEN_MARK):
         return text.shown(value, start)
     if not is_list(value):
-        return text.shown_part(bare(value))
-    items = bare(value.removesuffix(END_OF_ITEM)).replace(END_OF_ITEM, ", ")
-    if len(items) <= text.SHOWN:
+        return text.shown_part(strip_marks(value))
+    items = strip_marks(value.removesuffix(END_OF_ITEM)).replace(END_OF_ITEM, ", ")
+    if len(items) <= text.MAX_VALUE_LENGTH:
         return f"[{items}]"
-    last_items = items[-text.SHOWN :].split(", ", 1)[-1]  # without the first item, which may be cut
+    last_items = items[-text.MAX_VALUE_LENGTH :].split(", ", 1)[-1]  # without the first item, which may be cut
     return f"[…, {last_items}]"
 
 
 def contrast(actual: str, expected: str) -> tuple[str, str]:
     """Format two different values. If they are long strings, show the part where the difference begins."""
-    if actual.startswith(OPEN) or expected.startswith(OPEN):
+    if actual.startswith(OPEN_MARK) or expected.startswith(OPEN_MARK):
         return shown(actual), shown(expected)
     return text.contrast(actual, expected)

@@ -13,13 +13,14 @@ import msgspec
 from common.wire import Request
 from labs.cluster import Held, Link
 from labs.cluster.faults import NONE, Faults
+from labs.support.old_modules import add_old_names
 from labs.traces.history import Operation
 from labs.traces.tables import Grid
 
 State = str
 """A key of `labs.traces.kinds.STATE_SIGNS`, such as "running" or "dead"."""
 
-RECENT: Final = 200
+MAX_RECENT_OPERATIONS: Final = 200
 """A picture contains this many of the newest operations."""
 
 
@@ -128,7 +129,7 @@ class Observer:
 
 
 @dataclass(slots=True)
-class ServerView:
+class ClusterObservations:
     """All facts from which a `ClusterPicture` is made."""
 
     observer: Observer
@@ -149,11 +150,11 @@ class ServerView:
     table: Grid | None = None
 
 
-def picture(view: ServerView) -> ClusterPicture:
+def build_picture(view: ClusterObservations) -> ClusterPicture:
     """Make a `ClusterPicture` from the observed facts."""
     servers = [_server(view, name, role) for name, role in view.roles.items()]
     links = [_link(view, src, dst) for src, dst in view.links if src != dst]
-    operations = list(view.operations[-RECENT:])
+    operations = list(view.operations[-MAX_RECENT_OPERATIONS:])
     result = ClusterPicture(view.now, _headline(view, servers), servers, links, operations, table=view.table)
     view.observer.describe(result, view.observed)
     for server in servers:
@@ -168,7 +169,7 @@ def picture(view: ServerView) -> ClusterPicture:
     return result
 
 
-def _server(view: ServerView, name: str, role: str) -> SeenServer:
+def _server(view: ClusterObservations, name: str, role: str) -> SeenServer:
     seen = view.observed[name]
     link_to_itself = view.links.get((name, name))  # this link is the server's own socket file
     deaf = link_to_itself is not None and not link_to_itself.up
@@ -200,21 +201,24 @@ def _unanswered_operation(clerk: str, operations: Sequence[Operation]) -> str:
     return ""
 
 
-def _headline(view: ServerView, servers: list[SeenServer]) -> str:
+def _headline(view: ClusterObservations, servers: list[SeenServer]) -> str:
     if view.leaders:
         return f"{', '.join(view.leaders)} leads (it skips phase 1)"
     running = sum(server.state == "running" and not server.is_clerk for server in servers)
     return "1 server runs" if running == 1 else f"{running} servers run"
 
 
-def _link(view: ServerView, src: str, dst: str) -> SeenLink:
+def _link(view: ClusterObservations, src: str, dst: str) -> SeenLink:
     link = view.links[src, dst]
-    odds = odds_text(link.tap) if link.tap else ""
+    odds = describe_faults(link.tap) if link.tap else ""
     held = view.held.get((src, dst), [])
     holds = link.held or (src, dst) in view.holding_replies
     return SeenLink(src, dst, link.up, odds, holds, held, view.requests.get((src, dst), 0))
 
 
-def odds_text(faults: Faults) -> str:
+def describe_faults(faults: Faults) -> str:
     """Describe the faults that a tap causes. Empty if it causes none."""
     return "" if faults == NONE else faults.in_words()
+
+
+add_old_names(globals())

@@ -6,15 +6,16 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from labs.live.layouts import Launch, Layout, requests_of
-from labs.live.live_session import GivenCommand, LiveSession, Trouble, Unexpected
+from labs.live.live_session import COMMAND_ERRORS, ExecutedCommand, LiveSession, UnexpectedAnswer
 from labs.processes.process_cluster import ProcessCluster
 from labs.prompt import grammar
 from labs.prompt.grammar import Arguments, BadCommand, find, split
+from labs.support.old_modules import add_old_names
 from labs.support.text import shown
-from labs.support.usage import PASSED
+from labs.support.usage import EXIT_PASSED
 from labs.traces.recorder import Recorder
 
-SESSION: Final = "Session"
+SESSION_TOPIC: Final = "Session"
 """The heading in the help for commands about the session itself."""
 
 
@@ -23,7 +24,7 @@ class TypedCommand:
     """A command as the user typed it, with the session in which it runs."""
 
     session: "CommandSession"
-    entry: GivenCommand
+    entry: ExecutedCommand
     arguments: Arguments
 
     def __getitem__(self, name: str) -> str:
@@ -36,7 +37,7 @@ class TypedCommand:
 
     def server(self, name: str = "SERVER") -> str:
         """Return an argument that names a server or a clerk. Raises `BadCommand`."""
-        return known(self.session, self[name])
+        return require_known_name(self.session, self[name])
 
     def number(self, name: str, least: int = 0, otherwise: int = 0) -> int:
         """Return an argument that is a number, or `otherwise` if it is missing. Raises `BadCommand`."""
@@ -69,7 +70,7 @@ class CommandSession(LiveSession):
     ) -> None:
         super().__init__(cluster, shape, recorder)
         self.commands = commands
-        self.exit_status = PASSED
+        self.exit_status = EXIT_PASSED
         """The exit status if the session ends now. It is `FAILED` once a line from a pipe or a file has failed."""
         self.ended_by_panel = asyncio.Event()
         """The panel sets this event when its user types `quit`, or runs a script that contains `quit`."""
@@ -87,7 +88,7 @@ def command(usage: str, topic: str, example: str, **more: Any) -> Callable[[Acti
     return lambda action: LiveCommand(usage, topic, example, action, **more)
 
 
-def known(session: CommandSession, name: str) -> str:
+def require_known_name(session: CommandSession, name: str) -> str:
     """Return `name` if it is the name of a server or a clerk. Raises `BadCommand`."""
     if name not in session.starts:
         raise BadCommand(f"there is no server or clerk {shown(name)}. There are: {', '.join(session.starts)}")
@@ -97,23 +98,23 @@ def known(session: CommandSession, name: str) -> str:
 # --- in a session ----------------------------------------------------------------------------------------------------
 
 
-async def carry_out(session: CommandSession, line: str) -> str:
-    """Carry out a command line, and return the answer. Raises the exceptions in `live_session.Trouble`."""
+async def execute(session: CommandSession, line: str) -> str:
+    """Carry out a command line, and return the answer. Raises the exceptions in `live_session.COMMAND_ERRORS`."""
     parsed = find(session.commands, line)
     if parsed is None:
         return ""
     live_command, arguments = parsed
     if not live_command.recorded:
-        answer: str = await live_command.action(TypedCommand(session, GivenCommand(0.0, line, []), arguments))
+        answer: str = await live_command.action(TypedCommand(session, ExecutedCommand(0.0, line, []), arguments))
         return answer
     words = [live_command.name, *split(line)[1:]]  # the user may have abbreviated the name
     entry = session.entry(line.strip(), words)
     session.cluster.record("note", "", text=f"> {entry.line}")
     try:
         entry.said = await live_command.action(TypedCommand(session, entry, arguments))
-    except Trouble as error:
+    except COMMAND_ERRORS as error:
         entry.failed, entry.said = True, str(error)
-        if isinstance(error, BadCommand) and not isinstance(error, Unexpected):
+        if isinstance(error, BadCommand) and not isinstance(error, UnexpectedAnswer):
             session.entries.remove(entry)  # The command was refused, so saved scripts and tests leave it out.
         raise
     finally:
@@ -133,7 +134,7 @@ async def open_session(session: CommandSession) -> None:
             parsed = find(session.commands, step)
             assert parsed is not None
             live_command, arguments = parsed
-            await live_command.action(TypedCommand(session, GivenCommand(0.0, step, []), arguments))
+            await live_command.action(TypedCommand(session, ExecutedCommand(0.0, step, []), arguments))
     await session.look()
     session.watch()
 
@@ -169,3 +170,6 @@ def choices_of(session: CommandSession) -> dict[str, list[str]]:
         ],
         **session.shape.observer.choices(session.servers),
     }
+
+
+add_old_names(globals())

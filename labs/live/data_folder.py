@@ -2,7 +2,7 @@
 
 | in the folder | content |
 |---|---|
-| `cluster.json` | Which cluster this is (`Description`). It is written when the first start has succeeded. |
+| `cluster.json` | Which cluster this is (`ClusterDescription`). It is written when the first start has succeeded. |
 | `disks/NAME/` | The files of the server NAME. |
 | `lives/NAME` | How often this server was started before. A server that has lost its files needs this number. |
 | `clients/NAME` | The links with which other programs call the servers. `labs/store.py` uses them. |
@@ -25,17 +25,17 @@ from common import links, platforms
 from labs.live.layouts import Launch, Layout
 from labs.processes import leftovers
 from labs.support.files import allows_symlinks, is_empty
-from labs.support.paths import short
+from labs.support.paths import display_path
 from labs.support.usage import BadUsage
 
-DESCRIPTION: Final = "cluster.json"
-UNFINISHED: Final = "unfinished.json"
+DESCRIPTION_FILE: Final = "cluster.json"
+PENDING_DESCRIPTION_FILE: Final = "unfinished.json"
 """The file `cluster.json` has this name until the first start of the cluster has succeeded."""
 CLIENTS: Final = "clients"
 NET: Final = "net"
 
 
-class Description(msgspec.Struct):
+class ClusterDescription(msgspec.Struct):
     """The cluster that a folder belongs to."""
 
     command: str
@@ -46,15 +46,15 @@ class Description(msgspec.Struct):
     """The arguments with which a clerk is started."""
 
 
-def read_description(folder: Path) -> Description | None:
+def read_description(folder: Path) -> ClusterDescription | None:
     """Return the description of the cluster in a folder, or None if there is none. Raises `BadUsage`."""
-    file = folder / DESCRIPTION
+    file = folder / DESCRIPTION_FILE
     try:
-        return msgspec.json.decode(file.read_bytes(), type=Description)
+        return msgspec.json.decode(file.read_bytes(), type=ClusterDescription)
     except FileNotFoundError:
         return None
     except (OSError, ValueError) as error:
-        raise BadUsage(f"cannot read {short(file)}: {error}. Restore the folder from a backup") from None
+        raise BadUsage(f"cannot read {display_path(file)}: {error}. Restore the folder from a backup") from None
 
 
 class DataFolder:
@@ -68,7 +68,7 @@ class DataFolder:
         """
         self.path = folder.absolute()
         names = [step.name for step in layout.opening if isinstance(step, Launch) and not step.is_clerk]
-        self._description = Description(command, layout.suite.package, names, layout.clerk or {})
+        self._description = ClusterDescription(command, layout.suite.package, names, layout.clerk or {})
         self._peers = layout.peers
         try:
             _make(self.path)
@@ -82,9 +82,11 @@ class DataFolder:
                 self.close()
                 raise
         except BlockingIOError:
-            raise BadUsage(f"{short(folder)} is in use by another `lab up`. End it, or choose another folder") from None
+            raise BadUsage(
+                f"{display_path(folder)} is in use by another `lab up`. End it, or choose another folder"
+            ) from None
         except OSError as error:
-            raise BadUsage(f"cannot use the folder {short(folder)}: {error.strerror}") from None
+            raise BadUsage(f"cannot use the folder {display_path(folder)}: {error.strerror}") from None
 
     def close(self) -> None:
         """Unlock the folder."""
@@ -94,12 +96,14 @@ class DataFolder:
         """Return True if the folder has no data yet. Raises `BadUsage` if this cluster cannot start from its data."""
         stored = read_description(self.path)
         if stored is None:
-            if not is_empty(self.path) and not (self.path / UNFINISHED).exists():
-                raise BadUsage(f"{short(self.path)} is not empty, and has no data of `lab up`. Choose an empty folder")
+            if not is_empty(self.path) and not (self.path / PENDING_DESCRIPTION_FILE).exists():
+                raise BadUsage(
+                    f"{display_path(self.path)} is not empty, and has no data of `lab up`. Choose an empty folder"
+                )
             return True
         if (stored.package, stored.servers) != (self._description.package, self._description.servers):
             raise BadUsage(
-                f"the data in {short(self.path)} belongs to another cluster: {stored.command}. Start that one, or"
+                f"the data in {display_path(self.path)} belongs to another cluster: {stored.command}. Start that one, or"
                 " choose another folder"
             )
         for peers in self._peers:
@@ -107,7 +111,7 @@ class DataFolder:
             largest_minority = (len(peers) - 1) // 2
             if len(empty) > largest_minority:
                 raise BadUsage(
-                    f"the files of {', '.join(empty)} are missing in {short(self.path)}. The other servers cannot"
+                    f"the files of {', '.join(empty)} are missing in {display_path(self.path)}. The other servers cannot"
                     " replace so many. Restore the folder from a backup"
                 )
         for name in stored.servers:
@@ -122,7 +126,7 @@ class DataFolder:
         file = self.path / "lives" / name
         if not file.is_file() or not re.fullmatch(rb"\s*[1-9]\d*\s*", file.read_bytes()):
             raise BadUsage(
-                f"{short(file)} is missing or damaged. It counts the starts of {name}. Write a number into this file"
+                f"{display_path(file)} is missing or damaged. It counts the starts of {name}. Write a number into this file"
                 " that is higher than it ever was, and below 60000. Usually 1000 will do"
             )
 
@@ -133,12 +137,14 @@ class DataFolder:
         if run_file.exists():
             last_run, _, last_inode = run_file.read_text().partition(" ")
             if last_inode == inode:  # Otherwise, this is a copy of a folder that may still be in use.
-                leftovers.sweep(last_run)
+                leftovers.kill_leftovers(last_run)
         if self.is_new:
             # A first start that failed may have left files. No client has used their data, so they can be deleted.
             for name in ("disks", "lives", CLIENTS):
                 shutil.rmtree(self.path / name, ignore_errors=True)
-            (self.path / UNFINISHED).write_bytes(msgspec.json.format(msgspec.json.encode(self._description)))
+            (self.path / PENDING_DESCRIPTION_FILE).write_bytes(
+                msgspec.json.format(msgspec.json.encode(self._description))
+            )
         run_file.write_text(f"{run} {inode}")
         (self.path / "lives").mkdir(exist_ok=True)
         (self.path / CLIENTS).mkdir(exist_ok=True)
@@ -165,8 +171,8 @@ class DataFolder:
     def open(self, net: Path) -> None:
         """Let other programs use the cluster. Call this when it has started."""
         if self.is_new:
-            _sync(self.path / UNFINISHED, self.path.parent)
-            (self.path / UNFINISHED).rename(self.path / DESCRIPTION)
+            _sync(self.path / PENDING_DESCRIPTION_FILE, self.path.parent)
+            (self.path / PENDING_DESCRIPTION_FILE).rename(self.path / DESCRIPTION_FILE)
             _sync(self.path)  # Without the description, the next start would delete the data.
         # Replace the link `net` in one step, by renaming a new link.
         draft = self.path / f"{NET}.new"
@@ -178,7 +184,7 @@ class DataFolder:
 def _check_symlinks(folder: Path, option: str) -> None:
     if not allows_symlinks(folder):
         raise BadUsage(
-            f"--data needs symbolic links, and {short(folder)} cannot have any. Give {option} a folder on another "
+            f"--data needs symbolic links, and {display_path(folder)} cannot have any. Give {option} a folder on another "
             "file system, such as one in your home folder"
         )
 

@@ -9,22 +9,22 @@ from labs.cluster.actors import Stream
 from labs.linearizability.phrases import describe
 from labs.live.code import literal, variable
 from labs.live.command_table import TypedCommand, command
-from labs.live.layouts import FIRST_CLERKS
-from labs.live.live_session import Unexpected
+from labs.live.layouts import INITIAL_CLERKS
+from labs.live.live_session import UnexpectedAnswer
 from labs.prompt.grammar import BadCommand
-from labs.support.text import counted, shown
+from labs.support.text import pluralize, shown
 
-SHOWN_HISTORY: Final = 20
+MAX_OPERATIONS_SHOWN: Final = 20
 """The command `history` shows this many of the latest operations."""
-OPERATIONS: Final = "Operations"
+OPERATIONS_TOPIC: Final = "Operations"
 """The heading in the help for the commands of this module."""
 
 
 def _clerk_name(words: TypedCommand) -> str:
-    return words.get("CLERK", FIRST_CLERKS[0])
+    return words.get("CLERK", INITIAL_CLERKS[0])
 
 
-@command("put KEY VALUE [by CLERK]", OPERATIONS, "put a hello")
+@command("put KEY VALUE [by CLERK]", OPERATIONS_TOPIC, "put a hello")
 async def put(words: TypedCommand) -> str:
     """Set KEY to VALUE.
 
@@ -34,7 +34,7 @@ async def put(words: TypedCommand) -> str:
     return await words.session.operate(words.entry, _clerk_name(words), "put", words["KEY"], words["VALUE"])
 
 
-@command("get KEY [by CLERK]", OPERATIONS, "get a by ck-2")
+@command("get KEY [by CLERK]", OPERATIONS_TOPIC, "get a by ck-2")
 async def get(words: TypedCommand) -> str:
     """Show the value of KEY.
 
@@ -43,7 +43,7 @@ async def get(words: TypedCommand) -> str:
     return await words.session.operate(words.entry, _clerk_name(words), "get", words["KEY"], None)
 
 
-@command("append KEY VALUE [by CLERK]", OPERATIONS, "append a x")
+@command("append KEY VALUE [by CLERK]", OPERATIONS_TOPIC, "append a x")
 async def append(words: TypedCommand) -> str:
     """Add VALUE to the end of the value of KEY.
 
@@ -59,7 +59,7 @@ def _stream_code(words: TypedCommand) -> str:
     return f"stream_{ck} = Stream({ck}, {literal(words['KEY'])})"
 
 
-@command("stream KEY [by CLERK]", OPERATIONS, "stream log by ck-2", in_test=_stream_code)
+@command("stream KEY [by CLERK]", OPERATIONS_TOPIC, "stream log by ck-2", in_test=_stream_code)
 async def stream(words: TypedCommand) -> str:
     """Let a clerk append to KEY again and again, until you `stop` it.
 
@@ -79,7 +79,7 @@ def _stop_code(words: TypedCommand) -> str:
     return "\n".join(f"await stream_{variable(clerk)}.stop()" for clerk in clerks)
 
 
-@command("stop [CLERK]", OPERATIONS, "stop ck-2", in_test=_stop_code)
+@command("stop [CLERK]", OPERATIONS_TOPIC, "stop ck-2", in_test=_stop_code)
 async def stop(words: TypedCommand) -> str:
     """Stop a stream, and show its longest wait for an answer.
 
@@ -96,13 +96,13 @@ async def stop(words: TypedCommand) -> str:
         stream = session.streams.pop(name)
         count = await stream.stop()
         lines.append(
-            f"{name} appended {counted(count, 'time')} to {stream.key}."
+            f"{name} appended {pluralize(count, 'time')} to {stream.key}."
             f" Its longest wait for an answer was {stream.longest:.3f} s"
         )
     return "\n".join(lines)
 
 
-@command("expect KEY VALUE [by CLERK]", OPERATIONS, 'expect a "hello"')
+@command("expect KEY VALUE [by CLERK]", OPERATIONS_TOPIC, 'expect a "hello"')
 async def expect(words: TypedCommand) -> str:
     """Get KEY, and fail unless it has this VALUE.
 
@@ -114,11 +114,11 @@ async def expect(words: TypedCommand) -> str:
     if not words.entry.awaited:  # the answer has not come in time
         raise NotInTime(f"expected {shown(words['VALUE'])}: {answer}")
     if operation.result != words["VALUE"]:
-        raise Unexpected(f"expected {shown(words['VALUE'])}, got {shown(operation.result)}")
+        raise UnexpectedAnswer(f"expected {shown(words['VALUE'])}, got {shown(operation.result)}")
     return f"as expected: {answer}"
 
 
-@command("history [KEY]", OPERATIONS, "history a", recorded=False)
+@command("history [KEY]", OPERATIONS_TOPIC, "history a", recorded=False)
 async def history(words: TypedCommand) -> str:
     """List the latest operations and their answers.
 
@@ -127,9 +127,9 @@ async def history(words: TypedCommand) -> str:
     key = words.get("KEY", "")
     operations = [each for each in words.session.cluster.history if not key or each.key == key]
     lines = []
-    if len(operations) > SHOWN_HISTORY:
-        lines.append(f"… {len(operations) - SHOWN_HISTORY} before")
-    for operation in operations[-SHOWN_HISTORY:]:
+    if len(operations) > MAX_OPERATIONS_SHOWN:
+        lines.append(f"… {len(operations) - MAX_OPERATIONS_SHOWN} before")
+    for operation in operations[-MAX_OPERATIONS_SHOWN:]:
         line = describe(operation)
         if operation.result is not None:
             line += f" gave {shown(operation.result)}"
@@ -137,7 +137,7 @@ async def history(words: TypedCommand) -> str:
     return "\n".join(lines) or "there are no operations yet"
 
 
-@command("check", OPERATIONS, "check", recorded=False)
+@command("check", OPERATIONS_TOPIC, "check", recorded=False)
 async def check(words: TypedCommand) -> str:
     """Check whether all answers so far are linearizable.
 
@@ -151,15 +151,15 @@ async def check(words: TypedCommand) -> str:
         try:
             own_check(words.session.cluster.history)
         except AssertionError as error:
-            raise Unexpected(f"the history fails this lab's check: {error}") from None
+            raise UnexpectedAnswer(f"the history fails this lab's check: {error}") from None
         return "the history passes this lab's check"
     verdict = await asyncio.to_thread(linearizability.check, operations)
     count = f"{len(operations)} operations"
     if verdict.ok:
         return f"linearizable ({count})"
     if verdict.ok is None:  # the checker could not decide
-        raise Unexpected(verdict.explanation)
-    raise Unexpected(f"not linearizable ({count}): {verdict.explanation}")
+        raise UnexpectedAnswer(verdict.explanation)
+    raise UnexpectedAnswer(f"not linearizable ({count}): {verdict.explanation}")
 
 
 COMMANDS: Final = (put, get, append, stream, stop, expect, history, check)

@@ -9,15 +9,16 @@ from typing import Any, Final
 
 from common.wire import Record, Request
 from labs.course import Course
-from labs.course.manifest import MANIFEST, Lab, Suite
+from labs.course.manifest import MANIFEST_FILE, Lab, Suite
 from labs.course.submission import commands
 from labs.live.cluster_state import Observer
 from labs.prompt.grammar import BadCommand, Command
-from labs.support.paths import short
+from labs.support.old_modules import add_old_names
+from labs.support.paths import display_path
 from labs.support.usage import BadUsage
 from labs.traces.state_table import StateTable
 
-FIRST_CLERKS: Final = ("ck-1", "ck-2")
+INITIAL_CLERKS: Final = ("ck-1", "ck-2")
 """The clerks that are started with the cluster. Other clerks are started when a command first names them."""
 
 
@@ -82,10 +83,10 @@ class Layout:
 
 def clerks(arguments: dict[str, Any]) -> list[Launch]:
     """Return the clerks that are started with the cluster."""
-    return [Launch("clerk", name, arguments) for name in FIRST_CLERKS]
+    return [Launch("clerk", name, arguments) for name in INITIAL_CLERKS]
 
 
-def shape(
+def load_layout(
     course: Course,
     name: str,
     servers: int | None = None,
@@ -142,7 +143,7 @@ def _find(course: Course, name: str) -> tuple[Suite, Callable[..., object]]:
         others = ", ".join(each.name for each in course.labs if each.layout)
         raise BadUsage(
             f"`lab up` cannot start {name!r}. Choose one of {others}, or name a layout in"
-            f" {short(lab.folder / MANIFEST)} (see docs/authors/layouts.md)"
+            f" {display_path(lab.folder / MANIFEST_FILE)} (see docs/authors/layouts.md)"
         )
     course.load_modules()
     layouts = getattr(lab.load(lab.layout), "LAYOUTS", {})
@@ -171,3 +172,6 @@ def requests_of(lab: Lab) -> dict[str, type[Request[Any]]]:
 # The names that these classes had in earlier releases.
 Start = Launch
 Step = Instruction
+
+
+add_old_names(globals())

@@ -22,7 +22,7 @@ SECOND_PHASE_NAMES: Final = re.compile(
 
 If the name matches the part `retried`, a request that equals the previous one is taken as a retry, and is not counted.
 """
-NEW_ATTEMPT_AFTER: Final = 1.0
+ATTEMPT_GAP_SECONDS: Final = 1.0
 """If a server begins phase 1 after a pause of this many seconds, its earlier attempts no longer count."""
 
 
@@ -37,7 +37,7 @@ class _Attempts:
     """For each peer, the body of the last request of phase 2 that was sent to it."""
 
 
-class Leadership:
+class LeaderDetector:
     """Watches the requests within one group of peers."""
 
     def __init__(self, peers: Collection[str]) -> None:
@@ -60,7 +60,7 @@ class Leadership:
     def _first_phase(self, event: Event) -> None:
         """Count a request of phase 1. If the leader has sent it, that server no longer leads."""
         attempts = self._attempts.get(event.src)
-        if attempts is None or event.src == self.leader or event.t - attempts.last_first_phase_at > NEW_ATTEMPT_AFTER:
+        if attempts is None or event.src == self.leader or event.t - attempts.last_first_phase_at > ATTEMPT_GAP_SECONDS:
             attempts = self._attempts[event.src] = _Attempts(event.t)
         attempts.last_first_phase_at = event.t
         attempts.first_phase[event.dst] += 1

@@ -11,13 +11,13 @@ from common.host import CallFailed, CallRefused
 from common.wire import Request
 from labs.cluster import Clerk, NotInTime, ServerStopped
 from labs.cluster.actors import Stream
-from labs.cluster.disks import SOUND
+from labs.cluster.disks import NO_DISK_FAULTS
 from labs.linearizability.phrases import describe
-from labs.live.cluster_state import ClusterPicture, Observed, Observer, ServerView, picture
-from labs.live.layouts import FIRST_CLERKS, Launch, Layout
-from labs.live.leaders import Leadership
+from labs.live.cluster_state import ClusterObservations, ClusterPicture, Observed, Observer, build_picture
+from labs.live.layouts import INITIAL_CLERKS, Launch, Layout
+from labs.live.leaders import LeaderDetector
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import KeeperFailed, PackageNotImported
+from labs.processes.servers import ForkServerFailed, PackageNotImported
 from labs.prompt.grammar import BadCommand
 from labs.support.text import shown
 from labs.traces.events import Event, LastAnswer
@@ -25,26 +25,26 @@ from labs.traces.history import Operation, OperationKind
 from labs.traces.recorder import Recorder
 from labs.traces.tables import TableFeed, fields_of
 
-LOOK_EVERY: Final = 0.25
+POLL_INTERVAL: Final = 0.25
 """Seconds between two updates of the state of all servers."""
-LOOK_WITHIN: Final = 0.5
+POLL_TIMEOUT: Final = 0.5
 """Seconds to wait for a server to report its state. Like all time limits, this is multiplied by `--patience`."""
 TABLE_COLUMNS: Final = 20
 """If the columns of the lab's state table are numbered, the panel shows this many of them."""
-RESTART_AFTER: Final = 2.0
+RESTART_DELAY: Final = 2.0
 """With `--data`, a server that has ended by itself is restarted after this many seconds."""
-PATIENCE: Final = 1.0
+FOREGROUND_TIMEOUT: Final = 1.0
 """Seconds that a command waits for an answer. After that, the operation continues in the background."""
-Trouble = (BadCommand, CallFailed, CallRefused, ServerStopped, NotInTime, KeeperFailed, PackageNotImported)
+COMMAND_ERRORS = (BadCommand, CallFailed, CallRefused, ServerStopped, NotInTime, ForkServerFailed, PackageNotImported)
 """The exceptions with which a command can fail. Their message is shown to the user."""
 
 
-class Unexpected(BadCommand):
+class UnexpectedAnswer(BadCommand):
     """The command was carried out, and has found a wrong answer."""
 
 
 @dataclass(slots=True)
-class GivenCommand:
+class ExecutedCommand:
     """A command that was carried out."""
 
     began: float
@@ -93,10 +93,10 @@ class LiveSession:
         self.shape = shape
         """The `Layout` with which the session began."""
         # The commands so far, without those that only show something.
-        self.entries: list[GivenCommand] = []
+        self.entries: list[ExecutedCommand] = []
         self.hearers: list[Callable[[str], None]] = []
         """These functions are called with a text when something happens without a command, such as a late answer."""
-        self.followers: list[Callable[[GivenCommand], None]] = []
+        self.followers: list[Callable[[ExecutedCommand], None]] = []
         """These functions are called after every command, whether it came from the terminal, the panel or a script."""
         self.starts: dict[str, Launch] = {}
         """All servers and clerks, in the order in which they were started."""
@@ -113,7 +113,7 @@ class LiveSession:
         self._observed: dict[str, Observed] = {}
         self._refused: set[tuple[str, str]] = set()
         """Pairs of a server and the name of a request that it has refused. `look` does not send it this one again."""
-        self._leaderships = [Leadership(peers) for peers in shape.peers]
+        self._leaderships = [LeaderDetector(peers) for peers in shape.peers]
         self._requests: Counter[tuple[str, str]] = Counter()
         """The number of requests on each link."""
         self.table = TableFeed(shape.table)
@@ -143,7 +143,7 @@ class LiveSession:
     async def _watch(self) -> None:
         while True:
             await self.look()
-            await self.cluster.sleep(LOOK_EVERY)
+            await self.cluster.sleep(POLL_INTERVAL)
 
     def close(self) -> None:
         """Stop all background tasks. The cluster itself stops the servers."""
@@ -169,16 +169,16 @@ class LiveSession:
 
     async def _restart(self, name: str) -> None:
         """Restart a server that has ended by itself. If this fails, the next `look` tries again."""
-        await self.cluster.sleep(RESTART_AFTER)
+        await self.cluster.sleep(RESTART_DELAY)
         if not self.cluster.running(name):
-            with contextlib.suppress(*Trouble):
+            with contextlib.suppress(*COMMAND_ERRORS):
                 await self.cluster.restart(name)
                 self.say(f"{name} was restarted")
 
     async def _look_at(self, name: str, role: str) -> None:
         """Update the known state of one server or clerk."""
         disk = self.cluster.disks[name].faults.in_words() if name in self.cluster.disks else ""
-        has_disk_faults = name in self.cluster.disks and self.cluster.disks[name].faults != SOUND
+        has_disk_faults = name in self.cluster.disks and self.cluster.disks[name].faults != NO_DISK_FAULTS
         if not self.cluster.running(name):
             self._observed[name] = Observed("dead", disk=disk, has_disk_faults=has_disk_faults)
             self._refused = {(server, method) for server, method in self._refused if server != name}
@@ -209,7 +209,7 @@ class LiveSession:
         if (name, method) in self._refused:
             return
         try:
-            answers[method] = await self.cluster.peek(name, question, LOOK_WITHIN * self.cluster.patience)
+            answers[method] = await self.cluster.peek(name, question, POLL_TIMEOUT * self.cluster.patience)
             seen.silent = False
             self.table.see_answer(LastAnswer(name, fields_of(question), fields_of(answers[method])))
         except CallRefused:
@@ -236,7 +236,7 @@ class LiveSession:
                 if self.cluster.may_call(src, dst):
                     links[src, dst] = self.cluster.link(src, dst)
         leaders = [leadership.leader for leadership in self._leaderships if leadership.leader]
-        view = ServerView(
+        view = ClusterObservations(
             observer=self.shape.observer,
             now=self.cluster.now(),
             roles={name: launch.role for name, launch in self.starts.items()},
@@ -249,13 +249,13 @@ class LiveSession:
             holding_replies=[(src, dst) for src, dst in links if self.cluster.holds_replies(src, dst)],
             table=self.table.grid(TABLE_COLUMNS),
         )
-        return picture(view)
+        return build_picture(view)
 
     # --- used by commands --------------------------------------------------------------------------------------------
 
-    def entry(self, line: str, words: list[str]) -> GivenCommand:
+    def entry(self, line: str, words: list[str]) -> ExecutedCommand:
         """Add a command to `entries`, and return its entry."""
-        entry = GivenCommand(self.cluster.now(), line, words, self.shape.observer.until())
+        entry = ExecutedCommand(self.cluster.now(), line, words, self.shape.observer.until())
         self.entries.append(entry)
         return entry
 
@@ -269,7 +269,7 @@ class LiveSession:
         if self.shape.clerk is None:
             raise BadCommand(f"{self.shape.suite.name} has no clerks")
         if name in self.starts and name not in self.clerks:
-            raise BadCommand(f"{name} is a server. Name a clerk, such as {FIRST_CLERKS[0]}")
+            raise BadCommand(f"{name} is a server. Name a clerk, such as {INITIAL_CLERKS[0]}")
         if name not in self.clerks:
             await self.start(Launch("clerk", name, self.shape.clerk))
         return self.clerks[name]
@@ -304,7 +304,9 @@ class LiveSession:
                 return name
         return self.new_clerk()
 
-    async def operate(self, entry: GivenCommand, clerk: str, kind: OperationKind, key: str, value: str | None) -> str:
+    async def operate(
+        self, entry: ExecutedCommand, clerk: str, kind: OperationKind, key: str, value: str | None
+    ) -> str:
         """Let a clerk carry out an operation, and return the text for the user.
 
         After a second without an answer, the operation continues in the background.
@@ -314,12 +316,12 @@ class LiveSession:
         return text or f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.idle_clerk()}"
 
     async def answer(
-        self, entry: GivenCommand, task: "asyncio.Task[Any]", what: str, text: Callable[[Any], str]
+        self, entry: ExecutedCommand, task: "asyncio.Task[Any]", what: str, text: Callable[[Any], str]
     ) -> str:
         """Wait for a task, and return its result, formatted by the function `text`.
 
-        If the task is not done after `PATIENCE` seconds, return "". The result is then shown when it comes, together
-        with `what`, which describes the request.
+        If the task is not done after `FOREGROUND_TIMEOUT` seconds, return "". The result is then shown when it comes,
+        together with `what`, which describes the request.
         """
 
         def show_late_answer(_: object) -> None:
@@ -328,11 +330,11 @@ class LiveSession:
                 if not task.cancelled():
                     self.say(f"{what}: {text(task.result())}")
                     entry.answered = True
-            except Trouble as error:
+            except COMMAND_ERRORS as error:
                 entry.abandoned = True
                 self.say(f"{what} will never be answered: {error}")
 
-        await asyncio.wait([task], timeout=PATIENCE * self.cluster.patience)
+        await asyncio.wait([task], timeout=FOREGROUND_TIMEOUT * self.cluster.patience)
         if task.done():
             answer = text(task.result())
             entry.awaited = entry.answered = True
@@ -344,7 +346,7 @@ class LiveSession:
 
 async def record(
     session: LiveSession,
-    entry: GivenCommand,
+    entry: ExecutedCommand,
     ck: Clerk,
     kind: OperationKind,
     key: str,

@@ -7,17 +7,17 @@ from typing import Any, Final
 from labs.cluster import Held
 from labs.cluster.actors import held_request
 from labs.cluster.faults import EVIL, UNRELIABLE, Faults
-from labs.live.cluster_state import odds_text
+from labs.live.cluster_state import describe_faults
 from labs.live.code import changed_fields, literal
-from labs.live.command_table import TypedCommand, command, known
+from labs.live.command_table import TypedCommand, command, require_known_name
 from labs.prompt.grammar import BadCommand
 from labs.support.text import shown
 
-NETWORK: Final = "Network"
+NETWORK_TOPIC: Final = "Network"
 """The heading in the help for the commands of this module."""
 
 
-@command("cut SRC DST", NETWORK, "cut $B $A", in_test="cluster.cut({SRC!r}, {DST!r})")
+@command("cut SRC DST", NETWORK_TOPIC, "cut $B $A", in_test="cluster.cut({SRC!r}, {DST!r})")
 async def cut(words: TypedCommand) -> str:
     """Cut the link from SRC to DST.
 
@@ -31,7 +31,7 @@ async def cut(words: TypedCommand) -> str:
     return f"{src} cannot call {dst}"
 
 
-@command("join SRC DST", NETWORK, "join $B $A", in_test="cluster.join({SRC!r}, {DST!r})")
+@command("join SRC DST", NETWORK_TOPIC, "join $B $A", in_test="cluster.join({SRC!r}, {DST!r})")
 async def join_link(words: TypedCommand) -> str:
     """Restore the link from SRC to DST.
 
@@ -48,7 +48,7 @@ def _partition_code(words: TypedCommand) -> str:
     return f"cluster.partition({', '.join(parts)})"
 
 
-@command("partition NAMES...", NETWORK, "partition $A | $B", in_test=_partition_code)
+@command("partition NAMES...", NETWORK_TOPIC, "partition $A | $B", in_test=_partition_code)
 async def partition(words: TypedCommand) -> str:
     """Separate the servers into parts that cannot reach each other.
 
@@ -58,7 +58,7 @@ async def partition(words: TypedCommand) -> str:
     parts = parts_of(words.arguments["NAMES"])
     for part in parts:
         for name in part:
-            known(words.session, name)  # raises `BadCommand` for an unknown name
+            require_known_name(words.session, name)  # raises `BadCommand` for an unknown name
     if len(parts) < 2:
         raise BadCommand("name at least two parts, with | between them, as in: partition a b | c")
     words.session.cluster.partition(*parts)
@@ -68,7 +68,7 @@ async def partition(words: TypedCommand) -> str:
 
 @command(
     "isolate SERVER",
-    NETWORK,
+    NETWORK_TOPIC,
     "isolate $A",
     in_test="for other in cluster.names:\n"
     "    if other != {SERVER!r}:\n"
@@ -86,7 +86,7 @@ async def isolate(words: TypedCommand) -> str:
     return f"{name} is alone"
 
 
-@command("heal", NETWORK, "heal", in_test="cluster.heal()")
+@command("heal", NETWORK_TOPIC, "heal", in_test="cluster.heal()")
 async def heal(words: TypedCommand) -> str:
     """Restore all links. Taps stay.
 
@@ -96,7 +96,7 @@ async def heal(words: TypedCommand) -> str:
     return "all links are up"
 
 
-@command("deafen SERVER", NETWORK, "deafen $A", in_test="cluster.deafen({SERVER!r})")
+@command("deafen SERVER", NETWORK_TOPIC, "deafen $A", in_test="cluster.deafen({SERVER!r})")
 async def deafen(words: TypedCommand) -> str:
     """Cut all links to a server, but none from it.
 
@@ -107,7 +107,7 @@ async def deafen(words: TypedCommand) -> str:
     return f"nobody can call {name}"
 
 
-@command("undeafen SERVER", NETWORK, "undeafen $A", in_test="cluster.undeafen({SERVER!r})")
+@command("undeafen SERVER", NETWORK_TOPIC, "undeafen $A", in_test="cluster.undeafen({SERVER!r})")
 async def undeafen(words: TypedCommand) -> str:
     """Let everybody call the server again.
 
@@ -137,7 +137,7 @@ def _faults_code(faults: Faults) -> str:
     return changed_fields(faults, Faults())
 
 
-@command("tap DST [from SRC] ODDS...", NETWORK, "tap $A loss=10% reply-loss=20% delay=0.05", in_test=_tap_code)
+@command("tap DST [from SRC] ODDS...", NETWORK_TOPIC, "tap $A loss=10% reply-loss=20% delay=0.05", in_test=_tap_code)
 async def tap(words: TypedCommand) -> str:
     """Lose, delay, duplicate or reorder requests to DST from now on.
 
@@ -150,11 +150,11 @@ async def tap(words: TypedCommand) -> str:
     sources = [words.server("SRC")] if "SRC" in words.arguments else None
     words.session.cluster.tap(dst, faults, sources)
     sender = sources[0] if sources else "anybody"
-    odds = odds_text(faults) or "no faults"
+    odds = describe_faults(faults) or "no faults"
     return f"requests from {sender} to {dst}: {odds}"
 
 
-@command("untap DST [from SRC]", NETWORK, "untap $A", in_test=_tap_code)
+@command("untap DST [from SRC]", NETWORK_TOPIC, "untap $A", in_test=_tap_code)
 async def untap(words: TypedCommand) -> str:
     """Stop the faults that `tap` causes for requests to DST, and release held requests.
 
@@ -175,7 +175,7 @@ async def untap(words: TypedCommand) -> str:
     return f"requests to {dst} have no faults any more"
 
 
-@command("hold SRC DST", NETWORK, "hold $B $A", in_test="cluster.hold({SRC!r}, {DST!r})")
+@command("hold SRC DST", NETWORK_TOPIC, "hold $B $A", in_test="cluster.hold({SRC!r}, {DST!r})")
 async def hold(words: TypedCommand) -> str:
     """Hold back every request from SRC to DST.
 
@@ -186,7 +186,7 @@ async def hold(words: TypedCommand) -> str:
     return f"requests from {src} to {dst} are held back. `held` lists them"
 
 
-@command("hold-replies SRC DST", NETWORK, "hold-replies $A $B", in_test="cluster.hold_replies({SRC!r}, {DST!r})")
+@command("hold-replies SRC DST", NETWORK_TOPIC, "hold-replies $A $B", in_test="cluster.hold_replies({SRC!r}, {DST!r})")
 async def hold_replies(words: TypedCommand) -> str:
     """Let requests from SRC to DST arrive, but hold back the replies.
 
@@ -198,7 +198,7 @@ async def hold_replies(words: TypedCommand) -> str:
     return f"the replies of {dst} to {src} are held back. `held` lists them"
 
 
-@command("release SRC DST", NETWORK, "release $B $A", in_test="cluster.release({SRC!r}, {DST!r})")
+@command("release SRC DST", NETWORK_TOPIC, "release $B $A", in_test="cluster.release({SRC!r}, {DST!r})")
 async def release(words: TypedCommand) -> str:
     """Let all held requests from SRC to DST arrive, and all held replies to such requests.
 
@@ -213,7 +213,7 @@ async def release(words: TypedCommand) -> str:
     return f"{amount} sent from {src} to {dst}{about_replies}"
 
 
-@command("held", NETWORK, "held", recorded=False)
+@command("held", NETWORK_TOPIC, "held", recorded=False)
 async def held(words: TypedCommand) -> str:
     """List the requests and replies that are held.
 
@@ -231,7 +231,7 @@ def _held_text(held: Held) -> str:
 
 @command(
     "deliver SRC DST NUMBER",
-    NETWORK,
+    NETWORK_TOPIC,
     "deliver $B $A 1",
     in_test="await held_request(cluster, {SRC!r}, {DST!r}, {NUMBER})\ncluster.deliver({SRC!r}, {DST!r}, {NUMBER})",
 )
@@ -245,7 +245,7 @@ async def deliver(words: TypedCommand) -> str:
 
 @command(
     "drop SRC DST NUMBER",
-    NETWORK,
+    NETWORK_TOPIC,
     "drop $B $A 1",
     in_test="await held_request(cluster, {SRC!r}, {DST!r}, {NUMBER})\ncluster.drop({SRC!r}, {DST!r}, {NUMBER})",
 )
@@ -284,9 +284,14 @@ def parts_of(names: list[str]) -> list[list[str]]:
     return [part for part in parts if part]
 
 
-_ODDS: Final = {"loss": "request_lost", "reply-loss": "reply_lost", "duplicate": "duplicate", "reorder": "reorder"}
+_PROBABILITY_FIELDS: Final = {
+    "loss": "request_lost",
+    "reply-loss": "reply_lost",
+    "duplicate": "duplicate",
+    "reorder": "reorder",
+}
 """The field of `Faults` for each probability that the user can set."""
-MOST_DELAY: Final = 60.0
+MAX_DELAY: Final = 60.0
 """The longest delay that the user can set, in seconds."""
 
 
@@ -300,14 +305,14 @@ def read_odds(words: list[str]) -> Faults:
         elif word == "silent":
             faults = replace(faults, silent=True)
         elif name == "delay":
-            faults = replace(faults, delay=_read_number(value, word, MOST_DELAY))
-        elif name in _ODDS:
+            faults = replace(faults, delay=_read_number(value, word, MAX_DELAY))
+        elif name in _PROBABILITY_FIELDS:
             scale = 100.0 if value.endswith("%") else 1.0
             probability = _read_number(value.removesuffix("%"), word, scale) / scale
-            odds: dict[str, Any] = {_ODDS[name]: probability}
+            odds: dict[str, Any] = {_PROBABILITY_FIELDS[name]: probability}
             faults = replace(faults, **odds)
         else:
-            choices = ", ".join(f"{each}=N%" for each in _ODDS)
+            choices = ", ".join(f"{each}=N%" for each in _PROBABILITY_FIELDS)
             raise BadCommand(f"{shown(word)} is not a fault. Use {choices}, delay=SECONDS, silent, unreliable or evil")
     return faults
 

@@ -17,45 +17,45 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from labs.live import scripts
-from labs.live.command_table import SESSION, CommandSession, LiveCommand, choices_of, complete
-from labs.live.live_session import GivenCommand, Trouble
-from labs.live.network_commands import NETWORK
-from labs.live.server_commands import SERVERS
+from labs.live.command_table import SESSION_TOPIC, CommandSession, LiveCommand, choices_of, complete
+from labs.live.live_session import COMMAND_ERRORS, ExecutedCommand
+from labs.live.network_commands import NETWORK_TOPIC
+from labs.live.server_commands import SERVERS_TOPIC
 from labs.report.columns import kinds_module
 from labs.support.files import is_system_file
-from labs.support.paths import LABS
+from labs.support.paths import HARNESS_FOLDER
 from labs.traces.events import Event
 from labs.traces.recorder import Recorder
-from labs.traces.tables import Role
+from labs.traces.tables import RoleChange
 
-SHOW_EVERY: Final = 0.25
+UPDATE_INTERVAL: Final = 0.25
 """Seconds between two updates of the page."""
-KEPT_EVENTS: Final = 30_000
+MAX_BACKLOG_EVENTS: Final = 30_000
 """When a page is opened, it gets this many of the newest events of the trace."""
-KEPT_LINES: Final = 500
+MAX_TRANSCRIPT_LINES: Final = 500
 """When a page is opened, it gets this many of the newest lines of the transcript (commands and answers)."""
-MOST_BYTES: Final = 64 * 1024
+MAX_MESSAGE_BYTES: Final = 64 * 1024
 """The greatest size of a message from the page."""
-HEARTBEAT: Final = 20.0
+HEARTBEAT_INTERVAL: Final = 20.0
 """Seconds between two pings on a WebSocket."""
-CLOSE_WITHIN: Final = 0.5
+CLOSE_TIMEOUT: Final = 0.5
 """Seconds to wait for each WebSocket to close."""
-POLICY: Final = (
+CONTENT_SECURITY_POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 )
 HEADERS: Final = {
-    "Content-Security-Policy": POLICY,
+    "Content-Security-Policy": CONTENT_SECURITY_POLICY,
     "X-Content-Type-Options": "nosniff",
     "Referrer-Policy": "no-referrer",
     "Cross-Origin-Opener-Policy": "same-origin",
     "Cross-Origin-Resource-Policy": "same-origin",
     "Cache-Control": "no-store",
 }
-TYPES: Final = {"js": "text/javascript", "css": "text/css", "html": "text/html"}
+CONTENT_TYPES: Final = {"js": "text/javascript", "css": "text/css", "html": "text/html"}
 
 
-class Ask(msgspec.Struct, forbid_unknown_fields=True):
+class PanelRequest(msgspec.Struct, forbid_unknown_fields=True):
     """A request from the page."""
 
     id: int
@@ -77,11 +77,11 @@ class Panel:
         self._header = recorder.header
         self._pages: set[web.WebSocketResponse] = set()
         """The WebSocket of each open page."""
-        self._events: deque[tuple[Event, list[Role]]] = deque(maxlen=KEPT_EVENTS)
+        self._events: deque[tuple[Event, list[RoleChange]]] = deque(maxlen=MAX_BACKLOG_EVENTS)
         """The newest events of the trace. Each comes with the servers' labels, such as "primary", that it changed."""
-        self._unsent: list[tuple[Event, list[Role]]] = []
+        self._unsent: list[tuple[Event, list[RoleChange]]] = []
         """Events that were not sent to the pages yet."""
-        self._transcript: deque[dict[str, Any]] = deque(maxlen=KEPT_LINES)
+        self._transcript: deque[dict[str, Any]] = deque(maxlen=MAX_TRANSCRIPT_LINES)
         self._files = _files()
         self._hosts: set[str] = set()
         """The values that a request's Host header may have."""
@@ -120,7 +120,7 @@ class Panel:
             self._updating.cancel()
         for socket in list(self._pages):
             with contextlib.suppress(Exception):
-                await asyncio.wait_for(socket.close(), CLOSE_WITHIN)
+                await asyncio.wait_for(socket.close(), CLOSE_TIMEOUT)
         if self._runner is not None:
             await self._runner.cleanup()
 
@@ -146,19 +146,19 @@ class Panel:
 
     async def _index(self, request: web.Request) -> web.Response:
         self._check_token(request)
-        return web.Response(text=self._files["static/panel.html"], content_type=TYPES["html"])
+        return web.Response(text=self._files["static/panel.html"], content_type=CONTENT_TYPES["html"])
 
     async def _static(self, request: web.Request) -> web.Response:
         name = f"{request.match_info['folder']}/{request.match_info['name']}"
         if name not in self._files:
             raise web.HTTPNotFound
-        return web.Response(text=self._files[name], content_type=TYPES[_extension(name)])
+        return web.Response(text=self._files[name], content_type=CONTENT_TYPES[_extension(name)])
 
     async def _connect(self, request: web.Request) -> web.WebSocketResponse:
         self._check_token(request)
         if "Origin" not in request.headers:
             raise web.HTTPForbidden(text="expected a WebSocket of the panel's own page\n")
-        socket = web.WebSocketResponse(heartbeat=HEARTBEAT, max_msg_size=MOST_BYTES, compress=False)
+        socket = web.WebSocketResponse(heartbeat=HEARTBEAT_INTERVAL, max_msg_size=MAX_MESSAGE_BYTES, compress=False)
         await socket.prepare(request)
         await self._send(socket, self._hello())
         self._pages.add(socket)
@@ -179,7 +179,7 @@ class Panel:
     def _hello(self) -> dict[str, Any]:
         """Return the first message to a page."""
         suite = self._session.shape.suite
-        general_topics = (SERVERS, NETWORK, SESSION)
+        general_topics = (SERVERS_TOPIC, NETWORK_TOPIC, SESSION_TOPIC)
         specific = [each for each in self._session.commands if each.topic not in general_topics]
         general = [each for each in self._session.commands if each.topic in general_topics]
         return {
@@ -199,9 +199,9 @@ class Panel:
         return {"picture": self._session.picture(), "choices": choices_of(self._session)}
 
     async def _answer(self, socket: web.WebSocketResponse, text: str) -> None:
-        """Answer a message from a page. `text` should be an `Ask` in JSON."""
+        """Answer a message from a page. `text` should be an `PanelRequest` in JSON."""
         try:
-            ask = msgspec.json.decode(text, type=Ask)
+            ask = msgspec.json.decode(text, type=PanelRequest)
         except msgspec.DecodeError as error:
             await self._send(socket, {"refused": str(error)})
             return
@@ -218,13 +218,13 @@ class Panel:
         """Carry out a command from a page, and return the fields for the answer."""
         first_new = len(self._session.entries)
         try:
-            answer = await scripts.carry_out_or_quit(self._session, line)
+            answer = await scripts.execute_or_quit(self._session, line)
             failed = False
         except scripts.Quit:
             self._session.ended_by_panel.set()
             answer = "the session ends"
             failed = False
-        except Trouble as error:
+        except COMMAND_ERRORS as error:
             answer = str(error)
             failed = True
         # If the session has recorded the command, the page gets its answer as a line of the transcript. Otherwise, the
@@ -239,7 +239,7 @@ class Panel:
         self._events.append(event_with_roles)
         self._unsent.append(event_with_roles)
 
-    def _on_command(self, entry: GivenCommand) -> None:
+    def _on_command(self, entry: ExecutedCommand) -> None:
         self._note({"at": entry.began, "line": entry.line, "said": entry.said, "failed": entry.failed})
 
     def _note(self, line: dict[str, Any]) -> None:
@@ -251,7 +251,7 @@ class Panel:
         """Regularly send the time and the new events to all pages, and also the cluster's state if it has changed."""
         last_fingerprint = b""
         while True:
-            await asyncio.sleep(SHOW_EVERY)
+            await asyncio.sleep(UPDATE_INTERVAL)
             if not self._pages:
                 self._unsent.clear()
                 last_fingerprint = b""
@@ -279,7 +279,7 @@ class Panel:
         await _send_text(socket, self._encode(message).decode())
 
 
-def _with_roles(events: Sequence[tuple[Event, list[Role]]]) -> dict[str, Any]:
+def _with_roles(events: Sequence[tuple[Event, list[RoleChange]]]) -> dict[str, Any]:
     """Return the fields `events` and `roles` of a message to a page.
 
     A role is a new label for a server's line in the sequence diagram. It gets the index of its event in `events`.
@@ -306,10 +306,13 @@ async def _add_headers(request: web.Request, response: web.StreamResponse) -> No
 
 def _files() -> dict[str, str]:
     """Return the files that the page consists of, by path."""
-    files = {"static/page.css": (LABS / "support" / "page.css").read_text(), "diagram/kinds.js": kinds_module()}
+    files = {
+        "static/page.css": (HARNESS_FOLDER / "support" / "page.css").read_text(),
+        "diagram/kinds.js": kinds_module(),
+    }
     for folder, package in (("static", "labs.live"), ("diagram", "labs.report")):
         for file in resources.files(package).joinpath("static").iterdir():
-            if _extension(file.name) in TYPES and not is_system_file(file.name):
+            if _extension(file.name) in CONTENT_TYPES and not is_system_file(file.name):
                 files[f"{folder}/{file.name}"] = file.read_text(encoding="utf-8")
     return files
 

@@ -9,19 +9,19 @@ from typing import Any, Final
 
 from labs import testing
 from labs.live.code import literal, variable
-from labs.live.command_table import SESSION, CommandSession, TypedCommand, carry_out, command
-from labs.live.layouts import FIRST_CLERKS, Launch, Layout, messages_of
-from labs.live.live_session import GivenCommand, Trouble
-from labs.prompt.grammar import LEAVE, Arguments, BadCommand, find, joined, split
+from labs.live.command_table import SESSION_TOPIC, CommandSession, TypedCommand, command, execute
+from labs.live.layouts import INITIAL_CLERKS, Launch, Layout, messages_of
+from labs.live.live_session import COMMAND_ERRORS, ExecutedCommand
+from labs.prompt.grammar import QUIT_COMMANDS, Arguments, BadCommand, find, join_words, split
 from labs.traces.history import Operation
 
-SHORTEST_PAUSE: Final = 0.15
+MIN_PAUSE_SECONDS: Final = 0.15
 """A script leaves out pauses that are shorter than this, in seconds."""
-LONGEST_PAUSE: Final = 3.0
+MAX_PAUSE_SECONDS: Final = 3.0
 """Longer pauses are shortened to this, in seconds. The user was probably thinking, and not waiting for the servers."""
-MARGIN: Final = 60.0
+TIMEOUT_MARGIN: Final = 60.0
 """A saved test may take this many seconds longer than the session that it repeats."""
-MOST_NESTED: Final = 10
+MAX_SCRIPT_DEPTH: Final = 10
 """The greatest depth of scripts that run other scripts."""
 
 
@@ -38,27 +38,27 @@ class ScriptLine:
     """A line of a script."""
 
     words: list[str]
-    entry: GivenCommand | None = None
+    entry: ExecutedCommand | None = None
     """The command of the session that the line repeats. None if the line only waits."""
 
 
-def lines_of(entries: Sequence[GivenCommand]) -> Iterator[ScriptLine]:
+def lines_of(entries: Sequence[ExecutedCommand]) -> Iterator[ScriptLine]:
     """Yield the commands of a session, with the pauses between them.
 
     A pause usually becomes a line such as `wait 0.5`. But if the cluster's state changed during the pause, the line
     waits for the new state instead, as in `until view pb-1 pb-2`. Each entry has such a line in its field `until`.
     """
-    previous: GivenCommand | None = None
+    previous: ExecutedCommand | None = None
     last_until: list[str] = []  # the last line that waits for a state
     for entry in entries:
         if previous is not None and previous.ended is not None:
-            pause = min(entry.began - previous.ended, LONGEST_PAUSE)
+            pause = min(entry.began - previous.ended, MAX_PAUSE_SECONDS)
             state_changed = bool(entry.until) and entry.until != previous.until
             already_waits = entry.until in (last_until, entry.words)
             if state_changed and not already_waits:
                 last_until = entry.until
                 yield ScriptLine(last_until)
-            elif pause >= SHORTEST_PAUSE:
+            elif pause >= MIN_PAUSE_SECONDS:
                 yield ScriptLine(["wait", f"{pause:.1f}"])
         yield ScriptLine(entry.words, entry)
         previous = entry
@@ -73,7 +73,7 @@ def as_script(session: CommandSession) -> str:
     text = [f"# A session of `lab up {name}`. To repeat it: lab up {name}{_options(session.shape)} --script FILE"]
     for line in lines_of(session.entries):
         if line.entry is None:
-            text.append(joined(line.words))
+            text.append(join_words(line.words))
             continue
         text.append(f"# {line.entry.began:.2f} s")
         text.append(line.entry.line if line.entry.is_repeated else f"# {line.entry.line}")
@@ -90,13 +90,13 @@ def _options(layout: Layout) -> str:
 
 
 @dataclass(slots=True)
-class _Test:
+class _TestBuilder:
     """Builds the code of a test, line by line."""
 
     session: CommandSession
     body: list[str] = field(default_factory=list)
     clerks: set[str] = field(default_factory=set)
-    late: list[GivenCommand] = field(default_factory=list)
+    late: list[ExecutedCommand] = field(default_factory=list)
     """Commands that had no answer yet when the next one was given. Their tasks are called `late_1`, `late_2`, …"""
 
     def add(self, code: str) -> None:
@@ -117,10 +117,10 @@ class _Test:
 
     def line(self, line: ScriptLine) -> None:
         """Add the code that repeats a line of the script."""
-        parsed = find(self.session.commands, joined(line.words))
+        parsed = find(self.session.commands, join_words(line.words))
         assert parsed is not None
         live_command, arguments = parsed
-        entry = line.entry or GivenCommand(0.0, "", [])
+        entry = line.entry or ExecutedCommand(0.0, "", [])
         if not entry.is_repeated:
             self.add(f"# {entry.line} failed: {entry.said.splitlines()[0]}")
         elif entry.operation is not None:
@@ -131,20 +131,20 @@ class _Test:
             self._message(entry, arguments)
         elif callable(live_command.in_test):
             if "CLERK" in live_command.usage and self.session.shape.clerk is not None:
-                self.clerk(arguments.word("CLERK", FIRST_CLERKS[0]))  # the test must start the clerk before using it
+                self.clerk(arguments.word("CLERK", INITIAL_CLERKS[0]))  # the test must start the clerk before using it
             self.add(live_command.in_test(TypedCommand(self.session, entry, arguments)))
         elif live_command.in_test:
             values = {name: arguments.word(name) for name in arguments}
-            self.add(_Code().vformat(live_command.in_test, (), values))
+            self.add(_CodeFormatter().vformat(live_command.in_test, (), values))
         elif live_command.recorded:
             self.add(f"# {live_command.name} is left out, because this command has no `in_test`")
 
-    def _spawn(self, entry: GivenCommand, call: str) -> None:
+    def _spawn(self, entry: ExecutedCommand, call: str) -> None:
         """Add a line that runs the code `call` as a late task, in the background."""
         self.late.append(entry)
         self.add(f"late_{len(self.late)} = cluster.spawn({call})")
 
-    def _message(self, entry: GivenCommand, arguments: Arguments) -> None:
+    def _message(self, entry: ExecutedCommand, arguments: Arguments) -> None:
         """Add the code for a request that the user has sent with `send`."""
         server = literal(arguments.word("SERVER"))
         if entry.awaited:
@@ -153,7 +153,7 @@ class _Test:
         else:
             self._spawn(entry, f"cluster.call({server}, {entry.request!r}, timeout=None)")
 
-    def _operation(self, entry: GivenCommand, operation: Operation, arguments: Arguments) -> None:
+    def _operation(self, entry: ExecutedCommand, operation: Operation, arguments: Arguments) -> None:
         """Add the code for a Get, Put or Append."""
         name = operation.client
         ck = self.clerk(name) if name in self.session.clerks else f"Clerk(cluster, {literal(name)})"
@@ -186,10 +186,10 @@ class _Test:
         if any("asking." in line for line in self.body):
             self.body.insert(0, "asking = Asking(cluster)")
         body = "\n".join(f"    {each}" for each in self.body)
-        return _FILE.format(
+        return _TEST_FILE_TEMPLATE.format(
             suite=self.session.shape.suite.name,
             imports="\n".join(_imports(self.session, body)),
-            within=self.session.cluster.now() + MARGIN,
+            within=self.session.cluster.now() + TIMEOUT_MARGIN,
             body=body,
         )
 
@@ -222,7 +222,7 @@ _STRING: Final = re.compile(r'"(\\.|[^"])*"')
 """A string literal in double quotes."""
 _NAME: Final = re.compile(r"(?<![.\w])\w+")
 """A word that does not follow a dot, and so is not an attribute."""
-_FILE: Final = '''"""A session of `lab up {suite}`, saved as a test: `lab test FILE`, or with `--world sim`.
+_TEST_FILE_TEMPLATE: Final = '''"""A session of `lab up {suite}`, saved as a test: `lab test FILE`, or with `--world sim`.
 
 Each request must get the same answer as in the session. The whole history must also be correct.
 """
@@ -241,7 +241,7 @@ async def test_session(cluster: Cluster) -> None:
 
 def as_test(session: CommandSession) -> str:
     """Write the session as a file with a graded test."""
-    test = _Test(session)
+    test = _TestBuilder(session)
     for step in session.shape.opening:
         if isinstance(step, Launch) and step.name in session.clerks:
             test.clerk(step.name)
@@ -254,7 +254,7 @@ def as_test(session: CommandSession) -> str:
     return test.text()
 
 
-class _Code(Formatter):
+class _CodeFormatter(Formatter):
     """A formatter for lines of code. A field with `!r` is written as a Python literal."""
 
     def convert_field(self, value: Any, conversion: str | None) -> Any:
@@ -274,7 +274,7 @@ def save(session: CommandSession, file: Path) -> None:
     file.write_text(as_test(session) if file.suffix == ".py" else as_script(session))
 
 
-@command("save FILE", SESSION, "save old-primary.py", recorded=False)
+@command("save FILE", SESSION_TOPIC, "save old-primary.py", recorded=False)
 async def save_(words: TypedCommand) -> str:
     """Save the session as a script, or as a graded test if FILE ends in .py.
 
@@ -288,7 +288,7 @@ async def save_(words: TypedCommand) -> str:
     return f"saved {len(words.session.entries)} commands in {file}"
 
 
-@command("run FILE", SESSION, "run old-primary.lab", recorded=False)
+@command("run FILE", SESSION_TOPIC, "run old-primary.lab", recorded=False)
 async def run_(words: TypedCommand) -> str:
     """Carry out the commands of a script.
 
@@ -301,11 +301,11 @@ async def run_(words: TypedCommand) -> str:
     return f"{count} commands of {file} were carried out"
 
 
-async def carry_out_or_quit(session: CommandSession, line: str) -> str:
-    """Like `carry_out`, but raise `Quit` for `quit` and its synonyms, which are not in the table of commands."""
-    if line.strip() in LEAVE:
+async def execute_or_quit(session: CommandSession, line: str) -> str:
+    """Like `execute`, but raise `Quit` for `quit` and its synonyms, which are not in the table of commands."""
+    if line.strip() in QUIT_COMMANDS:
         raise Quit
-    return await carry_out(session, line)
+    return await execute(session, line)
 
 
 async def run(session: CommandSession, file: Path) -> int:
@@ -314,8 +314,8 @@ async def run(session: CommandSession, file: Path) -> int:
         lines = _read(file)
     except (OSError, UnicodeDecodeError) as error:
         raise BadCommand(f"cannot read {file}: {error}") from None
-    if session.scripts >= MOST_NESTED:
-        raise BadCommand(f"more than {MOST_NESTED} scripts run inside each other: does {file} run itself?")
+    if session.scripts >= MAX_SCRIPT_DEPTH:
+        raise BadCommand(f"more than {MAX_SCRIPT_DEPTH} scripts run inside each other: does {file} run itself?")
     session.scripts += 1
     count = 0
     try:
@@ -324,8 +324,8 @@ async def run(session: CommandSession, file: Path) -> int:
                 continue
             count += 1
             try:
-                answer = await carry_out_or_quit(session, line)
-            except Trouble as error:
+                answer = await execute_or_quit(session, line)
+            except COMMAND_ERRORS as error:
                 raise ScriptFailed(f"{file}, line {number}: {line.strip()}: {error}") from None
             echo = f"> {line.strip()}"
             session.say(f"{echo}\n{answer}" if answer else echo)

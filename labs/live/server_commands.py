@@ -3,7 +3,7 @@
 from typing import Final
 
 from labs.cluster import stuck
-from labs.cluster.disks import SOUND, DiskFaults
+from labs.cluster.disks import NO_DISK_FAULTS, DiskFaults
 from labs.live.cluster_state import SeenLink, SeenServer
 from labs.live.code import changed_fields, literal
 from labs.live.command_table import TypedCommand, command
@@ -12,11 +12,11 @@ from labs.support.text import shown
 
 LOG_LINES: Final = 20
 """By default, the command `log` shows this many lines."""
-SERVERS: Final = "Servers"
+SERVERS_TOPIC: Final = "Servers"
 """The heading in the help for the commands of this module."""
 
 
-@command("status", SERVERS, "status", recorded=False)
+@command("status", SERVERS_TOPIC, "status", recorded=False)
 async def status(words: TypedCommand) -> str:
     """Show all servers and clerks, and the links that are cut, held or tapped.
 
@@ -60,7 +60,7 @@ def described(server: SeenServer) -> str:
     return ", ".join(parts)
 
 
-@command("kill SERVER", SERVERS, "kill $A", in_test="await cluster.kill({SERVER!r})")
+@command("kill SERVER", SERVERS_TOPIC, "kill $A", in_test="await cluster.kill({SERVER!r})")
 async def kill(words: TypedCommand) -> str:
     """Kill a process, as a power failure would.
 
@@ -75,7 +75,7 @@ async def kill(words: TypedCommand) -> str:
     return f"{name} is dead"
 
 
-@command("restart SERVER", SERVERS, "restart $A", in_test="await cluster.restart({SERVER!r})")
+@command("restart SERVER", SERVERS_TOPIC, "restart $A", in_test="await cluster.restart({SERVER!r})")
 async def restart(words: TypedCommand) -> str:
     """Start a dead process again, with an empty memory.
 
@@ -96,7 +96,7 @@ DISK_FAULTS: Final = {
     "slow": DiskFaults(delay=1.0),
     "full": DiskFaults(capacity=0),
     "failing": DiskFaults(sync_fails=True),
-    "sound": SOUND,
+    "sound": NO_DISK_FAULTS,
 }
 """The states that the command `disk` can give to a disk at any time."""
 
@@ -105,13 +105,13 @@ def _disk_code(words: TypedCommand) -> str:
     """Return the code of the command `disk` in a saved test."""
     server, state = literal(words["SERVER"]), words["STATE"]
     if state in DISK_FAULTS:
-        return f"cluster.disturb_disk({server}, {changed_fields(DISK_FAULTS[state], SOUND)})"
+        return f"cluster.disturb_disk({server}, {changed_fields(DISK_FAULTS[state], NO_DISK_FAULTS)})"
     if state == "lost":
         return f"cluster.lose_disk({server})"
     return f"cluster.flip_bit({server})"
 
 
-@command("disk SERVER STATE", SERVERS, "disk $A slow", in_test=_disk_code)
+@command("disk SERVER STATE", SERVERS_TOPIC, "disk $A slow", in_test=_disk_code)
 async def disk(words: TypedCommand) -> str:
     """Make a server's disk slow, full, failing or sound. If the server is dead, its disk can also be lost or damaged.
 
@@ -135,7 +135,7 @@ async def disk(words: TypedCommand) -> str:
     return f"the disk of {name} is {state}"
 
 
-@command("pause SERVER", SERVERS, "pause $A", in_test="cluster.pause({SERVER!r})")
+@command("pause SERVER", SERVERS_TOPIC, "pause $A", in_test="cluster.pause({SERVER!r})")
 async def pause(words: TypedCommand) -> str:
     """Freeze a process. It keeps its memory.
 
@@ -148,7 +148,7 @@ async def pause(words: TypedCommand) -> str:
     return f"{name} is paused"
 
 
-@command("resume SERVER", SERVERS, "resume $A", in_test="cluster.resume({SERVER!r})")
+@command("resume SERVER", SERVERS_TOPIC, "resume $A", in_test="cluster.resume({SERVER!r})")
 async def resume(words: TypedCommand) -> str:
     """Let a frozen process continue.
 
@@ -161,7 +161,7 @@ async def resume(words: TypedCommand) -> str:
     return f"{name} continues"
 
 
-@command("log SERVER [LINES]", SERVERS, "log $A 5", recorded=False)
+@command("log SERVER [LINES]", SERVERS_TOPIC, "log $A 5", recorded=False)
 async def log(words: TypedCommand) -> str:
     """Show the end of a server's log.
 
@@ -173,7 +173,7 @@ async def log(words: TypedCommand) -> str:
     return "\n".join(lines[-count:]) or f"{name} has written nothing"
 
 
-@command("memory", SERVERS, "memory", recorded=False)
+@command("memory", SERVERS_TOPIC, "memory", recorded=False)
 async def memory(words: TypedCommand) -> str:
     """Show how much memory each process uses for itself.
 
@@ -187,7 +187,7 @@ async def memory(words: TypedCommand) -> str:
     return session.cluster.remark or "\n".join(lines)
 
 
-@command("stuck", SERVERS, "stuck", recorded=False)
+@command("stuck", SERVERS_TOPIC, "stuck", recorded=False)
 async def stuck_(words: TypedCommand) -> str:
     """Show what each server is waiting for, and where in its code.
 

@@ -3,18 +3,18 @@
 from typing import Final
 
 from labs.cluster import NotInTime
-from labs.live.command_table import SESSION, TypedCommand, command
-from labs.prompt.grammar import BadCommand, explain
+from labs.live.command_table import SESSION_TOPIC, TypedCommand, command
+from labs.prompt.grammar import BadCommand, format_help
 
-ANSWERED_WITHIN: Final = 20.0
+UNTIL_ANSWERED_TIMEOUT: Final = 20.0
 """How long `until answered` waits, in seconds."""
-CHECK_EVERY: Final = 0.02
+POLL_INTERVAL: Final = 0.02
 """Seconds between two checks of `until answered`."""
-LONGEST_WAIT: Final = 600.0
+MAX_WAIT_SECONDS: Final = 600.0
 """The command `wait` accepts at most this many seconds."""
 
 
-@command("wait SECONDS", SESSION, "wait 1", in_test="await cluster.sleep({SECONDS})")
+@command("wait SECONDS", SESSION_TOPIC, "wait 1", in_test="await cluster.sleep({SECONDS})")
 async def wait(words: TypedCommand) -> str:
     """Wait for this many seconds.
 
@@ -24,38 +24,38 @@ async def wait(words: TypedCommand) -> str:
         seconds = float(words["SECONDS"])
     except ValueError:
         seconds = -1.0  # refused below
-    if not 0 <= seconds <= LONGEST_WAIT:
-        raise BadCommand(f"SECONDS must be a number from 0 to {LONGEST_WAIT:g}, not {words['SECONDS']!r}")
+    if not 0 <= seconds <= MAX_WAIT_SECONDS:
+        raise BadCommand(f"SECONDS must be a number from 0 to {MAX_WAIT_SECONDS:g}, not {words['SECONDS']!r}")
     await words.session.cluster.sleep(seconds)
     return ""
 
 
-@command("until answered", SESSION, "until answered")
+@command("until answered", SESSION_TOPIC, "until answered")
 async def until_answered(words: TypedCommand) -> str:
     """Wait until all operations are answered, except those of streams.
 
     This is useful in scripts. For example, every operation should be answered after `heal`.
     """
     session = words.session
-    within = ANSWERED_WITHIN * session.cluster.patience
+    within = UNTIL_ANSWERED_TIMEOUT * session.cluster.patience
     began = session.cluster.now()
     while session.unanswered:
         if session.cluster.now() - began > within:
             raise NotInTime(f"waited {within:g} s for an answer to {', '.join(session.unanswered.values())}")
-        await session.cluster.sleep(CHECK_EVERY)
+        await session.cluster.sleep(POLL_INTERVAL)
     return "everything is answered"
 
 
-@command("help [COMMAND]", SESSION, "help hold", recorded=False)
+@command("help [COMMAND]", SESSION_TOPIC, "help hold", recorded=False)
 async def help_(words: TypedCommand) -> str:
     """Explain a command, or list all commands.
 
     `experiments` suggests what you can do with these commands.
     """
-    return explain(words.session.commands, words.get("COMMAND", ""))
+    return format_help(words.session.commands, words.get("COMMAND", ""))
 
 
-@command("experiments [EXPERIMENT]", SESSION, "experiments failover", recorded=False)
+@command("experiments [EXPERIMENT]", SESSION_TOPIC, "experiments failover", recorded=False)
 async def experiments(words: TypedCommand) -> str:
     """List small guided experiments, or show the steps of one.
 

@@ -8,32 +8,32 @@ from prompt_toolkit.formatted_text import FormattedText
 from prompt_toolkit.patch_stdout import patch_stdout
 
 from labs.live.cluster_state import ClusterPicture
-from labs.live.command_table import CommandSession, carry_out, complete
-from labs.live.live_session import Trouble
-from labs.prompt.loop import at_terminal, converse, show
-from labs.support.text import counted
-from labs.support.usage import FAILED
+from labs.live.command_table import CommandSession, complete, execute
+from labs.live.live_session import COMMAND_ERRORS
+from labs.prompt.loop import is_interactive, run_repl, show
+from labs.support.text import pluralize
+from labs.support.usage import EXIT_FAILED
 from labs.traces.kinds import STATE_SIGNS
 
-HISTORY: Final = ".up-history"
+HISTORY_FILE: Final = ".up-history"
 """The file with the lines that the user has typed earlier, for the arrow keys."""
 COLOURS: Final = {"running": "ansigreen", "dead": "ansired"}
 """The colours of the signs of servers. All other states are yellow."""
 
 
-async def ask(session: CommandSession, needs_quit: bool) -> int:
+async def run_prompt(session: CommandSession, needs_quit: bool) -> int:
     """Carry out the user's commands until the user leaves. Return the exit status.
 
     If `needs_quit` is true, the end of a file or pipe with commands does not end the session. It must say `quit`.
     """
     session.hearers.append(show)
     # Answers can arrive while the user types. `patch_stdout` prints them above the prompt.
-    with patch_stdout() if at_terminal() else contextlib.nullcontext():
-        return await converse(
+    with patch_stdout() if is_interactive() else contextlib.nullcontext():
+        return await run_repl(
             partial(do, session),
             prompt=lambda: "> ",
             complete=partial(complete, session),
-            history=HISTORY,
+            history=HISTORY_FILE,
             toolbar=lambda: toolbar(session.picture()),
             needs_quit=needs_quit,
         )
@@ -42,11 +42,11 @@ async def ask(session: CommandSession, needs_quit: bool) -> int:
 async def do(session: CommandSession, line: str) -> bool:
     """Carry out a line, and show the answer. Return whether it succeeded."""
     try:
-        answer = await carry_out(session, line)
-    except Trouble as error:
+        answer = await execute(session, line)
+    except COMMAND_ERRORS as error:
         show(f"! {error}")
-        if not at_terminal():  # At a terminal, the user has seen the error, so it does not affect the exit status.
-            session.exit_status = FAILED
+        if not is_interactive():  # At a terminal, the user has seen the error, so it does not affect the exit status.
+            session.exit_status = EXIT_FAILED
         return False
     if answer:
         show(answer)
@@ -64,8 +64,8 @@ def toolbar(picture: ClusterPicture) -> FormattedText:
     held = sum(len(link.held) for link in picture.links)
     faults = []
     if cut:
-        faults.append(f"{counted(cut, 'link')} cut")
+        faults.append(f"{pluralize(cut, 'link')} cut")
     if held:
-        faults.append(f"{counted(held, 'message')} held")
+        faults.append(f"{pluralize(held, 'message')} held")
     parts.append(("", "  ".join(faults)))
     return FormattedText(parts)

@@ -11,37 +11,37 @@ from string import Template
 from typing import TYPE_CHECKING, Final
 
 from common.main import new_event_loop
-from labs.building import built
+from labs.building import build_submission
 from labs.cluster import stuck
 from labs.course import Course
-from labs.course.submission import check_offered, commands, module_path
+from labs.course.submission import check_runnable, commands, module_path
 from labs.live import key_value, network_commands, scripts, server_commands
 from labs.live.command_table import CommandSession, LiveCommand, open_session
 from labs.live.data_folder import DataFolder
-from labs.live.layouts import FIRST_CLERKS, Launch, Layout, shape
-from labs.live.live_session import Trouble
+from labs.live.layouts import INITIAL_CLERKS, Launch, Layout, load_layout
+from labs.live.live_session import COMMAND_ERRORS
 from labs.live.message_commands import messages, send
 from labs.live.scripts import Quit, ScriptFailed
 from labs.live.session_commands import experiments, help_, until_answered, wait
-from labs.live.terminal import ask
+from labs.live.terminal import run_prompt
 from labs.processes import leftovers
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import Keepers
+from labs.processes.servers import ForkServerPool
 from labs.prompt.loop import show
-from labs.support.paths import command, short
+from labs.support.paths import command, display_path
 from labs.support.runfolders import Run
-from labs.support.usage import FAILED, INTERRUPTED, BadUsage
+from labs.support.usage import EXIT_FAILED, EXIT_INTERRUPTED, BadUsage
 from labs.traces.events import FILE, Header
 from labs.traces.recorder import Recorder
 
 if TYPE_CHECKING:
     from labs.live.panel import Panel
 
-SCRIPT: Final = "session.lab"
+SCRIPT_FILE: Final = "session.lab"
 """The file in the run's folder with the commands of the session, as a script."""
 SEED: Final = 0
 """The seed of the cluster's random choices."""
-ANSWERS_WITHIN: Final = 10.0
+READY_TIMEOUT: Final = 10.0
 """Seconds within which a cluster with `--data` should answer requests after its start."""
 
 
@@ -67,18 +67,20 @@ def run(options: UpOptions) -> int:
 
     Raises `BadUsage`.
     """
-    layout = shape(options.course, options.lab, options.servers, options.groups, options.disks, options.submission)
+    layout = load_layout(
+        options.course, options.lab, options.servers, options.groups, options.disks, options.submission
+    )
     package = layout.suite.package
     program = None
     defaults = None
     language = "python"
     if options.submission is not None:
-        check_offered(options.course, options.submission, package, "process")
+        check_runnable(options.course, options.submission, package, "process")
         program = commands(options.course, options.submission).get(package)
         if program is not None:
             defaults = program.parameters()
             language = program.language
-            program = built(program, announce=show)
+            program = build_submission(program, announce=show)
     if options.script is not None and not options.script.is_file():
         raise BadUsage(f"there is no script {options.script}")
     run = Run.begin(None if options.out is None else str(options.out))
@@ -89,7 +91,7 @@ def run(options: UpOptions) -> int:
         layout.opening = [step for step in layout.opening if data.is_new or isinstance(step, Launch)]
         layout.keeps_data = True
     run.make_folder()
-    keepers = Keepers(run.id)
+    keepers = ForkServerPool(run.id)
     keeper = keepers.get(package, module_path(options.course, options.submission, package), program)
     folder = run.folder / layout.suite.name
     recorder = Recorder(_header(options, layout), folder / FILE)
@@ -104,8 +106,10 @@ def run(options: UpOptions) -> int:
     finally:
         keepers.close()
         recorder.close()
-        left_behind = leftovers.sweep(run.id, run.folder)
-        show(f"recorded in {short(folder)}: {SCRIPT}, history.jsonl, {FILE}, logs\n{left_behind.sentence()}")
+        left_behind = leftovers.kill_leftovers(run.id, run.folder)
+        show(
+            f"recorded in {display_path(folder)}: {SCRIPT_FILE}, history.jsonl, {FILE}, logs\n{left_behind.sentence()}"
+        )
     return status
 
 
@@ -154,7 +158,7 @@ def _header(options: UpOptions, layout: Layout) -> Header:
         package=suite.package,
         title=f"A session of lab up {suite.name}",
         suite=suite.name,
-        replay=f"{command()} up {options.lab} --script {SCRIPT}",
+        replay=f"{command()} up {options.lab} --script {SCRIPT_FILE}",
     )
 
 
@@ -170,7 +174,7 @@ async def _until_ended(
     try:
         return await session
     except asyncio.CancelledError:
-        return INTERRUPTED
+        return EXIT_INTERRUPTED
 
 
 async def _run_session(
@@ -190,19 +194,21 @@ async def _run_session(
             if data is not None:
                 await _check_answers(session)
                 data.open(cluster.net)
-                show(f"The data is in {short(data.path)}. docs/anyone/store.md shows how your programs can use it.")
+                show(
+                    f"The data is in {display_path(data.path)}. docs/anyone/store.md shows how your programs can use it."
+                )
             if panel is not None:
                 show(f"the panel is at {await panel.start()}")
             return await _until_quit(options, session)
         except ScriptFailed as error:
             show(f"! {error}")
-            return FAILED
-        except Trouble as error:
+            return EXIT_FAILED
+        except COMMAND_ERRORS as error:
             show(f"the cluster could not be started: {error}")
             # If a server has ended, the error already shows why. Otherwise, show what the servers are waiting for.
             if all(cluster.running(name) for name in cluster.names):
                 show(stuck.summary(await stuck.describe(cluster)))
-            return FAILED
+            return EXIT_FAILED
         finally:
             session.close()
             if panel is not None:
@@ -232,21 +238,21 @@ async def _take_commands(options: UpOptions, session: CommandSession) -> int:
             session.hearers.append(show)
             await scripts.run(session, options.script)
             session.hearers.remove(show)
-        return await ask(session, needs_quit=options.web or options.data is not None)
+        return await run_prompt(session, needs_quit=options.web or options.data is not None)
     except Quit:
         return session.exit_status
 
 
 async def _check_answers(session: CommandSession) -> None:
     """Warn the user if the cluster does not answer a Get in each shard."""
-    ck = session.clerks[FIRST_CLERKS[0]]
+    ck = session.clerks[INITIAL_CLERKS[0]]
     cluster = session.cluster
 
     async def read_each_shard() -> None:
         for digit in "0123456789":  # the first character of a key decides its shard
             await ck.get(digit)
 
-    if not await cluster.finishes(cluster.spawn(read_each_shard()), ANSWERS_WITHIN * cluster.patience):
+    if not await cluster.finishes(cluster.spawn(read_each_shard()), READY_TIMEOUT * cluster.patience):
         first_lines = [_first_own_line(cluster.log(name)) for name in session.servers]
         indented = "\n".join(f"    {line}" for line in first_lines if line)
         show(
@@ -274,7 +280,7 @@ def _greeting(options: UpOptions, session: CommandSession) -> str:
     picture = session.picture()
     names = ", ".join(session.servers)
     hint = "`experiments` suggests what to try" if session.shape.experiments else "`messages` lists what you can `send`"
-    solution = f"the submission {short(options.submission)}" if options.submission else "the reference"
+    solution = f"the submission {display_path(options.submission)}" if options.submission else "the reference"
     return (
         f"{session.shape.suite.title}, by {solution}: {names}\n{picture.headline}\n"
         f"`help` lists the commands, {hint}, and Ctrl-D ends the session."
@@ -286,5 +292,5 @@ def _save_session(session: CommandSession) -> None:
     folder = session.cluster.folder
     assert folder is not None
     with contextlib.suppress(OSError):
-        (folder / SCRIPT).write_text(scripts.as_script(session))
+        (folder / SCRIPT_FILE).write_text(scripts.as_script(session))
         session.cluster.save_history(even_if_empty=True)

@@ -13,18 +13,18 @@ from typing import Final
 
 import click
 
-from labs.course import VARIABLE, built_in, choose, inherited_course, mistakes
+from labs.course import ENVIRONMENT_VARIABLE, activate_course, built_in_labs, inherited_course, mistakes
 from labs.course.manifest import Lab
 from labs.report import showing
-from labs.support.files import copy_all, matching
-from labs.support.paths import command, python_path, runs_folder, short
-from labs.support.usage import FAILED, PASSED, BadUsage
+from labs.support.files import copy_all, glob_files
+from labs.support.paths import command, display_path, python_path, runs_folder
+from labs.support.usage import EXIT_FAILED, EXIT_PASSED, BadUsage
 
 LAB: Final = "lab1"
 MISTAKE: Final = "Gets do not ask the backup, and a server gives up its part when a Ping fails"
 ORIGINAL_TESTS: Final = ("pbservice", "--original")
 OUR_TEST: Final = "pbservice::test_pings_that_hang"
-SIMULATED: Final = ("--world", "sim", "--seed", "1")
+SIMULATION_OPTIONS: Final = ("--world", "sim", "--seed", "1")
 EXPLANATION: Final = """\
 This primary/backup service has a mistake that public solutions have, too: the primary answers a Get
 without asking its backup. It stops serving when a Ping to the view service fails, so that looks safe.
@@ -33,27 +33,27 @@ But a Ping can also hang, and meanwhile another server can become primary."""
 
 def run(opens: bool) -> int:
     """Show the demo, and open its report if `opens` is true. Return the exit status. Raises `BadUsage`."""
-    (lab,) = (each for each in built_in() if each.name == LAB)
-    os.environ.pop(VARIABLE, None)
+    (lab,) = (each for each in built_in_labs() if each.name == LAB)
+    os.environ.pop(ENVIRONMENT_VARIABLE, None)
     if inherited_course().file:  # the course.toml of this checkout may have other labs, tests or rules
-        choose(lab.folder)
+        activate_course(lab.folder)
     folder = _wrong_solution(lab)
-    submission = ("--submission", short(folder))
+    submission = ("--submission", display_path(folder))
     _heading("1. A wrong solution")
-    click.echo(f"{EXPLANATION}\nThe code is in {short(folder)}.")
+    click.echo(f"{EXPLANATION}\nThe code is in {display_path(folder)}.")
 
     _heading("2. The tests of MIT 6.824 (2015) for this service, replayed in the simulation")
-    if _test(*ORIGINAL_TESTS, *submission) != PASSED:
+    if _test(*ORIGINAL_TESTS, *submission) != EXIT_PASSED:
         raise BadUsage(f"these tests should have passed. `{command()} doctor` checks this machine")
 
     _heading("3. One of the tests that this project adds")
-    if _test(OUR_TEST, *submission) != FAILED:
+    if _test(OUR_TEST, *submission) != EXIT_FAILED:
         raise BadUsage(f"this test should have failed. `{command()} doctor` checks this machine")
 
     _heading("4. The tests of 2015 have passed. Ours has found a stale read, and the report draws it")
     showing.show(str(runs_folder() / "latest"), opens)
     click.echo(f"The same test in real processes: {command()} test {OUR_TEST} {shlex.join(submission)}")
-    return PASSED
+    return EXIT_PASSED
 
 
 def _wrong_solution(lab: Lab) -> Path:
@@ -75,14 +75,14 @@ def _wrong_solution(lab: Lab) -> Path:
             number += 1
             folder = runs_folder() / f"demo-{number}"
         try:
-            copy_all(matching(fresh), folder)
+            copy_all(glob_files(fresh), folder)
         except OSError as error:
-            raise BadUsage(f"cannot write {short(folder)}: {error.strerror}") from None
+            raise BadUsage(f"cannot write {display_path(folder)}: {error.strerror}") from None
     return folder
 
 
 def _contents(folder: Path) -> dict[Path, bytes]:
-    return {name: file.read_bytes() for name, file in matching(folder).items()}
+    return {name: file.read_bytes() for name, file in glob_files(folder).items()}
 
 
 def _heading(text: str) -> None:
@@ -91,7 +91,7 @@ def _heading(text: str) -> None:
 
 def _test(*words: str) -> int:
     """Show a command of `lab test`, and run it in the simulation. Return its exit status."""
-    arguments = ["test", *words, *SIMULATED]
+    arguments = ["test", *words, *SIMULATION_OPTIONS]
     click.secho(f"$ {command()} {shlex.join(arguments)}", dim=True)
     environment = os.environ | {"PYTHONPATH": python_path()}
     return subprocess.run([sys.executable, "-P", "-m", "labs", *arguments], env=environment, check=False).returncode

@@ -6,10 +6,10 @@ from typing import Final
 from labs.course import Course
 from labs.course.mistakes import MistakeKind
 from labs.mistakes import odds
-from labs.mistakes.matrix import WHERE, Matrix, MistakeResult, WorldResult
+from labs.mistakes.matrix import WORLD_LABELS, DetectionMatrix, MistakeResult, WorldResult
 from labs.mistakes.measuring import World
 
-HEAD: Final = """\
+HEADER_TEMPLATE: Final = """\
 # Mistakes, and the tests that notice them
 
 *This page was made by `{command} --markdown`. Do not edit it by hand.*
@@ -23,26 +23,26 @@ Language models wrote the mistakes that come with this project, and sorted them 
 * **Seconds** is the time until the first of these tests failed, on one core.
 * **Rate** is the share of failed runs of the test that noticed the mistake most often.{sure}
 """
-OF_SEEDS: Final = """, in the simulation. Each run has
+SEEDS_TEXT: Final = """, in the simulation. Each run has
   its own seed. A test that fails nearly always ran with few seeds, because more seeds would show nothing new"""
-SURE: Final = f""" With {1 - odds.DOUBT:.0%}
-  confidence, {odds.SEEDS} seeds show the mistake with a probability of more than {odds.SURE:.0%}, unless the row says
+CONFIDENCE_TEXT: Final = f""" With {1 - odds.SIGNIFICANCE_LEVEL:.0%}
+  confidence, {odds.RECOMMENDED_SEEDS} seeds show the mistake with a probability of more than {odds.MIN_DETECTION_PROBABILITY:.0%}, unless the row says
   otherwise"""
-OTHER_WORLD: Final = "* **In {where}** shows the rate and the seconds there.\n"
+OTHER_WORLD_TEMPLATE: Final = "* **In {where}** shows the rate and the seconds there.\n"
 
 
-def document(course: Course, matrix: Matrix, kinds: Mapping[str, MistakeKind], command: str) -> str:
+def document(course: Course, matrix: DetectionMatrix, kinds: Mapping[str, MistakeKind], command: str) -> str:
     """Return the Markdown page. `command` is the command line that the page names as its source.
 
     The page ends with those `kinds` of mistakes of which the tables have no example, each with the reason.
     """
     first, *others = matrix.worlds or ["sim"]
     if first == "sim":
-        head = HEAD.format(command=command, seeds=OF_SEEDS, sure=f"{SURE}.")
+        head = HEADER_TEMPLATE.format(command=command, seeds=SEEDS_TEXT, sure=f"{CONFIDENCE_TEXT}.")
     else:
-        head = HEAD.format(command=command, seeds=f", in {WHERE[first]}", sure="")
+        head = HEADER_TEMPLATE.format(command=command, seeds=f", in {WORLD_LABELS[first]}", sure="")
     for world in others:
-        head += OTHER_WORLD.format(where=WHERE[world])
+        head += OTHER_WORLD_TEMPLATE.format(where=WORLD_LABELS[world])
     parts = [head, _summary(matrix)]
     for suite in course.suites:
         mistakes = [mistake for mistake in matrix.mistakes if mistake.suite == suite.name]
@@ -57,7 +57,7 @@ def document(course: Course, matrix: Matrix, kinds: Mapping[str, MistakeKind], c
     return "\n".join(parts)
 
 
-def _summary(matrix: Matrix) -> str:
+def _summary(matrix: DetectionMatrix) -> str:
     rows = []
     for label in ("always", "sometimes", "never", ""):
         mistakes = [mistake for mistake in matrix.mistakes if mistake.in_2015 == label]
@@ -70,7 +70,7 @@ def _summary(matrix: Matrix) -> str:
     return "\n".join([table, *(_sums(matrix, world) for world in matrix.worlds)])
 
 
-def _sums(matrix: Matrix, world: World) -> str:
+def _sums(matrix: DetectionMatrix, world: World) -> str:
     """Summarise the results of one world in a paragraph."""
     results = [mistake.worlds[world] for mistake in matrix.mistakes if world in mistake.worlds]
     noticed = sum(result.caught for result in results)
@@ -81,15 +81,15 @@ def _sums(matrix: Matrix, world: World) -> str:
     if fewest_runs != 1:
         unit += "s"
     return (
-        f"In {WHERE[world]} {noticed} of {len(results)} mistakes were noticed. The reference failed in"
+        f"In {WORLD_LABELS[world]} {noticed} of {len(results)} mistakes were noticed. The reference failed in"
         f" {failed} of {sum(runs)} runs of the same tests, each with {fewest_runs} {unit} or more.\n"
     )
 
 
-def _table(matrix: Matrix, mistakes: Iterable[MistakeResult]) -> str:
+def _table(matrix: DetectionMatrix, mistakes: Iterable[MistakeResult]) -> str:
     other_worlds = matrix.worlds[1:]
     headings = ["mistake", "kind", "2015", "noticed by", "rate", "seconds"]
-    headings += [f"in {WHERE[world]}" for world in other_worlds]
+    headings += [f"in {WORLD_LABELS[world]}" for world in other_worlds]
     alignments = ["--:" if heading in ("rate", "seconds") else "---" for heading in headings]
     rows = [f"| {' | '.join(headings)} |", f"|{'|'.join(alignments)}|"]
     for mistake in mistakes:
@@ -105,7 +105,7 @@ def _cells(mistake: MistakeResult) -> list[str]:
     if result.tests:
         rate = f"{100 * result.rate:.3g} %"
         if world == "sim" and not mistake.sure:
-            rate += f" (**{100 * result.probability:.0f} % with {odds.SEEDS} seeds**)"
+            rate += f" (**{100 * result.probability:.0f} % with {odds.RECOMMENDED_SEEDS} seeds**)"
     else:
         rate = "unknown: the machine was too busy"
     seconds = f"{result.seconds:.1f}" if result.caught else ""

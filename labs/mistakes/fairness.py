@@ -25,16 +25,16 @@ from labs.mistakes import measuring
 from labs.mistakes.measuring import World
 from labs.mistakes.trial import TrialRun
 from labs.processes import leftovers, quota
-from labs.processes.interruption import held_back
+from labs.processes.interruption import defer_interrupt
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import select, select_one
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
-from labs.support.paths import short
+from labs.support.paths import display_path
 from labs.support.runfolders import Run
-from labs.support.text import counted
-from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage, interruptible
+from labs.support.text import pluralize
+from labs.support.usage import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage, interruptible
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,15 +94,15 @@ def run(options: FreedomsOptions) -> int:
         try:
             _run_all(options, candidates, Path(folder), kept_run)
         finally:
-            leftovers.sweep(Path(folder).name, Path(folder))
+            leftovers.kill_leftovers(Path(folder).name, Path(folder))
     good = sum(len(each.freedoms) for each in candidates if not each.error and not each.not_passed)
     total = sum(len(each.freedoms) for each in candidates)
-    print(f"{good} of {counted(total, 'freedom')} kept all points.")
+    print(f"{good} of {pluralize(total, 'freedom')} kept all points.")
     for reason, number in left_out.items():
-        print(f"Left out: {counted(number, 'freedom')} {reason}.")
+        print(f"Left out: {pluralize(number, 'freedom')} {reason}.")
     if any(each.has_lost for each in candidates):
-        return FAILED
-    return INCONCLUSIVE if any(each.not_passed for each in candidates) else PASSED
+        return EXIT_FAILED
+    return EXIT_INCONCLUSIVE if any(each.not_passed for each in candidates) else EXIT_PASSED
 
 
 # --- choosing --------------------------------------------------------------------------------------------------------
@@ -135,7 +135,7 @@ def _obstacle(freedom: Freedom, course: Course, lab: Lab) -> str:
         return "for another --course or --edition"
     for folder in solution_folders(freedom, lab):
         if not folder.is_dir():  # an installed package has only the reference solutions
-            return f"for the missing solution {short(folder)}"
+            return f"for the missing solution {display_path(folder)}"
     return ""
 
 
@@ -146,7 +146,7 @@ def _chosen(options: FreedomsOptions) -> dict[Lab, list[Freedom]]:
     for lab_name, table in load_all(course, options.folder).items():
         rows += [(course.known[lab_name], freedom) for freedom in table]
     if not rows:
-        where = short(options.folder or course.labs[0].mistakes)
+        where = display_path(options.folder or course.labs[0].mistakes)
         raise BadUsage(f"found no tables of freedoms. Write FREEDOMS = [Freedom(…), …] into a file in {where}")
     for target in options.targets:
         if not any(_is_meant(target, lab, freedom, course) for lab, freedom in rows):
@@ -201,7 +201,7 @@ def _run_all(options: FreedomsOptions, candidates: list[Candidate], folder: Path
     if options.workers:
         workers = options.workers
     elif sandbox:
-        workers = quota.tests_at_once(quota.TESTS_PER_CORE)
+        workers = quota.max_parallel_tests(quota.TESTS_PER_CORE)
     else:
         workers = max(1, int(quota.cores()))
     with measuring.worker_pool(workers, folder, sandbox) as pool:
@@ -209,8 +209,8 @@ def _run_all(options: FreedomsOptions, candidates: list[Candidate], folder: Path
         for candidate in candidates:
             jobs = _jobs(options, candidate)
             candidate.waiting = len(jobs)
-            with held_back():  # hold back Ctrl-C, because `pool.submit` starts the workers
-                pending |= {pool.submit(do, job): candidate for job in jobs}
+            with defer_interrupt():  # hold back Ctrl-C, because `pool.submit` starts the workers
+                pending |= {pool.submit(run_job, job): candidate for job in jobs}
         for done, future in enumerate(as_completed(pending), start=1):
             candidate, result = pending[future], future.result()
             if isinstance(result, str):
@@ -233,7 +233,7 @@ def _jobs(options: FreedomsOptions, candidate: Candidate) -> list[FreedomJob]:
     return [job([item.key for item in candidate.tests], "sim", seeds)]
 
 
-def do(job: FreedomJob) -> dict[str, TrialRun] | str:
+def run_job(job: FreedomJob) -> dict[str, TrialRun] | str:
     """Run a job, and return the tests that did not pass. If the solution cannot run, return the reason instead."""
     course = inherited_course()
     write = partial(write_solution, job.freedom, course, course.known[job.lab])
@@ -269,7 +269,7 @@ def _show(options: FreedomsOptions, candidate: Candidate, kept_run: Run, number:
     for item in candidate.tests:
         if item.key in candidate.not_passed:
             result = candidate.not_passed[item.key]
-            print(f"  {item.key} {result.status}: {measuring.gist(result.message)}")
+            print(f"  {item.key} {result.status}: {measuring.message_summary(result.message)}")
             replay = item.replay(replay_options, "process" if options.sandbox else "sim", result.seed)
             print(f"    {replay}", flush=True)
 

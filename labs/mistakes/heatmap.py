@@ -6,19 +6,19 @@ The cells differ in lightness, not in hue, and each cell also shows its number. 
 from typing import Final
 
 from labs.mistakes import odds
-from labs.mistakes.matrix import WHERE, Matrix, MistakeResult, NoticeRate, WorldResult
+from labs.mistakes.matrix import WORLD_LABELS, DetectionMatrix, DetectionRate, MistakeResult, WorldResult
 from labs.mistakes.measuring import World
 from labs.support.html import render
 
-STEPS: Final = (0.0, 0.0228, 0.1, 0.5, 1.0)
+RATE_THRESHOLDS: Final = (0.0, 0.0228, 0.1, 0.5, 1.0)
 """The lowest rate for each colour. Below 0.0228, the chance that 200 seeds all miss a mistake is above 1 %."""
-LABELS: Final = ("never", "below 2.3 %: 200 seeds may miss it", "to 10 %", "to 50 %", "to 100 %", "every time")
+LEGEND_LABELS: Final = ("never", "below 2.3 %: 200 seeds may miss it", "to 10 %", "to 50 %", "to 100 %", "every time")
 
-Row = tuple[MistakeResult, WorldResult, list[NoticeRate | None]]
+Row = tuple[MistakeResult, WorldResult, list[DetectionRate | None]]
 """A mistake, its results in one world, and a rate for each column, which is None if that test did not run."""
 
 
-def page(matrix: Matrix) -> str:
+def page(matrix: DetectionMatrix) -> str:
     """Return the page, with a heat map for each lab and world."""
     maps = []
     for lab in dict.fromkeys(mistake.lab for mistake in matrix.mistakes):
@@ -31,10 +31,10 @@ def page(matrix: Matrix) -> str:
         title="Mistakes and tests",
         matrix=matrix,
         maps=maps,
-        labels=LABELS,
-        where=WHERE,
+        labels=LEGEND_LABELS,
+        where=WORLD_LABELS,
         odds=odds,
-        steps=STEPS,
+        steps=RATE_THRESHOLDS,
     )
 
 

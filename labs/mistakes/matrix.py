@@ -8,18 +8,22 @@ from typing import Final
 
 import msgspec
 
-from labs.course.mistakes import Caught, Mistake, MistakeKind
+from labs.course.mistakes import DetectionFrequency, Mistake, MistakeKind
 from labs.mistakes import odds
-from labs.mistakes.measuring import MeasuredCase, NoticeCount, World
+from labs.mistakes.measuring import DetectionCount, MeasuredCase, World
 
-VERSION: Final = 1
-"""The version of the format of `Matrix`."""
+FORMAT_VERSION: Final = 1
+"""The version of the format of `DetectionMatrix`."""
 WORLDS: Final[tuple[World, ...]] = ("sandbox", "sim", "process")
 """The order in which the worlds are shown."""
-WHERE: Final[Mapping[World, str]] = {"sandbox": "the sandbox", "sim": "the simulation", "process": "real processes"}
+WORLD_LABELS: Final[Mapping[World, str]] = {
+    "sandbox": "the sandbox",
+    "sim": "the simulation",
+    "process": "real processes",
+}
 
 
-class NoticeRate(msgspec.Struct):
+class DetectionRate(msgspec.Struct):
     """How often one test noticed one mistake."""
 
     test: str
@@ -36,7 +40,7 @@ class NoticeRate(msgspec.Struct):
     """The first line of the failure's message, from the first run that noticed the mistake."""
 
 
-class Cost(msgspec.Struct):
+class PointLoss(msgspec.Struct):
     """The points that one mistake costs in one suite, in an average run. The cap of essential tests is not applied."""
 
     suite: str
@@ -64,10 +68,10 @@ class WorldResult(msgspec.Struct):
     """The time until the fastest test noticed it."""
     probability: float
     """The probability that at least one of 200 seeds shows the mistake. It is based on the lower bound of the rate."""
-    tests: list[NoticeRate]
+    tests: list[DetectionRate]
     points: float = 0.0
     """The points that the mistake costs in an average run. Only the measured tests count, so it may cost more."""
-    costs: list[Cost] = []
+    costs: list[PointLoss] = []
     """With `--all-tests`, the cost in each suite in which all tests gave a verdict."""
 
     def is_sure(self, world: World) -> bool:
@@ -78,7 +82,7 @@ class WorldResult(msgspec.Struct):
         if world == "sandbox":
             return self.rate == 1.0
         if world == "sim":
-            return self.probability > odds.SURE
+            return self.probability > odds.MIN_DETECTION_PROBABILITY
         return self.caught
 
 
@@ -92,7 +96,7 @@ class MistakeResult(msgspec.Struct):
     lab: str
     suite: str
     kind: str
-    in_2015: Caught
+    in_2015: DetectionFrequency
     why: str
     caught: bool
     by: list[str]
@@ -126,14 +130,14 @@ class ReferenceResult(msgspec.Struct):
     """The message of the first failure."""
 
 
-class Matrix(msgspec.Struct):
+class DetectionMatrix(msgspec.Struct):
     """How often the tests noticed each mistake, and how often they failed on the unchanged reference."""
 
     mistakes: list[MistakeResult]
     reference: list[ReferenceResult]
     worlds: list[World]
     interrupted: bool
-    version: int = VERSION
+    version: int = FORMAT_VERSION
 
     @property
     def is_good(self) -> bool:
@@ -145,13 +149,13 @@ def matrix(
     cases: Iterable[MeasuredCase],
     kinds: Mapping[str, MistakeKind],
     interrupted: bool,
-    earlier: Iterable[Matrix] = (),
-) -> Matrix:
+    earlier: Iterable[DetectionMatrix] = (),
+) -> DetectionMatrix:
     """Combine the results of these cases with earlier results.
 
     If a mistake was measured several times, use only the latest result.
     """
-    combined = Matrix([], [], [], interrupted)
+    combined = DetectionMatrix([], [], [], interrupted)
     entries: dict[tuple[str, str, str], MistakeResult] = {}
     reference: dict[tuple[str, str, str, World], ReferenceResult] = {}
     for other in earlier:
@@ -212,21 +216,21 @@ def _sum_up(entry: MistakeResult) -> None:
     entry.sure = all(entry.worlds[world].is_sure(world) for world in deciding_worlds) and not entry.error
 
 
-def _costs(case: MeasuredCase) -> list[Cost]:
+def _costs(case: MeasuredCase) -> list[PointLoss]:
     costs = []
     for suite in dict.fromkeys(tally.suite for tally in case.tallies.values()):
         tallies = [tally for tally in case.tallies.values() if tally.suite == suite]
         total = round(sum(tally.points for tally in tallies), 2)
         if total and all(tally.runs for tally in tallies):
-            costs.append(Cost(suite, _lost(tallies), _lost(tally for tally in tallies if tally.is_added), total))
+            costs.append(PointLoss(suite, _lost(tallies), _lost(tally for tally in tallies if tally.is_added), total))
     return costs
 
 
-def _lost(tallies: Iterable[NoticeCount]) -> float:
+def _lost(tallies: Iterable[DetectionCount]) -> float:
     return round(sum(tally.points * tally.rate for tally in tallies), 2)
 
 
-def _world_result(tallies: list[NoticeCount], costs: list[Cost]) -> WorldResult:
+def _world_result(tallies: list[DetectionCount], costs: list[PointLoss]) -> WorldResult:
     noticed = sorted((tally for tally in tallies if tally.caught), key=lambda tally: -tally.rate)
     return WorldResult(
         caught=bool(noticed),
@@ -235,7 +239,7 @@ def _world_result(tallies: list[NoticeCount], costs: list[Cost]) -> WorldResult:
         seconds=round(min((tally.seconds for tally in noticed), default=0.0), 2),
         probability=round(max((tally.probability for tally in noticed), default=0.0), 6),
         tests=[
-            NoticeRate(
+            DetectionRate(
                 tally.test,
                 tally.suite,
                 tally.named,

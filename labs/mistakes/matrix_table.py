@@ -7,14 +7,14 @@ from rich.table import Table
 from rich.text import Text
 
 from labs.mistakes import odds
-from labs.mistakes.matrix import WHERE, Matrix, MistakeResult, NoticeRate, WorldResult
+from labs.mistakes.matrix import WORLD_LABELS, DetectionMatrix, DetectionRate, MistakeResult, WorldResult
 from labs.mistakes.measuring import World
 
 RATE_COLOURS: list[tuple[float, str]] = [(0.9, "green"), (0.3, "cyan"), (0.0, "yellow")]
 """The colour of a test that notices a mistake. Each pair has the lowest rate for a colour, and that colour."""
 
 
-def tables(matrix: Matrix) -> Iterator[RenderableType]:
+def tables(matrix: DetectionMatrix) -> Iterator[RenderableType]:
     """Yield the tables of all suites, then the problems, then a summary."""
     for world in matrix.worlds:
         mistakes = [each for each in matrix.mistakes if world in each.worlds]
@@ -34,7 +34,7 @@ def _table(suite: str, world: World, mistakes: list[MistakeResult]) -> Table:
     table.add_column("Noticed by", ratio=5, overflow="fold")
     table.add_column("Rate", justify="right")
     table.add_column("Seconds", justify="right")
-    table.add_column(f"{odds.SEEDS} seeds" if world == "sim" else "Points lost", justify="right")
+    table.add_column(f"{odds.RECOMMENDED_SEEDS} seeds" if world == "sim" else "Points lost", justify="right")
     for mistake in mistakes:
         result = mistake.worlds[world]
         costs = [(f"\ncosts {cost}", "bold") for cost in result.costs]
@@ -56,12 +56,12 @@ def _rate(result: WorldResult) -> str:
 
 
 def _probability(result: WorldResult) -> Text:
-    if result.probability <= odds.SURE:
+    if result.probability <= odds.MIN_DETECTION_PROBABILITY:
         return Text(f"{100 * result.probability:.1f} %", "red")
-    return Text(f"> {100 * odds.SURE:g} %")
+    return Text(f"> {100 * odds.MIN_DETECTION_PROBABILITY:g} %")
 
 
-def _test(test: NoticeRate) -> Text:
+def _test(test: DetectionRate) -> Text:
     name = test.test.removeprefix("test_")
     return Text.assemble(name, (f"  {test.caught} of {test.runs}", _colour(test.rate)))
 
@@ -78,7 +78,7 @@ def _percent(rate: float) -> str:
     return f"{100 * rate:.0f} %" if rate >= 0.1 else f"{100 * rate:.1f} %"
 
 
-def _remarks(matrix: Matrix) -> Iterator[Text]:
+def _remarks(matrix: DetectionMatrix) -> Iterator[Text]:
     for entry in matrix.mistakes:
         if entry.error:
             yield Text(f"{entry.lab}: the mistake {entry.name!r} could not be made: {entry.error}", "red")
@@ -96,7 +96,7 @@ def _remarks(matrix: Matrix) -> Iterator[Text]:
             yield Text(f"{test.lab}: the reference failed {test.suite}/{test.test} in {details}", "red")
 
 
-def _summary(matrix: Matrix) -> Text:
+def _summary(matrix: DetectionMatrix) -> Text:
     mistakes = matrix.mistakes
     sure = sum(mistake.sure for mistake in mistakes)
     parts: list[str | tuple[str, str]] = [
@@ -108,7 +108,7 @@ def _summary(matrix: Matrix) -> Text:
     parts.append("; ")
     for world in matrix.worlds[1:]:
         noticed = sum(mistake.worlds[world].caught for mistake in mistakes if world in mistake.worlds)
-        parts.append(f"{noticed} in {WHERE[world]}, too; ")
+        parts.append(f"{noticed} in {WORLD_LABELS[world]}, too; ")
     failed = sum(test.failed for test in matrix.reference)
     runs = sum(test.runs for test in matrix.reference)
     parts.append((f"the reference failed in {failed} of {runs} runs", "red" if failed else "green"))

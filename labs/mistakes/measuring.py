@@ -24,21 +24,21 @@ from labs.processes import system
 from labs.runner.course_tests import course_tests
 from labs.runner.discovery import graded_items
 from labs.runner.graded_item import GradedItem
-from labs.runner.names import named
+from labs.runner.names import resolve_name
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
 from labs.sandbox.plan import Sandbox
-from labs.simulation.workers import MANY_SEEDS
+from labs.simulation.workers import MIN_SEEDS_FOR_REPEAT_CHECK
 from labs.support.usage import BadUsage
 
 World = Literal["sandbox", "sim", "process"]
 """Where the tests run: in real processes in the sandbox, as for a grade; in the simulation; or in plain processes."""
 
-FIRST: Final = 10
+INITIAL_SEEDS: Final = 10
 """The number of seeds with which each test starts."""
-PIECE: Final = 50
+MAX_SEEDS_PER_JOB: Final = 50
 """The maximum number of seeds in each later job."""
-LONGEST_GIST: Final = 300
+MAX_SUMMARY_LENGTH: Final = 300
 """The results keep at most this many characters of a failure's message."""
 
 
@@ -46,13 +46,13 @@ LONGEST_GIST: Final = 300
 
 
 @dataclass(slots=True)
-class NoticeCount:
+class DetectionCount:
     """How often one test noticed one mistake in one world."""
 
     test: str
     suite: str
     named: bool
-    """Whether the table of mistakes lists this test for the mistake. If not, the test gets only `FIRST` seeds."""
+    """Whether the table of mistakes lists this test for the mistake. If not, the test gets only `INITIAL_SEEDS` seeds."""
     points: float = 0.0
     """The points of the test."""
     runs: int = 0
@@ -75,7 +75,7 @@ class NoticeCount:
     @property
     def probability(self) -> float:
         """The probability that the test notices the mistake in the runs that students are asked to do."""
-        return odds.probability(self.caught, self.runs)
+        return odds.detection_probability(self.caught, self.runs)
 
     def note(self, run: TrialRun) -> None:
         """Add a run. If it gave no verdict because the machine was too busy, only its time counts."""
@@ -86,9 +86,9 @@ class NoticeCount:
         if run.noticed:
             self.caught += 1
             if self.first is None:
-                self.first, self.said = run.seed, gist(run.message)
+                self.first, self.said = run.seed, message_summary(run.message)
 
-    def add(self, later: "NoticeCount") -> None:
+    def add(self, later: "DetectionCount") -> None:
         """Add later runs."""
         if self.first is None:
             self.seconds += later.seconds
@@ -124,7 +124,7 @@ class MeasuredCase:
     world: World
     seeds: int
     """Each test runs with at most this many seeds."""
-    tallies: dict[str, NoticeCount]
+    tallies: dict[str, DetectionCount]
     """The results of each test, by its key."""
     error: str = ""
     """Why the mistake could not be put into the code, or "" if it could."""
@@ -145,14 +145,14 @@ class MeasuredCase:
         if not tests:
             jobs = []
         elif self.world == "sim":
-            jobs = [self._job(tests, 0, FIRST if self.mistake else PIECE)]
+            jobs = [self._job(tests, 0, INITIAL_SEEDS if self.mistake else MAX_SEEDS_PER_JOB)]
         else:
             jobs = [self._job([test], 0, self.seeds) for test in tests]
         self.waiting = len(jobs)
         return jobs
 
-    def take(self, job: MeasuringJob, result: Sequence[NoticeCount] | str) -> list[MeasuringJob]:
-        """Add the outcome of a job, and return the next jobs. `result` is the return value of `do`."""
+    def take(self, job: MeasuringJob, result: Sequence[DetectionCount] | str) -> list[MeasuringJob]:
+        """Add the outcome of a job, and return the next jobs. `result` is the return value of `run_job`."""
         self.waiting -= 1
         if isinstance(result, str):
             self.error = result
@@ -166,18 +166,20 @@ class MeasuredCase:
         if not unsettled:
             return []
         self.waiting += 1
-        return [self._job(unsettled, seeds_done, min(seeds_done, PIECE))]  # double the seeds, but add at most `PIECE`
+        return [
+            self._job(unsettled, seeds_done, min(seeds_done, MAX_SEEDS_PER_JOB))
+        ]  # double the seeds, but add at most `MAX_SEEDS_PER_JOB`
 
     def _job(self, tests: list[str], before: int, count: int) -> MeasuringJob:
         """Return a job with up to `count` seeds, which follow the first `before` seeds."""
         seeds = range(before + 1, min(before + count, self.seeds) + 1)
         return MeasuringJob(self.lab, self.package, self.mistake, tuple(tests), self.world, seeds)
 
-    def _is_settled(self, tally: NoticeCount) -> bool:
+    def _is_settled(self, tally: DetectionCount) -> bool:
         """Whether a test needs no more seeds. The unchanged reference always gets all seeds."""
         if self.mistake is None:
             return False
-        return not tally.named or odds.is_known(tally.caught, tally.runs)
+        return not tally.named or odds.has_enough_runs(tally.caught, tally.runs)
 
 
 # --- in the worker processes -----------------------------------------------------------------------------------------
@@ -229,7 +231,7 @@ def trial_in_worker(write: Callable[[Path], None] | None, world: World) -> Abstr
     return trial_of(write, options, _folder, _sandbox)
 
 
-def do(job: MeasuringJob) -> list[NoticeCount] | str:
+def run_job(job: MeasuringJob) -> list[DetectionCount] | str:
     """Run a job, and return the result of each test.
 
     If the mistake cannot be planted, or a run says nothing about the test (`NoVerdict`), return the reason instead.
@@ -241,8 +243,8 @@ def do(job: MeasuringJob) -> list[NoticeCount] | str:
         with trial_in_worker(write, job.world) as planted:
             for test in job.tests:
                 item = select_one(course, test)
-                tally = NoticeCount(item.name, item.suite.name, named=False)
-                for run in planted.run(item, job.seeds, first_twice=len(job.seeds) >= MANY_SEEDS):
+                tally = DetectionCount(item.name, item.suite.name, named=False)
+                for run in planted.run(item, job.seeds, first_twice=len(job.seeds) >= MIN_SEEDS_FOR_REPEAT_CHECK):
                     tally.note(run)
                 tallies.append(tally)
     except ValueError as error:
@@ -250,22 +252,22 @@ def do(job: MeasuringJob) -> list[NoticeCount] | str:
     return tallies
 
 
-def gist(message: str) -> str:
+def message_summary(message: str) -> str:
     """Return the first line of a message."""
     first_line = message.strip().partition("\n")[0]
-    return first_line[:LONGEST_GIST]
+    return first_line[:MAX_SUMMARY_LENGTH]
 
 
 # --- the cases to measure --------------------------------------------------------------------------------------------
 
 
-def subjects(
+def make_cases(
     course: Course, lab: str, mistakes: Sequence[Mistake], world: World, seeds: int, all_tests: bool
 ) -> list[MeasuredCase]:
     """Return a case for each mistake. For each of their tests, also return a case on the unchanged reference."""
     package = course.known[lab].package
     cases = []
-    all_tallies: dict[str, NoticeCount] = {}
+    all_tallies: dict[str, DetectionCount] = {}
     for mistake in mistakes:
         suite = suite_of(course, lab, mistake)
         case = MeasuredCase(lab, package, mistake, world, seeds, {}, suite=suite, all_tests=all_tests)
@@ -307,7 +309,7 @@ def expected_tests(course: Course, lab: str, mistake: Mistake) -> list[GradedIte
     for test in mistake.caught_by:
         try:
             if "::" in test:
-                expected += named(course, test)
+                expected += resolve_name(course, test)
             else:
                 expected.append(next(item for item in items if item.is_called(test)))
         except (BadUsage, StopIteration):
@@ -315,7 +317,7 @@ def expected_tests(course: Course, lab: str, mistake: Mistake) -> list[GradedIte
     return expected
 
 
-def _tallies(course: Course, lab: str, mistake: Mistake, all_tests: bool) -> dict[str, NoticeCount]:
+def _tallies(course: Course, lab: str, mistake: Mistake, all_tests: bool) -> dict[str, DetectionCount]:
     """Return an empty count for each test that must notice the mistake.
 
     `all_tests` adds the other tests that the course has in their suites, and in the mistake's own suite.
@@ -328,7 +330,7 @@ def _tallies(course: Course, lab: str, mistake: Mistake, all_tests: bool) -> dic
     tallies = {}
     for item in expected + others:
         points = 0.0 if tests.is_left_out(item) else tests.grade(item).points
-        tallies[item.key] = NoticeCount(
+        tallies[item.key] = DetectionCount(
             item.name, item.suite.name, named=item in expected, points=points, is_added=not item.grade.is_original
         )
     return tallies

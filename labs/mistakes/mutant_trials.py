@@ -13,7 +13,7 @@ import msgspec
 
 from labs.course import inherited_course
 from labs.course.mistakes import Mistake
-from labs.mistakes.measuring import gist
+from labs.mistakes.measuring import message_summary
 from labs.mistakes.trial import NoVerdict, trial
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
@@ -93,7 +93,7 @@ def first_failure(job: MutantJob, seeds: int, inside: Path) -> MutantVerdict:
             except NoVerdict as error:
                 return MutantVerdict(item.key, seed, f"BROKEN ({error.cause}): {str(error).splitlines()[-1]}")
             if one.noticed:
-                return MutantVerdict(item.key, seed, gist(one.message), round(time.monotonic() - began, 2))
+                return MutantVerdict(item.key, seed, message_summary(one.message), round(time.monotonic() - began, 2))
             if one.digest in job.tests[item.key]:
                 same[item.key] += 1
     return MutantVerdict("", seeds, "", round(time.monotonic() - began, 2))

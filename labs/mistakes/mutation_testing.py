@@ -24,7 +24,7 @@ from labs.runner import selection
 from labs.runner.graded_item import GradedItem
 from labs.support import jsonlines
 from labs.support.paths import root
-from labs.support.usage import FAILED, PASSED, BadUsage
+from labs.support.usage import EXIT_FAILED, EXIT_PASSED, BadUsage
 
 ACCEPTED: Final = root() / "tests/mutants/accepted.txt"
 """The changes of our reference solutions that no test has to notice."""
@@ -190,4 +190,4 @@ def run(options: MutantsOptions) -> int:
         if options.sample is not None:
             chosen = sorted(random.Random(1).sample(chosen, min(options.sample, len(chosen))))
         has_survivors = measure(chosen, options.seeds, options.workers, options.results)
-    return FAILED if has_survivors and not options.exit_zero else PASSED
+    return EXIT_FAILED if has_survivors and not options.exit_zero else EXIT_PASSED

@@ -7,17 +7,17 @@ rates here are close to 0, where approximations are worst.
 import math
 from typing import Final
 
-SEEDS: Final = 200
+RECOMMENDED_SEEDS: Final = 200
 """The number of seeds that students are asked to run. These seeds should show each mistake."""
-SURE: Final = 0.99
+MIN_DETECTION_PROBABILITY: Final = 0.99
 """The probability that these seeds show a mistake must be at least this high."""
-DOUBT: Final = 0.05
+SIGNIFICANCE_LEVEL: Final = 0.05
 """The probability that the true rate is lower than the computed bound."""
 _BISECTIONS: Final = 50
 """How often the search for that bound halves its interval."""
 
 
-def least_rate(caught: int, runs: int) -> float:
+def rate_lower_bound(caught: int, runs: int) -> float:
     """Return a lower bound for the true rate of a test that has noticed a mistake in `caught` of `runs` runs.
 
     This is the one-sided Clopper-Pearson interval.
@@ -27,7 +27,7 @@ def least_rate(caught: int, runs: int) -> float:
     low, high = 0.0, caught / runs
     for _ in range(_BISECTIONS):
         middle = (low + high) / 2
-        if _at_least(caught, runs, middle) < DOUBT:
+        if _at_least(caught, runs, middle) < SIGNIFICANCE_LEVEL:
             low = middle
         else:
             high = middle
@@ -50,17 +50,18 @@ def _log_choose(n: int, k: int) -> float:
     return math.lgamma(n + 1) - math.lgamma(k + 1) - math.lgamma(n - k + 1)
 
 
-def probability(caught: int, runs: int, seeds: int = SEEDS) -> float:
+def detection_probability(caught: int, runs: int, seeds: int = RECOMMENDED_SEEDS) -> float:
     """Return a lower bound for the probability that at least one of `seeds` seeds shows the mistake."""
-    return 1.0 - (1.0 - least_rate(caught, runs)) ** seeds
+    return 1.0 - (1.0 - rate_lower_bound(caught, runs)) ** seeds
 
 
-def is_known(caught: int, runs: int) -> bool:
+def has_enough_runs(caught: int, runs: int) -> bool:
     """Whether a test needs no more runs, after it has noticed a mistake in `caught` of `runs` runs.
 
-    That is so if its rate is known within a factor of two, and `SEEDS` seeds almost certainly show the mistake.
+    That is so if its rate is known within a factor of two, and `RECOMMENDED_SEEDS` seeds almost certainly show the
+    mistake.
     """
     if caught == 0:
         return False
-    is_precise = 2 * least_rate(caught, runs) >= caught / runs
-    return is_precise and probability(caught, runs) > SURE
+    is_precise = 2 * rate_lower_bound(caught, runs) >= caught / runs
+    return is_precise and detection_probability(caught, runs) > MIN_DETECTION_PROBABILITY

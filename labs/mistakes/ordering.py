@@ -19,14 +19,14 @@ from labs.mistakes.measuring import expected_tests
 from labs.runner.discovery import graded_items
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
-from labs.runner.order import FILE
+from labs.runner.order import ORDER_FILE
 from labs.simulation.workers import SimWorker
-from labs.support.paths import short
-from labs.support.usage import PASSED, BadUsage
+from labs.support.paths import display_path
+from labs.support.usage import EXIT_PASSED, BadUsage
 
-OVERHEAD: Final = 0.02
+TEST_OVERHEAD_SECONDS: Final = 0.02
 """The seconds that each test costs outside of the simulation."""
-HEADING: Final = "# The simulation runs the tests in this order. Written by `lab mistakes {} --order`.\n"
+FILE_HEADER: Final = "# The simulation runs the tests in this order. Written by `lab mistakes {} --order`.\n"
 
 
 def run(course: Course, names: Sequence[str]) -> int:
@@ -37,13 +37,13 @@ def run(course: Course, names: Sequence[str]) -> int:
     mistakes = load_all(course)
     for name in names:
         tests = _order(course, labs[name], mistakes.get(name, []))
-        file = labs[name].folder / FILE
+        file = labs[name].folder / ORDER_FILE
         try:
-            file.write_text(HEADING.format(name) + tomli_w.dumps({"tests": tests}), encoding="utf-8")
+            file.write_text(FILE_HEADER.format(name) + tomli_w.dumps({"tests": tests}), encoding="utf-8")
         except OSError as error:
-            raise BadUsage(f"cannot write {short(file)}: {error.strerror}") from None
-        print(f"wrote {short(file)}")
-    return PASSED
+            raise BadUsage(f"cannot write {display_path(file)}: {error.strerror}") from None
+        print(f"wrote {display_path(file)}")
+    return EXIT_PASSED
 
 
 def best_first(topics: Mapping[str, Collection[str]], seconds: Mapping[str, float], first: Sequence[str]) -> list[str]:
@@ -52,7 +52,7 @@ def best_first(topics: Mapping[str, Collection[str]], seconds: Mapping[str, floa
     seen = Counter(topic for test in order for topic in topics[test])
 
     def worth(test: str) -> float:
-        return sum(1 / (1 + seen[topic]) for topic in topics[test]) / (seconds[test] + OVERHEAD)
+        return sum(1 / (1 + seen[topic]) for topic in topics[test]) / (seconds[test] + TEST_OVERHEAD_SECONDS)
 
     while left := [test for test in topics if test not in order]:
         order.append(max(left, key=worth))

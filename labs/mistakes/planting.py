@@ -22,20 +22,20 @@ from labs.course.mistakes import Mistake, MistakeKind, load_all, load_kinds
 from labs.mistakes import measuring, odds
 from labs.mistakes.document import document
 from labs.mistakes.heatmap import page
-from labs.mistakes.matrix import VERSION, Matrix, matrix
+from labs.mistakes.matrix import FORMAT_VERSION, DetectionMatrix, matrix
 from labs.mistakes.matrix_table import tables
-from labs.mistakes.measuring import MeasuredCase, MeasuringJob, NoticeCount, World, expected_tests
+from labs.mistakes.measuring import DetectionCount, MeasuredCase, MeasuringJob, World, expected_tests
 from labs.processes import leftovers
-from labs.processes.interruption import held_back
+from labs.processes.interruption import defer_interrupt
 from labs.processes.quota import cores
 from labs.runner.display import Terminal
 from labs.runner.selection import select
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
-from labs.support.paths import short
-from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage, interruptible
+from labs.support.paths import display_path
+from labs.support.usage import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 
-WIDTH: Final = 120
+FALLBACK_WIDTH: Final = 120
 """If the output does not go to a terminal, it is this many characters wide."""
 
 
@@ -87,7 +87,7 @@ def run(options: MistakesOptions) -> int:
     all_mistakes = _tables(course, options.folder)
     kinds = load_kinds(course, options.folder)
     chosen = choose(options.course, all_mistakes, options.targets)
-    console = Terminal(width=None if sys.stdout.isatty() else WIDTH)
+    console = Terminal(width=None if sys.stdout.isatty() else FALLBACK_WIDTH)
     cases: list[MeasuredCase] = []
     interrupted = False
     with interruptible():
@@ -95,7 +95,7 @@ def run(options: MistakesOptions) -> int:
             for world in options.worlds:
                 cases_of_world = []
                 for lab, mistakes in chosen.items():
-                    cases_of_world += measuring.subjects(
+                    cases_of_world += measuring.make_cases(
                         course, lab, mistakes, world, _runs(options, world), options.all_tests
                     )
                 cases += cases_of_world
@@ -108,8 +108,8 @@ def run(options: MistakesOptions) -> int:
     _write(options, results, kinds, all_mistakes)
     if interrupted:
         console.print(Text("interrupted: what was measured before is what you see", "red"))
-        return INTERRUPTED
-    return PASSED if results.is_good else FAILED
+        return EXIT_INTERRUPTED
+    return EXIT_PASSED if results.is_good else EXIT_FAILED
 
 
 def _tables(course: Course, folder: Path | None) -> dict[str, list[Mistake]]:
@@ -117,7 +117,7 @@ def _tables(course: Course, folder: Path | None) -> dict[str, list[Mistake]]:
     if all_mistakes := load_all(course, folder):
         return all_mistakes
     lab = course.labs[0]
-    where = f"{folder}/{lab.name}.py" if folder else f"a file in {short(lab.mistakes)}"
+    where = f"{folder}/{lab.name}.py" if folder else f"a file in {display_path(lab.mistakes)}"
     raise BadUsage(f"found no tables of mistakes. Write MISTAKES = [Mistake(…), …] into {where}")
 
 
@@ -127,7 +127,7 @@ def choose(
     """Select the mistakes that match the targets, by lab. Raises `BadUsage` if there is no mistake for a target."""
     unknown = [target for target in targets if not _meant(course, all_mistakes, target)]
     if unknown and unknown[0] in course.known:
-        raise BadUsage(f"{unknown[0]} has no table of mistakes in {short(course.known[unknown[0]].mistakes)}")
+        raise BadUsage(f"{unknown[0]} has no table of mistakes in {display_path(course.known[unknown[0]].mistakes)}")
     if unknown and "::" in unknown[0]:
         raise BadUsage(f"no table has a mistake that {unknown[0]} must notice")
     if unknown:
@@ -164,7 +164,7 @@ def _meant(course: Course, all_mistakes: dict[str, list[Mistake]], target: str) 
 
 def _runs(options: MistakesOptions, world: World) -> int:
     if world == "sim":
-        return options.seeds or odds.SEEDS
+        return options.seeds or odds.RECOMMENDED_SEEDS
     return options.repeat or 1
 
 
@@ -183,20 +183,23 @@ def _check_outputs(options: MistakesOptions) -> None:
             raise BadUsage(f"expected a folder to write {file} into, but there is no {file.absolute().parent}")
 
 
-def _read(file: Path) -> Matrix:
+def _read(file: Path) -> DetectionMatrix:
     try:
-        earlier = msgspec.json.decode(file.read_bytes(), type=Matrix)
+        earlier = msgspec.json.decode(file.read_bytes(), type=DetectionMatrix)
     except (OSError, msgspec.DecodeError) as error:
         raise BadUsage(f"expected what `lab mistakes --json` writes in {file}: {error}") from None
-    if earlier.version != VERSION:
+    if earlier.version != FORMAT_VERSION:
         raise BadUsage(
-            f"expected version {VERSION} of what `lab mistakes --json` writes in {file}, got {earlier.version}"
+            f"expected version {FORMAT_VERSION} of what `lab mistakes --json` writes in {file}, got {earlier.version}"
         )
     return earlier
 
 
 def _write(
-    options: MistakesOptions, results: Matrix, kinds: dict[str, MistakeKind], all_mistakes: dict[str, list[Mistake]]
+    options: MistakesOptions,
+    results: DetectionMatrix,
+    kinds: dict[str, MistakeKind],
+    all_mistakes: dict[str, list[Mistake]],
 ) -> None:
     if options.json:
         options.json.write_bytes(msgspec.json.format(msgspec.json.encode(results), indent=2) + b"\n")
@@ -256,7 +259,7 @@ class Measurement:
             try:
                 self._do_all(Path(folder))
             finally:
-                left = leftovers.sweep(Path(folder).name, Path(folder))
+                left = leftovers.kill_leftovers(Path(folder).name, Path(folder))
         if self._world != "sim":
             print(left.sentence())
 
@@ -268,11 +271,11 @@ class Measurement:
             self._work(pool)
 
     def _work(self, pool: ProcessPoolExecutor) -> None:
-        pending: dict[Future[list[NoticeCount] | str], tuple[MeasuredCase, MeasuringJob]] = {}
+        pending: dict[Future[list[DetectionCount] | str], tuple[MeasuredCase, MeasuringJob]] = {}
 
         def submit(case: MeasuredCase, jobs: list[MeasuringJob]) -> None:
-            with held_back():  # hold back Ctrl-C, because `pool.submit` starts the workers
-                pending.update({pool.submit(measuring.do, job): (case, job) for job in jobs})
+            with defer_interrupt():  # hold back Ctrl-C, because `pool.submit` starts the workers
+                pending.update({pool.submit(measuring.run_job, job): (case, job) for job in jobs})
 
         for case in self._cases:
             submit(case, case.begin())

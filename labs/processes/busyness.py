@@ -7,7 +7,7 @@ sleeps again and again, and measures how late it wakes up. The event loop cannot
 make the loop wait on an idle machine, for example by keeping its own folder locked.
 
 In these labs, a server that is silent for half a second is considered dead. The limit for the delay,
-`MOST_LAG`, is well below that. Correct solutions tolerate shorter delays, so on a machine that is only a little busy,
+`MAX_LAG`, is well below that. Correct solutions tolerate shorter delays, so on a machine that is only a little busy,
 failures still count. But if every delay is long, each message is slow, and a correct solution can miss a time limit
 that it keeps easily on a calm machine. So the average delay has a limit, too. The module `crowding` postpones the start
 of tests, so that tests which run side by side seldom reach this limit.
@@ -40,26 +40,26 @@ from labs.processes import tcp_table
 from labs.processes.measuring import SchedulerTimes
 from labs.processes.quota import cores
 
-TICK: Final = 0.05
+SAMPLE_INTERVAL: Final = 0.05
 """Seconds between two measurements of the delay."""
-WINDOW: Final = 1.0
+WINDOW_SECONDS: Final = 1.0
 """The steal and the pressure are averages over this many seconds."""
-STEPS: Final = 4
-"""The windows overlap: a new one begins this many times in each `WINDOW`.
+STEPS_PER_WINDOW: Final = 4
+"""The windows overlap: a new one begins this many times in each `WINDOW_SECONDS`.
 
 Without the overlap, a short busy period could be split between two windows, and neither would show all of it.
 """
-MOST_LAG: Final = 0.15
+MAX_LAG: Final = 0.15
 """The longest acceptable delay, in seconds."""
-MOST_MEAN_LAG: Final = 0.01
+MAX_MEAN_LAG: Final = 0.01
 """The highest acceptable average of the delays before a failure, in seconds.
 
 One of our slow but correct solutions begins to fail at about twice this average. The limit holds only on Linux, because
 macOS may wake a thread this late on purpose, to save energy.
 """
-MEAN_TICKS: Final = 200
+MEAN_LAG_SAMPLES: Final = 200
 """The delays are averaged over this many measurements, about ten seconds. In a shorter test, the missing ones are 0."""
-CALM_MEAN_LAG: Final = 0.002
+LOW_MEAN_LAG: Final = 0.002
 """Up to this average delay, other programs leave enough room. If servers wait for a core, they wait for each other."""
 MAX_WAIT: Final = 5.0
 """A server that has waited at most this many seconds for a core has not starved. An answer may take 15 s."""
@@ -69,43 +69,43 @@ MAX_WAIT_RATIO: Final = 10
 Both times are sums over its threads and its whole life. Only servers that are alive at the failure are checked.
 Beside the other tests of `lab test`, the ratio is up to 8 for our solution in Go, and up to 4 for a textbook Paxos.
 """
-MOST_STEAL: Final = 0.2
+MAX_STEAL_FRACTION: Final = 0.2
 """The highest acceptable share of processor time that other virtual machines take, measured over one second."""
-MOST_STALL: Final = 0.5
+MAX_IO_STALL_FRACTION: Final = 0.5
 """The highest acceptable share of time in which some task waits for the disk, measured over one second."""
-MOST_OWN: Final = 0.7
+MAX_SERVER_CPU_FRACTION: Final = 0.7
 """If the test's own servers used more than this share of the processors during a delay, they caused the delay.
 
 The harness's own processor time is subtracted from the total before the share is computed. The reason is that a server
 can also keep the harness busy, for example with a long reply.
 """
-MOST_WORK: Final = 0.05
+MAX_HARNESS_CPU_SECONDS: Final = 0.05
 """A delay does not count if the harness itself used more processor time than this meanwhile, in seconds.
 
 A server can give the harness so much work that the harness's threads wait for each other. Such a delay is not the
 machine's fault. This rule does not hide a busy machine, because that delays the harness in its idle moments, too.
 """
-MOST_TRAFFIC: Final = 8 * 2**20
+MAX_DISK_IO_BYTES: Final = 8 * 2**20
 """If the test's own servers read and wrote more than this many bytes on the disk, they kept the disk busy themselves.
 
 Servers only need the disk for their logs. The reference solution writes 0.3 MiB in a long test.
 """
-MOST_READ: Final = 128 * 2**10
+MAX_DISK_READ_BYTES: Final = 128 * 2**10
 """If the test's own servers read more than this many bytes from the disk, waiting for the disk excuses no failure.
 
 A server that reads small pieces waits for each of them. So it needs only few bytes to make the disk seem busy.
 """
-MOST_BUFFERED: Final = 128 * 2**20
+MAX_BUFFERED_BYTES: Final = 128 * 2**20
 """If more bytes than this wait in the test's own connections, a lack of memory for TCP excuses no failure."""
-PORTS: Final = 20
+MIN_FREE_PORTS: Final = 20
 """Before a test, the harness checks that it can get this many free ports. Other tests cannot use them meanwhile."""
-MOST_OCCUPIED: Final = 0.75
+MAX_USED_PORT_FRACTION: Final = 0.75
 """A test does not start while more than this share of the ports is occupied. Other tests need the rest, too."""
-CONNECT_WITHIN: Final = 1.0
+CONNECT_TIMEOUT: Final = 1.0
 """The time limit for a connection that only checks a port, in seconds."""
 NO_LINGER: Final = struct.pack("ii", 1, 0)
 """With this value of SO_LINGER, a closed connection leaves its port free at once."""
-FREE_WITHIN: Final = 300.0
+RESOURCE_WAIT_TIMEOUT: Final = 300.0
 """Seconds to wait for free ports, or for memory for TCP.
 
 A closed connection keeps its port for a minute. If it has unsent data, it keeps the port and the data for some minutes.
@@ -116,7 +116,7 @@ STEAL_FIELD: Final = 8
 """In the first line of /proc/stat: the stolen time, in clock ticks."""
 IO_TICKS_FIELD: Final = 12
 """In /proc/diskstats: the milliseconds in which a disk had requests to work on."""
-PRESS_FIELD: Final = 3
+MEMORY_PRESSURE_FIELD: Final = 3
 """In /proc/net/protocols, after the name of a protocol: "yes" if it has too little memory."""
 
 
@@ -134,27 +134,27 @@ class Counters(NamedTuple):
     """The time for which disks had requests to work on."""
 
 
-class Traffic(NamedTuple):
+class DiskIO(NamedTuple):
     """The bytes that servers have read from the disk and written to it."""
 
     read: int
     written: int
 
-    def plus(self, other: "Traffic") -> "Traffic":
+    def plus(self, other: "DiskIO") -> "DiskIO":
         """Return the sum of both."""
-        return Traffic(self.read + other.read, self.written + other.written)
+        return DiskIO(self.read + other.read, self.written + other.written)
 
 
-NO_TRAFFIC: Final = Traffic(0, 0)
+NO_DISK_IO: Final = DiskIO(0, 0)
 
 
-class BusynessMeter:
+class LoadMonitor:
     """Measures how busy the machine is, from `start` until `stop`."""
 
     def __init__(
         self,
         used: Callable[[], float] = lambda: 0.0,
-        traffic: Callable[[], Traffic] = lambda: NO_TRAFFIC,
+        traffic: Callable[[], DiskIO] = lambda: NO_DISK_IO,
         ignores_disk: bool = False,
         has_own_network: bool = False,
         scheduler_times: Callable[[], list[SchedulerTimes]] = list,
@@ -177,7 +177,7 @@ class BusynessMeter:
         servers caused `own_lag`. `steal`, `pressure` and `stall` are shares of the time, from 0 (never) to 1 (always).
         They come from the fields `stolen`, `pressed` and `stalled` of `Counters`.
         """
-        self._lags = deque[float](maxlen=MEAN_TICKS)
+        self._lags = deque[float](maxlen=MEAN_LAG_SAMPLES)
         """The latest delays. A delay counts as 0 if the test's servers or the harness itself caused it."""
         self._scheduler_times = scheduler_times
         self._starved: list[SchedulerTimes] = []
@@ -204,13 +204,15 @@ class BusynessMeter:
 
     def _watch(self) -> None:
         """Take measurements until `stop` is called. The meter's thread runs this."""
-        counters = deque([read_counters()], maxlen=STEPS)  # the readings of the latest window, the oldest first
+        counters = deque(
+            [read_counters()], maxlen=STEPS_PER_WINDOW
+        )  # the readings of the latest window, the oldest first
         server_time = self.used()
         while not self._stopped.is_set():
             server_time = self._tick(server_time)
-            if time.monotonic() - counters[-1].clock >= WINDOW / STEPS or self._stopped.is_set():
+            if time.monotonic() - counters[-1].clock >= WINDOW_SECONDS / STEPS_PER_WINDOW or self._stopped.is_set():
                 now = read_counters()
-                shortest_window = WINDOW / 2 if self._stopped.is_set() else WINDOW
+                shortest_window = WINDOW_SECONDS / 2 if self._stopped.is_set() else WINDOW_SECONDS
                 if now.clock - counters[0].clock >= shortest_window:
                     self._add_counters(counters[0], now)
                 counters.append(now)
@@ -221,10 +223,10 @@ class BusynessMeter:
         ]
 
     def _tick(self, server_time_before: float) -> float:
-        """Sleep for `TICK`, and measure the delay. Return the processor time of the test's servers so far."""
+        """Sleep for `SAMPLE_INTERVAL`, and measure the delay. Return the processor time of the test's servers so far."""
         began = time.monotonic()
         harness_time_before = time.process_time()
-        self._stopped.wait(TICK)
+        self._stopped.wait(SAMPLE_INTERVAL)
         took = time.monotonic() - began
         harness_time = time.process_time() - harness_time_before
         server_time = self.used()
@@ -235,7 +237,7 @@ class BusynessMeter:
         """Record if Linux has too little memory for TCP, and how much of it the test's own connections then hold."""
         if not has_tcp_memory():
             self._had_tcp_memory = False
-            if self._has_own_network and self._buffered <= MOST_BUFFERED:
+            if self._has_own_network and self._buffered <= MAX_BUFFERED_BYTES:
                 self._buffered = sum(each.waiting for each in tcp_table.read())
 
     def _add_tick(self, took: float, harness_time: float, server_time: float) -> None:
@@ -243,12 +245,12 @@ class BusynessMeter:
 
         The other arguments are the processor time that the harness and the test's own servers used meanwhile.
         """
-        lag = took - TICK
+        lag = took - SAMPLE_INTERVAL
         available_time = cores() * took - harness_time
-        if server_time > MOST_OWN * available_time:
+        if server_time > MAX_SERVER_CPU_FRACTION * available_time:
             self.own_lag = max(self.own_lag, lag)
             lag = 0.0
-        elif harness_time > MOST_WORK:
+        elif harness_time > MAX_HARNESS_CPU_SECONDS:
             lag = 0.0
         self.lag = max(self.lag, lag)
         self._lags.append(lag)
@@ -270,30 +272,30 @@ class BusynessMeter:
         """
         if self._kills > self._kills_before:
             return "it ran out of memory, and Linux killed a process"
-        if not self._had_tcp_memory and self._buffered <= MOST_BUFFERED:
+        if not self._had_tcp_memory and self._buffered <= MAX_BUFFERED_BYTES:
             return "Linux had too little memory for TCP connections"
-        if sum(self.traffic()) > MOST_TRAFFIC:
+        if sum(self.traffic()) > MAX_DISK_IO_BYTES:
             return ""
         return self._describe_delays()
 
     def _describe_delays(self) -> str:
         reasons = []
-        mean = sum(self._lags) / MEAN_TICKS
-        if self.lag > MOST_LAG:
+        mean = sum(self._lags) / MEAN_LAG_SAMPLES
+        if self.lag > MAX_LAG:
             reasons.append(
-                f"the harness had to wait {self.lag:.2f} s until it could run (normal is up to {MOST_LAG:g} s)"
+                f"the harness had to wait {self.lag:.2f} s until it could run (normal is up to {MAX_LAG:g} s)"
             )
-        elif platforms.LINUX and mean > MOST_MEAN_LAG:
+        elif platforms.LINUX and mean > MAX_MEAN_LAG:
             reasons.append(
                 f"on average, the harness had to wait {mean * 1000:.1f} ms until it could run "
-                f"(normal is up to {MOST_MEAN_LAG * 1000:g} ms)"
+                f"(normal is up to {MAX_MEAN_LAG * 1000:g} ms)"
             )
-        elif self._starved and mean > CALM_MEAN_LAG:
+        elif self._starved and mean > LOW_MEAN_LAG:
             running, waiting = self._starved[0]
             reasons.append(f"a server had to wait {waiting:.0f} s for a core, and could run for only {running:.1f} s")
-        if self.steal > MOST_STEAL:
+        if self.steal > MAX_STEAL_FRACTION:
             reasons.append(f"for a second, {self.steal:.0%} of the processors' time went to other virtual machines")
-        if self.stall > MOST_STALL and self.traffic().read <= MOST_READ and not self._ignores_disk:
+        if self.stall > MAX_IO_STALL_FRACTION and self.traffic().read <= MAX_DISK_READ_BYTES and not self._ignores_disk:
             reasons.append(f"for a second, programs waited for the disk {self.stall:.0%} of the time")
         if reasons and self.pressure:
             reasons.append(f"tasks waited for a core {self.pressure:.0%} of the time")
@@ -301,16 +303,16 @@ class BusynessMeter:
 
     def blame(self) -> str:
         """Return a message if the test's own servers kept the machine busy. Otherwise return an empty string."""
-        if self.own_lag > MOST_LAG:
+        if self.own_lag > MAX_LAG:
             return (
                 f"These servers themselves kept the machine busy: because of them, the harness had to wait "
                 f"{self.own_lag:.2f} s until it could run."
             )
-        if self._buffered > MOST_BUFFERED:
+        if self._buffered > MAX_BUFFERED_BYTES:
             return f"These servers themselves kept {self._buffered / 2**20:.0f} MiB in their connections."
         traffic = sum(self.traffic())
-        caused_delays = traffic > MOST_TRAFFIC and self._describe_delays() != ""
-        caused_stall = self.traffic().read > MOST_READ and self.stall > MOST_STALL
+        caused_delays = traffic > MAX_DISK_IO_BYTES and self._describe_delays() != ""
+        caused_stall = self.traffic().read > MAX_DISK_READ_BYTES and self.stall > MAX_IO_STALL_FRACTION
         if caused_delays or caused_stall:
             return (
                 f"The machine was busy, but these servers themselves read and wrote "
@@ -321,16 +323,16 @@ class BusynessMeter:
 
 def has_free_ports() -> bool:
     """Whether the network has enough free ports for a test, both to listen at and to connect from."""
-    if _occupied_ports() > MOST_OCCUPIED:
+    if _occupied_ports() > MAX_USED_PORT_FRACTION:
         return False
     try:
         with contextlib.ExitStack() as sockets:
-            for _ in range(PORTS):
+            for _ in range(MIN_FREE_PORTS):
                 sockets.enter_context(socket.socket()).bind(("127.0.0.1", 0))
         with contextlib.ExitStack() as sockets:
             listener = sockets.enter_context(socket.create_server(("127.0.0.1", 0)))
-            for _ in range(PORTS):
-                connection = sockets.enter_context(socket.create_connection(listener.getsockname(), CONNECT_WITHIN))
+            for _ in range(MIN_FREE_PORTS):
+                connection = sockets.enter_context(socket.create_connection(listener.getsockname(), CONNECT_TIMEOUT))
                 connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER)
                 accepted, _ = listener.accept()
                 accepted.close()
@@ -352,22 +354,22 @@ def has_tcp_memory() -> bool:
     """Whether Linux has enough memory for TCP. If not, all connections are slow. On other systems, return True."""
     with contextlib.suppress(OSError, IndexError):
         _, _, tcp_fields = _read("/proc/net/protocols").partition(b"\nTCP ")
-        return _field(tcp_fields, PRESS_FIELD) != b"yes"
+        return _field(tcp_fields, MEMORY_PRESSURE_FIELD) != b"yes"
     return True
 
 
 def wait_for_ports() -> bool:
-    """Wait until the network has enough free ports for a test. Return False if it has none after `FREE_WITHIN`."""
+    """Wait until the network has enough free ports for a test. Return False if it has none after `RESOURCE_WAIT_TIMEOUT`."""
     return _wait_until(has_free_ports)
 
 
 def wait_for_tcp_memory() -> None:
-    """Wait until Linux has enough memory for TCP, but no longer than `FREE_WITHIN`."""
+    """Wait until Linux has enough memory for TCP, but no longer than `RESOURCE_WAIT_TIMEOUT`."""
     _wait_until(has_tcp_memory)
 
 
 def _wait_until(condition: Callable[[], bool]) -> bool:
-    deadline = time.monotonic() + FREE_WITHIN
+    deadline = time.monotonic() + RESOURCE_WAIT_TIMEOUT
     while not condition():
         if time.monotonic() > deadline:
             return False

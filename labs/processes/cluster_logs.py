@@ -9,19 +9,19 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from labs.cluster import Cluster
-from labs.course.slips import error_first
-from labs.course.tracebacks import ERROR, own_lines
+from labs.course.slips import with_error_summary
+from labs.course.tracebacks import ERROR_START, filter_traceback
 from labs.processes import logs
-from labs.traces.bodies import BODY_CHARACTERS, cut_text
+from labs.traces.bodies import MAX_BODY_LENGTH, truncate_text
 from labs.traces.events import Event
 
 R = TypeVar("R")
 
-LOG_TAIL: Final = 40
+LOG_TAIL_LINES: Final = 40
 """How many lines of a server's log are shown when it has stopped."""
-MAX_TAIL: Final = 65_536
+MAX_TAIL_BYTES: Final = 65_536
 """The maximum total size of these lines, in bytes."""
-MAX_LINE: Final = 1000
+MAX_LINE_LENGTH: Final = 1000
 """The maximum length of each line. Only the end of a longer line is shown."""
 
 
@@ -36,7 +36,7 @@ class ClusterLogs:
         self._folder = folder
         self._cluster = cluster
         self._began = datetime.now()
-        self._followers: dict[str, logs.Follower] = {}
+        self._followers: dict[str, logs.LogFollower] = {}
         self._writer = ThreadPoolExecutor(1)
         """The thread that changes logs. It may have to wait for a server, which can keep its own log locked."""
 
@@ -44,7 +44,7 @@ class ClusterLogs:
         """Begin the log of a new server."""
         self.files[name] = self._folder / f"{name}.log"
         self.left_out[name] = 0
-        self._followers[name] = logs.Follower(self.files[name], name)
+        self._followers[name] = logs.LogFollower(self.files[name], name)
 
     def follow(self, name: str) -> None:
         """Copy the new lines of a server's log to the trace, if the run is recorded."""
@@ -54,15 +54,15 @@ class ClusterLogs:
                 written_at = (line.time - self._began).total_seconds()
                 if not 0 <= written_at < now:  # a server can write any time into its log
                     written_at = now
-                recorder.add(Event(written_at, "log", name, text=cut_text(line.text, BODY_CHARACTERS)))
+                recorder.add(Event(written_at, "log", name, text=truncate_text(line.text, MAX_BODY_LENGTH)))
 
     async def look(self) -> None:
         """Copy the new lines of all logs to the trace, and shorten the logs that have become too long."""
         began = self._cluster.now()
         for name, file in list(self.files.items()):
             self.follow(name)
-            if logs.size_of(file) > logs.MOST_BYTES:
-                self.left_out[name] += await self.change(name, partial(logs.shorten, most=logs.MOST_BYTES))
+            if logs.size_of(file) > logs.MAX_LOG_BYTES:
+                self.left_out[name] += await self.change(name, partial(logs.shorten, most=logs.MAX_LOG_BYTES))
                 self._followers[name].skip()
         if self._cluster.recorder is not None:
             self._cluster.recorder.flush(began)
@@ -93,13 +93,13 @@ class ClusterLogs:
 
     def tail(self, name: str) -> str:
         """Return the last lines of a log, with a heading."""
-        lines = logs.ending(self.files[name], MAX_TAIL).splitlines()[-LOG_TAIL:]
-        return f"The end of {self.files[name]}:\n" + "\n".join(f"    {line[-MAX_LINE:]}" for line in lines)
+        lines = logs.read_tail(self.files[name], MAX_TAIL_BYTES).splitlines()[-LOG_TAIL_LINES:]
+        return f"The end of {self.files[name]}:\n" + "\n".join(f"    {line[-MAX_LINE_LENGTH:]}" for line in lines)
 
     def last_error(self, name: str, role: str) -> str:
         """Return the error that a server has printed since its last start, or else the end of its log."""
-        _, _, since_start = logs.ending(self.files[name], MAX_TAIL).rpartition(f": start as {role}\n")
-        error = ERROR.search(since_start)
+        _, _, since_start = logs.read_tail(self.files[name], MAX_TAIL_BYTES).rpartition(f": start as {role}\n")
+        error = ERROR_START.search(since_start)
         if error is None:
             return self.tail(name)
-        return error_first(own_lines(since_start[error.start() :]).strip())
+        return with_error_summary(filter_traceback(since_start[error.start() :]).strip())

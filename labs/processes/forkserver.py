@@ -46,23 +46,23 @@ from common import platforms
 from common.checks import check_request
 from common.wire import Request, reply_type
 from labs.course import inherited_course
-from labs.course.slips import error_first
-from labs.course.submission import WITHHELD
-from labs.course.tracebacks import own_traceback
+from labs.course.slips import with_error_summary
+from labs.course.submission import WITHHELD_VARIABLE
+from labs.course.tracebacks import user_traceback
 from labs.processes import system
 from labs.support.files import remove_tree
 from labs.support.paths import packages_folder
 from labs.traces.shapes import Shape, shapes_of_solution
 
-BLOCK: Final = 512
+BLOCK_SIZE: Final = 512
 """The unit in which the system counts what a process reads from the disk and writes to it, in bytes."""
 READ_SIZE: Final = 65_536
 """At most this many bytes of commands are read at once."""
-MOST_SIGNALS: Final = 4096
+MAX_SIGNALS_PER_READ: Final = 4096
 """At most this many signals are read at once. Python writes one byte for each to a pipe."""
 EXIT_STATUS_MASK: Final = 0xFF
 """The system keeps only these bits of an exit status."""
-RETRY_AFTER: Final = 0.001
+EXEC_RETRY_DELAY: Final = 0.001
 """Seconds before the next attempt to run a program whose file is busy."""
 
 
@@ -123,7 +123,7 @@ class ForkServer:
         """Wait for signals and commands, and handle them. Return False if the keeper has to end."""
         ready = self._wait()
         if self._signals in ready:
-            if signal.SIGTERM in os.read(self._signals, MOST_SIGNALS):
+            if signal.SIGTERM in os.read(self._signals, MAX_SIGNALS_PER_READ):
                 return False
             self._reap()
         if self._control.fileno() in ready:
@@ -203,7 +203,7 @@ class ForkServer:
             self._control.close()
             os.close(self._signals)
             os.close(self._wakeup)
-            system.redirect(Path(command["log"]))
+            system.redirect_output(Path(command["log"]))
             os.chdir(Path(command["net"]).parent)
             self._serve(command)
         except BaseException:
@@ -254,7 +254,7 @@ class ForkServer:
             system.kill_children(lambda pid: pid not in self._servers)
         for pid, status, usage in ended:
             code = os.waitstatus_to_exitcode(status)
-            self.send(ended=pid, code=code, read=BLOCK * usage.ru_inblock, written=BLOCK * usage.ru_oublock)
+            self.send(ended=pid, code=code, read=BLOCK_SIZE * usage.ru_inblock, written=BLOCK_SIZE * usage.ru_oublock)
 
 
 def _check_requests() -> None:
@@ -276,10 +276,10 @@ def execute(argv: list[str], folder: str) -> NoReturn:
             # A program is busy while anybody opens it for writing, even if the sandbox then refuses that.
             if error.errno != errno.ETXTBSY:
                 sys.exit(f"cannot run {argv[0]!r} in {folder}: {error.strerror}")
-        time.sleep(RETRY_AFTER)
+        time.sleep(EXEC_RETRY_DELAY)
 
 
-class OwnPackages:
+class SubmissionPackageFinder:
     """An import hook that looks for some packages only in the submission's folders.
 
     So if the submission lacks one of these packages, it cannot import the reference solution's package instead.
@@ -307,7 +307,7 @@ def import_lab(package: str, builds_on: Collection[str]) -> str | None:
     except BaseException as error:  # an import may even call sys.exit
         if isinstance(error, ModuleNotFoundError) and error.name in builds_on:
             return f"{package} cannot be imported: it needs {error.name}, which is not in the submission. Hand in both."
-        return f"{package} cannot be imported:\n{error_first(own_traceback(error))}"
+        return f"{package} cannot be imported:\n{with_error_summary(user_traceback(error))}"
     return None
 
 
@@ -337,8 +337,8 @@ def _import_package(package: str, folders: list[str], seconds: float) -> str | N
     # The messages and the keeper's own modules are already imported, so a submission cannot replace them.
     sys.path[:0] = folders
     sys.path += [str(lab.solution) for lab in earlier_labs if lab.solution != packages_folder().resolve()]
-    if withheld := os.environ.get(WITHHELD):
-        sys.meta_path.insert(0, OwnPackages(withheld.split(), folders))
+    if withheld := os.environ.get(WITHHELD_VARIABLE):
+        sys.meta_path.insert(0, SubmissionPackageFinder(withheld.split(), folders))
     system.die_with_parent(os.getppid())  # during the import, the keeper would not notice that the socket closes
     failure = load(package, [lab.package for lab in earlier_labs], seconds)
     system.outlive_parent()  # from now on, the keeper notices when the socket closes, and then cleans up

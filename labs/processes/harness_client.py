@@ -11,9 +11,9 @@ from common.tcp import Client
 from common.wire import FrameReader
 from labs.processes.pacing import PacedChannel
 
-MAX_REPLY: Final = 16 * 1024 * 1024
+MAX_REPLY_BYTES: Final = 16 * 1024 * 1024
 """The maximum length of a reply to the harness, in bytes. The longest reply in a graded test has 12 MB."""
-MAX_REPLIES: Final = 256 * 1024 * 1024
+MAX_TOTAL_REPLY_BYTES: Final = 256 * 1024 * 1024
 """The maximum length of all replies to the harness during a test. No graded test needs more than 190 MB."""
 BYTES_PER_ELEMENT: Final = 64
 """A decoded reply needs more memory than its bytes. So each element of a list or a map adds this much to its length."""
@@ -29,7 +29,7 @@ class HarnessClient(PacedChannel, Client):
         long in total.
         """
         super().__init__(endpoint)
-        self._reader = FrameReader(MAX_REPLY)
+        self._reader = FrameReader(MAX_REPLY_BYTES)
         self._is_right = is_right
         self._count = count
 

@@ -9,13 +9,13 @@ from types import FrameType, GeneratorType
 from typing import Any, TypeVar
 
 from common.main import new_event_loop
-from labs.support.usage import handled
+from labs.support.usage import signal_handler
 
 T = TypeVar("T")
 
 
 @contextmanager
-def held_back() -> Iterator[None]:
+def defer_interrupt() -> Iterator[None]:
     """Postpone Ctrl-C until the end of this `with` block.
 
     A child process that is started in the block also has Ctrl-C postponed. So the child prints no traceback if Ctrl-C
@@ -76,7 +76,7 @@ def run(main: Coroutine[Any, Any, T]) -> T:
         with ExitStack() as handlers:
             for number in (signal.SIGINT, signal.SIGTERM):
                 if callable(signal.getsignal(number)):  # a signal that a background job ignores stays ignored
-                    handlers.enter_context(handled(number, interrupt))
+                    handlers.enter_context(signal_handler(number, interrupt))
             with asyncio.Runner(loop_factory=new_event_loop) as runner:
                 return runner.run(cancellable())
     finally:

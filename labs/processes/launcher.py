@@ -4,12 +4,12 @@ import math
 from collections.abc import Sequence
 from pathlib import Path
 
-from labs.building import Announce, announce_nothing, built
+from labs.building import ProgressCallback, build_submission, ignore_progress
 from labs.course import Course, given
-from labs.course.submission import SubmissionCommand, lent_labs
-from labs.processes.busyness import BusynessMeter
+from labs.course.submission import SubmissionCommand, reference_labs
+from labs.processes.busyness import LoadMonitor
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import Keepers, ServerStarter
+from labs.processes.servers import ForkServerClient, ForkServerPool
 
 
 class Launcher:
@@ -31,21 +31,21 @@ class Launcher:
 
         def starter(
             package: str, run: str, folders: Sequence[Path], command: SubmissionCommand | None
-        ) -> ServerStarter:
+        ) -> ForkServerClient:
             withheld: set[str] = set()
             if lends is not None:
-                lent = {lab.package for lab in lent_labs(course, package, folders, lends)}
+                lent = {lab.package for lab in reference_labs(course, package, folders, lends)}
                 withheld = set(course.packages) - lent
-            return ServerStarter(package, run, folders, command=command, withheld=withheld)
+            return ForkServerClient(package, run, folders, command=command, withheld=withheld)
 
-        self.keepers = Keepers(run, starter)
+        self.keepers = ForkServerPool(run, starter)
 
-    def watch(self, cluster: ProcessCluster) -> BusynessMeter:
+    def watch(self, cluster: ProcessCluster) -> LoadMonitor:
         """Return a meter that measures how busy the machine is during the test of this cluster."""
         ignores_disk = not self.is_trusted and self.shares_disk
         has_own_network = not self.is_trusted and not self.shares_ports
         processors = cluster.processors
-        return BusynessMeter(
+        return LoadMonitor(
             processors.seconds, lambda: cluster.traffic, ignores_disk, has_own_network, processors.scheduler_times
         )
 
@@ -57,10 +57,10 @@ class Launcher:
         command: SubmissionCommand,
         builds: Path | None = None,
         race: bool = False,
-        announce: Announce = announce_nothing,
+        announce: ProgressCallback = ignore_progress,
     ) -> SubmissionCommand:
-        """Build a submission, as `labs.building.built` describes."""
-        return built(command, builds, race, announce)
+        """Build a submission, as `labs.building.build_submission` describes."""
+        return build_submission(command, builds, race, announce)
 
     def close(self) -> None:
         """Stop all processes that were started."""

@@ -13,18 +13,18 @@ import psutil
 from labs.processes import system
 from labs.processes.files import find
 from labs.support.files import is_system_file, remove_tree
-from labs.support.text import counted
+from labs.support.text import pluralize
 
-KEEPERS: Final = frozenset({"labs.processes.forkserver", "labs.sandbox.confined_forkserver"})
+FORK_SERVER_MODULES: Final = frozenset({"labs.processes.forkserver", "labs.sandbox.confined_forkserver"})
 """The modules that a keeper can run."""
 FIRST_HIGH_ID: Final = 0x60000000
 """The first id for the users and groups that the sandbox gives to servers. No machine uses ids that are this high."""
 FIRST_LOW_ID: Final = 20_000
 """The first id to use in containers that have only 65,536 ids."""
-HIGH_IDS: Final = 0x60000000
-LOW_IDS: Final = 40_000
+HIGH_ID_COUNT: Final = 0x60000000
+LOW_ID_COUNT: Final = 40_000
 """How many ids are used, from `FIRST_HIGH_ID` or from `FIRST_LOW_ID` on."""
-END_WITHIN: Final = 5
+EXIT_TIMEOUT: Final = 5
 """Seconds to wait for the end of killed processes."""
 _UNREADABLE: Final = (psutil.Error, OSError, SystemError)
 """What psutil raises for a process that has ended, or that we may not inspect.
@@ -42,10 +42,10 @@ class Leftovers:
 
     def sentence(self) -> str:
         """Return the last line of a run's output."""
-        return f"left behind: {counted(self.processes, 'process')}, {counted(self.sockets, 'socket file')}"
+        return f"left behind: {pluralize(self.processes, 'process')}, {pluralize(self.sockets, 'socket file')}"
 
 
-def make_net(run: str, parent: Path | None) -> Path:
+def make_net_folder(run: str, parent: Path | None) -> Path:
     """Create a folder for socket files. Every user can open files in it, but only the harness can list them."""
     folder = Path(tempfile.mkdtemp(prefix=_net_prefix(run), dir=parent))
     folder.chmod(0o711)
@@ -56,22 +56,22 @@ def _net_prefix(run: str) -> str:
     return f"lab-{run}-net-"
 
 
-def cell_prefix(run: str, keeper: int | str) -> str:
+def jail_prefix(run: str, keeper: int | str) -> str:
     """Return the prefix of the folder in which a keeper has its copy of the submission. `keeper` is its process id."""
     return f"lab-{run}-cell-{keeper}-"
 
 
-def remove_cells(run: str, keeper: int | str = "*") -> None:
+def remove_jails(run: str, keeper: int | str = "*") -> None:
     """Delete the copy of the submission that a keeper has left behind. By default, delete those of all keepers."""
-    for cell in Path(tempfile.gettempdir()).glob(f"{cell_prefix(run, keeper)}*"):
+    for cell in Path(tempfile.gettempdir()).glob(f"{jail_prefix(run, keeper)}*"):
         remove_tree(cell)
 
 
-def sweep(run: str, *folders: Path) -> Leftovers:
+def kill_leftovers(run: str, *folders: Path) -> Leftovers:
     """Count the processes of a run and its socket files, then remove both.
 
-    The socket files are in folders made by `make_net`, and in folders named `net` below `folders`. If a keeper was
-    killed, its copy of the submission is removed, too.
+    The socket files are in folders made by `make_net_folder`, and in folders named `net` below `folders`. If a keeper
+    was killed, its copy of the submission is removed, too.
 
     Close the run's keepers first, because they are processes of the run, too.
     """
@@ -84,10 +84,10 @@ def sweep(run: str, *folders: Path) -> Leftovers:
     for process in processes:
         with contextlib.suppress(*_UNREADABLE):
             process.kill()
-    psutil.wait_procs(processes, timeout=END_WITHIN)
+    psutil.wait_procs(processes, timeout=EXIT_TIMEOUT)
     for file in sockets:
         file.unlink(missing_ok=True)
-    remove_cells(run)
+    remove_jails(run)
     return Leftovers(len(processes), len(sockets))
 
 
@@ -117,7 +117,7 @@ def kill_servers(harness: int) -> None:
     """Kill all servers below the harness process with this id. Their keepers stay, because they must delete files."""
     for child in system.children(harness):
         with contextlib.suppress(*_UNREADABLE):
-            is_keeper = any(word in KEEPERS for word in psutil.Process(child).cmdline())
+            is_keeper = any(word in FORK_SERVER_MODULES for word in psutil.Process(child).cmdline())
             if is_keeper:
                 for server in system.children(child):
                     system.kill(server)
@@ -138,16 +138,16 @@ def _belongs(pid: int, run: str) -> bool:
 
 def group_of(run: str) -> int:
     """Return the group of a run's servers, if the sandbox runs them as other users."""
-    first, count = free_ids()
+    first, count = sandbox_id_range()
     return first + zlib.crc32(run.encode()) % count
 
 
-def free_ids() -> tuple[int, int]:
+def sandbox_id_range() -> tuple[int, int]:
     """Return the range of ids for the sandbox's users and groups: the first id, and the number of ids."""
     uid_map = Path("/proc/self/uid_map")
     ranges = uid_map.read_text().splitlines() if uid_map.exists() else []
     for line in ranges:
         first, _, count = map(int, line.split())
         if first <= FIRST_HIGH_ID < first + count:
-            return FIRST_HIGH_ID, HIGH_IDS
-    return FIRST_LOW_ID, LOW_IDS
+            return FIRST_HIGH_ID, HIGH_ID_COUNT
+    return FIRST_LOW_ID, LOW_ID_COUNT

@@ -6,22 +6,22 @@ from datetime import datetime, time, timedelta
 from pathlib import Path
 from typing import Final, NamedTuple
 
-MAX_OUTPUT: Final = 64 * 2**20
+MAX_OUTPUT_BYTES: Final = 64 * 2**20
 """The bytes that a server may print in the sandbox, unless staff set another limit."""
-MOST_BYTES: Final = 4 * 1024 * 1024
+MAX_LOG_BYTES: Final = 4 * 1024 * 1024
 """The maximum length of a log, in bytes. If a log is longer, its middle is removed."""
-KEPT_START: Final = 256 * 1024
-KEPT_END: Final = 64 * 1024
+HEAD_BYTES: Final = 256 * 1024
+TAIL_BYTES: Final = 64 * 1024
 """The number of bytes that are kept at the start and at the end of a log that is too long."""
-MOST_KEPT: Final = KEPT_START + KEPT_END
+MAX_SAVED_LOG_BYTES: Final = HEAD_BYTES + TAIL_BYTES
 """The maximum length of a submission's log after the test, so that all logs together do not fill the disk."""
-MOST_AT_ONCE: Final = 64 * 1024
+MAX_READ_BYTES: Final = 64 * 1024
 """At most this many new bytes of a log are read at a time. If more are new, the older ones are skipped."""
 HALF_A_DAY: Final = timedelta(hours=12)
 
 _MARK: Final = re.compile(r"--- \d+\.\d{3} s: (start as|killed|paused|resumed)")
 """A line that the harness wrote to the log."""
-_STAMPED: Final = re.compile(r"(?P<time>\d\d:\d\d:\d\d\.\d{6}) (?P<name>\S+) (?P<text>.*)")
+_TIMESTAMPED_LINE: Final = re.compile(r"(?P<time>\d\d:\d\d:\d\d\.\d{6}) (?P<name>\S+) (?P<text>.*)")
 """A line that was written by `Host.log`."""
 
 
@@ -32,7 +32,7 @@ class LogLine(NamedTuple):
     text: str
 
 
-class Follower:
+class LogFollower:
     """Reads new lines of one server's log."""
 
     def __init__(self, log: Path, name: str) -> None:
@@ -48,7 +48,7 @@ class Follower:
             self._position = 0
         if size == self._position:
             return []
-        start = max(self._position, size - MOST_AT_ONCE)
+        start = max(self._position, size - MAX_READ_BYTES)
         with self._log.open("rb") as file:
             file.seek(start)
             new = file.read(size - start).decode(errors="replace")
@@ -58,11 +58,11 @@ class Follower:
             _, _, new = new.partition("\n")  # the start of this line was skipped
         self._position = size
         *lines, rest = (self._unfinished_line + new).split("\n")
-        self._unfinished_line = rest[:MOST_AT_ONCE]  # the server may never end this line
+        self._unfinished_line = rest[:MAX_READ_BYTES]  # the server may never end this line
         return [self._line(line, read_at) for line in lines if line.strip() and not _MARK.match(line)]
 
     def _line(self, line: str, read_at: datetime) -> LogLine:
-        stamped = _STAMPED.fullmatch(line.rstrip())
+        stamped = _TIMESTAMPED_LINE.fullmatch(line.rstrip())
         if stamped is None or stamped["name"] != self._name:
             return LogLine(read_at, line.rstrip())
         try:
@@ -93,7 +93,7 @@ def append(log: Path, text: str) -> None:
         file.write(text)
 
 
-def ending(log: Path, most: int) -> str:
+def read_tail(log: Path, most: int) -> str:
     """Return the end of a log, at most `most` bytes. The whole log may be huge: a server can make it a sparse file."""
     with log.open("rb") as file:
         size = file.seek(0, os.SEEK_END)
@@ -111,10 +111,10 @@ def shorten(log: Path, most: int) -> int:
     if size <= most:
         return 0
     with log.open("rb+") as file:
-        file.seek(size - KEPT_END)
-        _, _, end = file.read(KEPT_END).partition(b"\n")  # keep only whole lines
-        file.truncate(KEPT_START)
-        left_out = size - KEPT_START - len(end)
+        file.seek(size - TAIL_BYTES)
+        _, _, end = file.read(TAIL_BYTES).partition(b"\n")  # keep only whole lines
+        file.truncate(HEAD_BYTES)
+        left_out = size - HEAD_BYTES - len(end)
     note = f"\n--- {left_out} bytes were left out here: a log has at most {most // 1024} KiB\n"
     with open(log, "ab") as file:
         file.write(note.encode() + end)

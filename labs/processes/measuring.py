@@ -11,9 +11,9 @@ from typing import Final, NamedTuple
 
 from common import platforms
 
-MEMORY: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
+MEMORY_FIELDS: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
 """The kinds of memory that are counted. All other memory of a process is a cache of files."""
-FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY)}|Threads|Uid):\s*(\d+)".encode(), re.MULTILINE)
+STATUS_FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY_FIELDS)}|Threads|Uid):\s*(\d+)".encode(), re.MULTILINE)
 """The fields of a process's status that are needed here."""
 CPUCLOCK_SCHED: Final = 2
 """The kind of clock that counts the exact processor time."""
@@ -31,13 +31,13 @@ def memory_of(process: int) -> int | None:
 
 def memory_in(status: dict[str, int]) -> int:
     """Return the bytes of memory in the status of a process, without caches of files."""
-    return 1024 * sum(status.get(kind, 0) for kind in MEMORY)
+    return 1024 * sum(status.get(kind, 0) for kind in MEMORY_FIELDS)
 
 
 def status_of(proc: str) -> dict[str, int]:
-    """Return `FIELDS` of a process. `proc` is its folder in /proc. Memory is in KiB."""
+    """Return `STATUS_FIELDS` of a process. `proc` is its folder in /proc. Memory is in KiB."""
     with open(f"{proc}/status", "rb", buffering=0) as file:
-        return {name.decode(): int(number) for name, number in FIELDS.findall(file.read())}
+        return {name.decode(): int(number) for name, number in STATUS_FIELDS.findall(file.read())}
 
 
 class SchedulerTimes(NamedTuple):
@@ -65,7 +65,7 @@ def scheduler_times_of(process: int) -> SchedulerTimes:
     return SchedulerTimes(running / 1e9, waiting / 1e9)
 
 
-class Processors:
+class CpuTimeMeter:
     """Measures the processor time of servers. Several threads may ask for it."""
 
     def __init__(self) -> None:
@@ -80,7 +80,7 @@ class Processors:
         with self._lock:
             for process in list(self._used):
                 try:
-                    self._used[process] = time.clock_gettime(clock_of(process))
+                    self._used[process] = time.clock_gettime(cpu_clock_of(process))
                 except OSError:
                     self._used_by_ended += self._used.pop(process)
             return self._used_by_ended + sum(self._used.values())
@@ -97,6 +97,6 @@ class Processors:
                 self._used.setdefault(process, 0.0)
 
 
-def clock_of(process: int) -> int:
+def cpu_clock_of(process: int) -> int:
     """Return the clock that counts the processor time of all threads of a process, as clock_getcpuclockid(3) does."""
     return (~process << CLOCK_KIND_BITS) | CPUCLOCK_SCHED

@@ -14,11 +14,11 @@ from typing import Final
 from common.tcp import Channel
 from labs.support.garbage import reuse_large_buffers
 
-PIECE: Final = 4096
+CHUNK_BYTES: Final = 4096
 """A connection handles this many bytes in one turn."""
-LARGE_PIECE: Final = 16 * PIECE
+LARGE_CHUNK_BYTES: Final = 16 * CHUNK_BYTES
 """In the middle of a long message, one turn may handle up to this many bytes, because they only have to be copied."""
-BUDGET: Final = 0.01
+TIME_SLICE_SECONDS: Final = 0.01
 """When all connections together have worked for this many seconds, they wait for the event loop's next iteration."""
 
 
@@ -34,7 +34,7 @@ class PacedChannel(Channel):
 
     def take_turn(self) -> bool:
         """Handle some of the received bytes. Return whether there are more."""
-        size = min(max(PIECE, self._reader.unfinished), LARGE_PIECE)
+        size = min(max(CHUNK_BYTES, self._reader.unfinished), LARGE_CHUNK_BYTES)
         piece, self._unread = self._unread[:size], self._unread[size:]
         if self.transport is not None and not self.transport.is_closing():
             super().data_received(bytes(piece))
@@ -53,7 +53,7 @@ class _Pacer:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._waiting: deque[PacedChannel] = deque()
-        self._budget_left = BUDGET
+        self._budget_left = TIME_SLICE_SECONDS
         reuse_large_buffers()
 
     def add(self, channel: PacedChannel) -> None:
@@ -72,7 +72,7 @@ class _Pacer:
                 self._loop.call_soon(self._next_iteration)
 
     def _next_iteration(self) -> None:
-        self._budget_left = BUDGET
+        self._budget_left = TIME_SLICE_SECONDS
         self._work()
 
 

@@ -28,12 +28,12 @@ from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.faults import NONE, Slowdown
 from labs.cluster.subjects import attach
 from labs.processes import files, logs, snapshots, system
-from labs.processes.busyness import NO_TRAFFIC
+from labs.processes.busyness import NO_DISK_IO
 from labs.processes.cluster_logs import ClusterLogs
 from labs.processes.disk_server import DiskServer
-from labs.processes.harness_client import BYTES_PER_ELEMENT, MAX_REPLIES, HarnessClient, count_elements
-from labs.processes.measuring import Processors, memory_of
-from labs.processes.servers import PackageNotImported, ServerProcess, ServerStarter
+from labs.processes.harness_client import BYTES_PER_ELEMENT, MAX_TOTAL_REPLY_BYTES, HarnessClient, count_elements
+from labs.processes.measuring import CpuTimeMeter, memory_of
+from labs.processes.servers import ForkServerClient, PackageNotImported, ServerProcess
 from labs.processes.taps import Tap
 from labs.support.files import remove_tree
 from labs.traces import saved_calls
@@ -43,15 +43,15 @@ from labs.traces.shapes import loaded_shapes
 
 R = TypeVar("R")
 
-LISTEN_LIMIT: Final = 10.0
+LISTEN_TIMEOUT: Final = 10.0
 """Seconds within which a new server must write its socket file."""
-LOOK_EVERY: Final = 0.2
+RESOURCE_POLL_INTERVAL: Final = 0.2
 """Seconds between two checks of the logs' sizes, and of the resources used in the sandbox."""
-END_WITHIN: Final = 1.0
+EXIT_TIMEOUT: Final = 1.0
 """When a connection has closed, the harness waits this many seconds to see whether the server has died."""
-FIRST_PAUSE: Final = 0.005
-PAUSE_GROWTH: Final = 1.2
-LONGEST_PAUSE: Final = 0.02
+INITIAL_BACKOFF: Final = 0.005
+BACKOFF_FACTOR: Final = 1.2
+MAX_BACKOFF: Final = 0.02
 """While a server starts, the harness looks for its socket file again and again. The pauses grow up to this length."""
 
 
@@ -99,7 +99,7 @@ class ProcessCluster(Cluster):
     def __init__(
         self,
         package: str,
-        keeper: ServerStarter,
+        keeper: ForkServerClient,
         seed: int = 0,
         folder: Path | None = None,
         patience: float = 1.0,
@@ -123,11 +123,11 @@ class ProcessCluster(Cluster):
         self._tapped: dict[tuple[str, str], Tap] = {}
         """The taps, by (src, dst). Those of dead servers are kept: they have counted requests, and may hold some."""
         self._began = time.monotonic()
-        self.processors = Processors()
+        self.processors = CpuTimeMeter()
         """The processor time that the servers have used."""
-        self.traffic = NO_TRAFFIC
+        self.traffic = NO_DISK_IO
         """In the sandbox, how much the servers that have ended have used the disk."""
-        self.max_replies: float = MAX_REPLIES
+        self.max_replies: float = MAX_TOTAL_REPLY_BYTES
         """The maximum length of all replies to the harness, in bytes. `lab up` has no maximum."""
         self._received = 0
         """The length of all replies to the harness so far, in bytes."""
@@ -193,11 +193,11 @@ class ProcessCluster(Cluster):
         try:
             await self._keeper.end(self.net)
         finally:
-            if self._is_trusted and self._logs.most_written() > logs.MAX_OUTPUT:
+            if self._is_trusted and self._logs.most_written() > logs.MAX_OUTPUT_BYTES:
                 self.remark = (
-                    f"a server printed more than {logs.MAX_OUTPUT // 2**20} MiB, which fails a test in grading"
+                    f"a server printed more than {logs.MAX_OUTPUT_BYTES // 2**20} MiB, which fails a test in grading"
                 )
-            await self._logs.shorten_all(logs.MOST_BYTES if self._is_trusted else logs.MOST_KEPT)
+            await self._logs.shorten_all(logs.MAX_LOG_BYTES if self._is_trusted else logs.MAX_SAVED_LOG_BYTES)
             for tap in self._tapped.values():
                 await tap.close()
             for server in self._servers.values():
@@ -324,9 +324,9 @@ class ProcessCluster(Cluster):
 
     async def _listening(self, name: str, process: ServerProcess) -> links.Endpoint:
         """Wait for the server's socket file. Raises `ServerStopped` or `NotInTime`."""
-        limit = LISTEN_LIMIT * self.patience
+        limit = LISTEN_TIMEOUT * self.patience
         deadline = time.monotonic() + limit
-        pause = FIRST_PAUSE
+        pause = INITIAL_BACKOFF
         trouble = "there is none"
         while time.monotonic() < deadline:
             self.check()
@@ -340,7 +340,7 @@ class ProcessCluster(Cluster):
                 if endpoint is not None:
                     return endpoint
             await asyncio.sleep(pause)
-            pause = min(pause * PAUSE_GROWTH, LONGEST_PAUSE)
+            pause = min(pause * BACKOFF_FACTOR, MAX_BACKOFF)
         raise NotInTime(
             f"waited {limit:g} s for {name} to listen and to write its socket file net/{name}/{name}: {trouble}\n"
             f"{self._logs.tail(name)}"
@@ -485,13 +485,13 @@ class ProcessCluster(Cluster):
         if command is not None and snapshot.state == "running":
             source = command.folder if self._is_trusted else None
             send = self._running(name).signal
-            snapshot = await snapshots.take_if_offered(send, self.net / name, self.patience, source)
+            snapshot = await snapshots.take_if_supported(send, self.net / name, self.patience, source)
         snapshot.is_starting = self.running(name) and self._servers[name].endpoint is None
         return snapshot
 
     def log(self, name: str) -> str:
         log = self.logs / f"{name}.log"
-        return logs.ending(log, logs.MOST_BYTES) if log.exists() else ""
+        return logs.read_tail(log, logs.MAX_LOG_BYTES) if log.exists() else ""
 
     async def check_resources(self) -> None:
         """Check the servers at the end of a test. Only the sandbox limits their resources."""
@@ -521,7 +521,7 @@ class ProcessCluster(Cluster):
                 # If the server has died, its connection closes a moment before the process ends. Wait until it has
                 # ended, so that the error can name the cause.
                 with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(process.ended.wait(), END_WITHIN * self.patience)
+                    await asyncio.wait_for(process.ended.wait(), EXIT_TIMEOUT * self.patience)
                 self.check()
             if self._stopped:
                 raise self._stopped() from None
@@ -651,5 +651,5 @@ def _replace_link(source: Path, target: Path) -> None:
 
 async def _regularly(check: Callable[[], Awaitable[None]]) -> None:
     while True:
-        await asyncio.sleep(LOOK_EVERY)
+        await asyncio.sleep(RESOURCE_POLL_INTERVAL)
         await check()

@@ -9,7 +9,7 @@ import psutil
 
 from common import platforms
 
-CONTROL_GROUPS: Final = Path("/sys/fs/cgroup")
+CGROUP_ROOT: Final = Path("/sys/fs/cgroup")
 
 TESTS_PER_CORE: Final = 4
 """Run this many tests with real processes on each core. Such tests mostly wait, so a core can run several.
@@ -41,7 +41,7 @@ def memory() -> float:
     return min(psutil.virtual_memory().total, _own_quota().memory)
 
 
-def tests_at_once(per_core: int) -> int:
+def max_parallel_tests(per_core: int) -> int:
     """Return how many tests to run at the same time, if each core can run `per_core` tests."""
     most_in_memory = (memory() - HARNESS_MEMORY) // TEST_MEMORY
     return max(1, round(min(per_core * cores(), most_in_memory)))
@@ -50,7 +50,7 @@ def tests_at_once(per_core: int) -> int:
 @cache
 def _own_quota() -> Quota:
     try:
-        return read_quota(Path("/proc/self/cgroup").read_text(), CONTROL_GROUPS)
+        return read_quota(Path("/proc/self/cgroup").read_text(), CGROUP_ROOT)
     except OSError:  # not Linux
         return Quota()
 

@@ -15,18 +15,18 @@ from typing import Any, ClassVar, Final
 
 from common import links, platforms
 from labs.cluster.grading import Inconclusive
-from labs.course.submission import WITHHELD, SubmissionCommand
+from labs.course.submission import WITHHELD_VARIABLE, SubmissionCommand
 from labs.processes import leftovers, system
-from labs.processes.busyness import NO_TRAFFIC, Traffic
+from labs.processes.busyness import NO_DISK_IO, DiskIO
 from labs.support.environment import for_servers
 from labs.support.paths import python_path
-from labs.traces.shapes import Shape, checked
+from labs.traces.shapes import Shape, parse_shapes
 
-IMPORT_LIMIT: Final = 30.0
+IMPORT_TIMEOUT: Final = 30.0
 """The time limit for importing a lab's package, in seconds."""
-ANSWER_LIMIT: Final = 30.0
+FORK_SERVER_TIMEOUT: Final = 30.0
 """The time limit for the keeper's answer, in seconds. Normally it takes milliseconds."""
-MOST_DESCRIPTORS: Final = 16
+MAX_DESCRIPTORS: Final = 16
 """The number of open files that can be received at once. The keeper sends at most one with each message."""
 READ_SIZE: Final = 65_536
 """At most this many bytes of the keeper's messages are read at once."""
@@ -43,7 +43,7 @@ class NotConfined(Inconclusive):
         super().__init__(f"The sandbox could not confine a server. This is not the submission's fault: {why}")
 
 
-class KeeperFailed(Exception):
+class ForkServerFailed(Exception):
     """The keeper has ended or does not answer. Its servers are dead. The next start uses a new keeper."""
 
 
@@ -67,12 +67,12 @@ class ServerProcess:
         """Whether the harness killed it."""
         self.paused = False
         """Whether the test has paused it."""
-        self.traffic = NO_TRAFFIC
+        self.traffic = NO_DISK_IO
         """How much it has used the disk. This is known when it has ended."""
         self.ended = asyncio.Event()
         self._when_ended: Callable[[], None] = lambda: None
 
-    def end(self, how: str, code: int, traffic: Traffic = NO_TRAFFIC) -> None:
+    def end(self, how: str, code: int, traffic: DiskIO = NO_DISK_IO) -> None:
         """Record that the process has ended."""
         self.how, self.code, self.traffic = how, code, traffic
         self.ended.set()
@@ -111,7 +111,7 @@ class ServerProcess:
             callback()
 
 
-class ServerStarter:
+class ForkServerClient:
     """Starts servers of one lab through a keeper process, which is started when it is first needed.
 
     It can be used by several event loops, but only by one at a time.
@@ -119,7 +119,7 @@ class ServerStarter:
 
     _pids: ClassVar[set[int]] = set()
     """The pids of all living keepers that this process has started."""
-    _timeout_error: ClassVar[type[Exception]] = KeeperFailed
+    _timeout_error: ClassVar[type[Exception]] = ForkServerFailed
     """The error if the keeper is not ready in time."""
 
     def __init__(
@@ -127,7 +127,7 @@ class ServerStarter:
         package: str,
         run: str,
         folders: Iterable[Path] = (),
-        import_limit: float = IMPORT_LIMIT,
+        import_limit: float = IMPORT_TIMEOUT,
         command: SubmissionCommand | None = None,
         withheld: Collection[str] = (),
     ) -> None:
@@ -177,7 +177,7 @@ class ServerStarter:
         self._attach()
         ready = self._ready
         if not ready.done():  # if the keeper is ready, do not await: callers expect that no other task runs meanwhile
-            await asyncio.wait([ready], timeout=self._import_limit + ANSWER_LIMIT)
+            await asyncio.wait([ready], timeout=self._import_limit + FORK_SERVER_TIMEOUT)
         if not ready.done():
             self.close()
             ready.exception()  # otherwise, asyncio would report that nobody has looked at this error
@@ -187,7 +187,7 @@ class ServerStarter:
     async def start(self, role: str, name: str, arguments: dict[str, Any], net: Path, log: Path) -> ServerProcess:
         """Start a role as a process. Its output is appended to `log`.
 
-        Both paths are absolute. Raises `PackageNotImported`, `NotConfined` and `KeeperFailed`.
+        Both paths are absolute. Raises `PackageNotImported`, `NotConfined` and `ForkServerFailed`.
         """
         await self.open()
         details: dict[str, Any] = {"role": role, "arguments": arguments}
@@ -197,7 +197,7 @@ class ServerStarter:
         if "unconfined" in answer:
             raise NotConfined(answer["unconfined"])
         if "failed" in answer:
-            raise KeeperFailed(f"{name} could not be started: {answer['failed']}")
+            raise ForkServerFailed(f"{name} could not be started: {answer['failed']}")
         process: ServerProcess = answer["process"]
         return process
 
@@ -226,7 +226,11 @@ class ServerStarter:
 
     def _program(self) -> tuple[list[str], dict[str, str]]:
         """Return the keeper's module with its first arguments, and its environment."""
-        environment = {**for_servers(), links.ADDRESS: system.own_address(), WITHHELD: " ".join(self._withheld)}
+        environment = {
+            **for_servers(),
+            links.ADDRESS: system.unique_loopback_address(),
+            WITHHELD_VARIABLE: " ".join(self._withheld),
+        }
         return ["labs.processes.forkserver"], environment
 
     def _never_ready(self, reason: str) -> PackageNotImported | NotConfined:
@@ -310,7 +314,7 @@ class ServerStarter:
 
     def _receive(self) -> None:
         try:
-            data, descriptors, _, _ = socket.recv_fds(self._socket, READ_SIZE, MOST_DESCRIPTORS)
+            data, descriptors, _, _ = socket.recv_fds(self._socket, READ_SIZE, MAX_DESCRIPTORS)
         except BlockingIOError:
             return
         except ConnectionResetError:
@@ -328,11 +332,11 @@ class ServerStarter:
             self._handle_answer(message)
         elif "ended" in message:
             code = message["code"]
-            traffic = Traffic(message["read"], message["written"])
+            traffic = DiskIO(message["read"], message["written"])
             process = self._processes.pop(message["ended"])
-            process.end(system.describe_end(code), code, traffic)
+            process.end(system.describe_exit(code), code, traffic)
         elif "ready" in message:
-            self.shapes = checked(message.get("shapes"))
+            self.shapes = parse_shapes(message.get("shapes"))
             self._is_ready = True
             self._ready.set_result(None)
         else:
@@ -353,15 +357,15 @@ class ServerStarter:
             _abandon(message)
 
     async def _ask(self, **command: Any) -> dict[str, Any]:
-        """Send a command to the keeper, and return its answer. Raises `KeeperFailed`."""
+        """Send a command to the keeper, and return its answer. Raises `ForkServerFailed`."""
         if self._process is None:
-            raise KeeperFailed(f"the keeper of {self.package} has ended:\n{self._output}")
+            raise ForkServerFailed(f"the keeper of {self.package} has ended:\n{self._output}")
         command_id = next(self._command_ids)
         future: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
         self._answers[command_id] = future
         try:
             self._send(id=command_id, **command)
-            async with asyncio.timeout(ANSWER_LIMIT):
+            async with asyncio.timeout(FORK_SERVER_TIMEOUT):
                 await future
         except asyncio.CancelledError:
             if future.done() and not future.cancelled() and not future.exception():
@@ -369,7 +373,9 @@ class ServerStarter:
             raise
         except TimeoutError as error:
             self._shut_down(f"its keeper does not answer: {error!r}")
-            raise KeeperFailed(f"the keeper of {self.package} did not answer in {ANSWER_LIMIT:g} s") from None
+            raise ForkServerFailed(
+                f"the keeper of {self.package} did not answer in {FORK_SERVER_TIMEOUT:g} s"
+            ) from None
         return future.result()
 
     def _shut_down(self, reason: str) -> None:
@@ -383,7 +389,7 @@ class ServerStarter:
         for server in system.children(process.pid):
             system.kill(server)
         try:
-            process.wait(ANSWER_LIMIT)
+            process.wait(FORK_SERVER_TIMEOUT)
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()
@@ -391,11 +397,11 @@ class ServerStarter:
         leftovers.kill_orphans(self.run, self._processes, self._pids)
         # A keeper that fails leaves its copy of the submission behind. Many such copies could fill the disk.
         if process.returncode != 0:
-            leftovers.remove_cells(self.run, process.pid)
+            leftovers.remove_jails(self.run, process.pid)
         self._log.seek(0)
         self._output = self._log.read().decode(errors="replace")
         self._log.close()
-        self._report_end(f"{reason} ({system.describe_end(process.returncode)})", process.returncode)
+        self._report_end(f"{reason} ({system.describe_exit(process.returncode)})", process.returncode)
 
     def _report_end(self, reason: str, code: int) -> None:
         """Tell all tasks that wait for the keeper or for its servers that the keeper has ended."""
@@ -410,7 +416,7 @@ class ServerStarter:
                 self._ready.set_exception(self._failure)
         for future in waiting:
             if not future.done():
-                future.set_exception(KeeperFailed(f"the keeper of {self.package} ended: {reason}\n{self._output}"))
+                future.set_exception(ForkServerFailed(f"the keeper of {self.package} ended: {reason}\n{self._output}"))
 
 
 def _abandon(answer: dict[str, Any]) -> None:
@@ -425,17 +431,17 @@ def _abandon(answer: dict[str, Any]) -> None:
         os.close(process.listener)
 
 
-class Keepers:
+class ForkServerPool:
     """The keepers of one harness process, one for each lab and submission. Tests share them."""
 
-    def __init__(self, run: str, starter: Callable[..., ServerStarter] = ServerStarter) -> None:
+    def __init__(self, run: str, starter: Callable[..., ForkServerClient] = ForkServerClient) -> None:
         self.run = run
         self._starter = starter
-        self._keepers: dict[tuple[str, tuple[Path, ...], SubmissionCommand | None], ServerStarter] = {}
+        self._keepers: dict[tuple[str, tuple[Path, ...], SubmissionCommand | None], ForkServerClient] = {}
 
     def get(
         self, package: str, folders: Iterable[Path] = (), command: SubmissionCommand | None = None
-    ) -> ServerStarter:
+    ) -> ForkServerClient:
         """Return the keeper of a lab.
 
         The keeper looks for packages in `folders` first. If there is a `command`, the keeper starts servers with it.
@@ -446,7 +452,7 @@ class Keepers:
             self._keepers[key] = self._starter(package, self.run, absolute_folders, command=command)
         return self._keepers[key]
 
-    def close(self, besides: ServerStarter | None = None) -> None:
+    def close(self, besides: ForkServerClient | None = None) -> None:
         """End all keepers, or all but one. A keeper starts again when it is needed."""
         for keeper in self._keepers.values():
             if keeper is not besides:

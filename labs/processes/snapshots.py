@@ -15,15 +15,15 @@ from common.snapshot import Snapshot
 from labs.cluster import POLL
 from labs.go import stacks
 from labs.processes import files, logs
-from labs.processes.cluster_logs import MAX_TAIL
+from labs.processes.cluster_logs import MAX_TAIL_BYTES
 
-OFFER: Final = ".offers-snapshots"
+SNAPSHOT_SUPPORT_FILE: Final = ".offers-snapshots"
 """A program in another language creates this file beside its socket file if it answers SIGUSR1."""
-MAX_SNAPSHOT: Final = 4 * 1024 * 1024
+MAX_SNAPSHOT_BYTES: Final = 4 * 1024 * 1024
 """The harness reads at most this many bytes of a snapshot."""
-SNAPSHOT_WITHIN: Final = 1.0
+SNAPSHOT_TIMEOUT: Final = 1.0
 """Seconds within which a server writes its snapshot. If it does not, its event loop is blocked."""
-TRACE_WITHIN: Final = 0.5
+TRACEBACK_TIMEOUT: Final = 0.5
 """Seconds within which a blocked server writes a traceback."""
 
 
@@ -49,10 +49,10 @@ async def take(
     def trace() -> str:
         with log.open("rb") as file:
             file.seek(size_before)
-            return file.read(MAX_TAIL).decode(errors="replace")
+            return file.read(MAX_TAIL_BYTES).decode(errors="replace")
 
     send(signal.SIGUSR2)
-    await _wait_until(lambda: snapshot.is_whole(trace()), TRACE_WITHIN * patience)
+    await _wait_until(lambda: snapshot.is_whole(trace()), TRACEBACK_TIMEOUT * patience)
     places = snapshot.read_trace(trace())
     # Add the source code of each line, but only for a trusted server. Any other could name a secret file in its log.
     if is_trusted:
@@ -60,7 +60,7 @@ async def take(
     return Snapshot("busy", tasks=[snapshot.Task("busy", places)])
 
 
-async def take_if_offered(
+async def take_if_supported(
     send: Callable[[signal.Signals], None], folder: Path, patience: float, source: Path | None
 ) -> Snapshot:
     """Return the snapshot of a program in another language, or an empty snapshot if the program offers none.
@@ -68,14 +68,14 @@ async def take_if_offered(
     A snapshot names the files and line numbers at which the program's tasks are. The source code of these lines is read
     from the folder `source`, and added. Pass None for an untrusted server, because it could name any file.
     """
-    if files.is_missing(folder / OFFER):
+    if files.is_missing(folder / SNAPSHOT_SUPPORT_FILE):
         return Snapshot("running")
     raw = await _request_snapshot(send, folder, patience)
     if raw is None:
         return Snapshot("busy")
     raw.tasks += stacks.goroutines(raw.stacks)
     if source is not None:
-        raw.tasks = stacks.with_lines(raw.tasks, source)
+        raw.tasks = stacks.with_source_lines(raw.tasks, source)
     return raw
 
 
@@ -86,9 +86,9 @@ async def _request_snapshot(
     file = folder / snapshot.FILE
     files.remove(file)
     send(signal.SIGUSR1)
-    if await _wait_until(file.exists, SNAPSHOT_WITHIN * patience):
+    if await _wait_until(file.exists, SNAPSHOT_TIMEOUT * patience):
         with contextlib.suppress(ValueError, RecursionError):  # a submission can write anything into this file
-            return msgspec.json.decode(files.read(file, MAX_SNAPSHOT), type=_RawSnapshot)
+            return msgspec.json.decode(files.read(file, MAX_SNAPSHOT_BYTES), type=_RawSnapshot)
     return None
 
 

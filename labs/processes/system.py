@@ -21,7 +21,7 @@ STDOUT_FILENO: Final = 1
 STDERR_FILENO: Final = 2
 PR_SET_PDEATHSIG: Final = 1
 PR_SET_CHILD_SUBREAPER: Final = 36
-CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
+CRASH_SIGNALS: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
 """A process ends with one of these signals if it crashes. With any other signal, somebody has killed it."""
 SYS_tgkill: Final = {"x86_64": 234, "aarch64": 131}.get(os.uname().machine)
 """The number of the system call that signals one thread. Not every C library has a function for it."""
@@ -86,7 +86,7 @@ def parent_of(pid: int) -> int | None:
         return None
 
 
-def redirect(log: Path) -> None:
+def redirect_output(log: Path) -> None:
     """Append the output of this process to `log` from now on, and give it an empty input."""
     null = os.open(os.devnull, os.O_RDONLY)
     out = os.open(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)
@@ -99,7 +99,7 @@ def redirect(log: Path) -> None:
     sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
 
 
-def describe_end(code: int) -> str:
+def describe_exit(code: int) -> str:
     """Describe an exit code, for example "exit status 1" or "signal SIGKILL"."""
     if code >= 0:
         return f"exit status {code}"
@@ -162,7 +162,7 @@ def _send(pid: int, number: signal.Signals) -> None:
         os.kill(pid, number)
 
 
-def own_address() -> str:
+def unique_loopback_address() -> str:
     """Return a loopback address that no other run uses, or 127.0.0.1 if the system has only that one.
 
     When a server dies, another process can get its port. With an address of its own, a run cannot get calls that are

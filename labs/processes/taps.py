@@ -30,31 +30,31 @@ from common.wire import (
     encode,
     encode_error,
 )
-from labs.cluster.faults import NONE, Fate, Faults, Slowdown
-from labs.cluster.traps import Catcher, Message, is_caught
+from labs.cluster.faults import NONE, Faults, MessageFate, Slowdown
+from labs.cluster.traps import Interceptor, Message, is_caught
 from labs.processes.pacing import PacedChannel
 from labs.support.text import params_text
-from labs.traces.bodies import BODY_CHARACTERS, body_of, cut_text
+from labs.traces.bodies import MAX_BODY_LENGTH, body_of, truncate_text
 from labs.traces.events import NO_DATA, Event, EventData, Kind
 from labs.traces.kinds import FailReason
 from labs.traces.recorder import Recorder
 
 FOLDER: Final = ".taps"
 """The taps' own socket files are in this subfolder of `net`. No server can have this name."""
-MOST_WAITING: Final = 256 * 1024 * 1024
+MAX_PENDING_BYTES: Final = 256 * 1024 * 1024
 """How many bytes of memory a tap uses for requests that are not answered yet.
 
 Further requests are lost, so that they cannot fill our memory.
 """
 REQUEST_OVERHEAD: Final = 400
 """The memory that a waiting request needs besides its method and its params, in bytes."""
-MOST_CALLERS: Final = 100
+MAX_CALLER_CONNECTIONS: Final = 100
 """How many connections a tap accepts. An honest server needs one."""
 BACKLOG: Final = 1024
 """How many new connections can wait until the tap accepts them."""
 MSGID_MASK: Final = 0xFFFFFFFF
 """Message ids have 32 bits. After the highest, they begin at 0 again."""
-UNHARMED: Final = NONE.simplest
+NORMAL_DELIVERY: Final = NONE.simplest
 """The fate of a request on a link without faults."""
 
 
@@ -102,7 +102,7 @@ class Tap:
         self.is_right = is_right
         self.slowdown: Slowdown | None = None
         self._upstream: Upstream | None = None
-        self.catchers: list[Catcher] = []
+        self.catchers: list[Interceptor] = []
         """The test's catchers, such as traps. They are offered each counted request and its reply, and may take it."""
         listener = socket.create_server(("127.0.0.1", 0), backlog=BACKLOG)
         self.endpoint = links.Endpoint(*listener.getsockname())
@@ -126,14 +126,14 @@ class Tap:
         call.record("request", frame.params)
         if self.is_cut:
             call.fail("no link")
-        elif self.waiting > MOST_WAITING:
+        elif self.waiting > MAX_PENDING_BYTES:
             call.lost("lose request")
         elif not call.is_caught():
             self._carry_out(call)
 
     def _carry_out(self, call: "TappedCall") -> None:
         """Choose random faults for a request. Then lose it, or send it on: maybe late, and maybe more than once."""
-        call.fate = UNHARMED if self.faults == NONE else self.faults.draw(self.random)
+        call.fate = NORMAL_DELIVERY if self.faults == NONE else self.faults.draw(self.random)
         call.silent = self.faults.silent
         if not call.fate.copies:
             call.lost("lose request")
@@ -211,8 +211,8 @@ class TappedCall:
 
     def __init__(self, tap: Tap, caller: "CallerConnection", frame: RequestFrame) -> None:
         self.frame = frame
-        self.method = cut_text(frame.method, BODY_CHARACTERS)
-        self.fate: Fate
+        self.method = truncate_text(frame.method, MAX_BODY_LENGTH)
+        self.fate: MessageFate
         """The faults that were drawn for this request. Not set while the request is held."""
         self.silent = False
         """If this is true, the caller is not told when the request or reply is lost."""
@@ -275,7 +275,7 @@ class TappedCall:
         if self._is_over or self._has_reply:
             return
         self._has_reply = True
-        self.record("reply", frame.result, cut_text(frame.error or "", BODY_CHARACTERS))
+        self.record("reply", frame.result, truncate_text(frame.error or "", MAX_BODY_LENGTH))
         self._tap.on_reply(frame.error, frame.result)
         size = len(memoryview(frame.result)) + sys.getsizeof(frame.error)
         self._size += size  # a trap may keep the reply
@@ -334,7 +334,7 @@ class TappedMessage(Message):
         self._tap._forward(self._call.copy(), self._tap._server())
 
 
-class TapConnections(PacedChannel):
+class TapConnection(PacedChannel):
     """The base class of the connections on both sides of a tap."""
 
     def __init__(self, tap: Tap) -> None:
@@ -342,13 +342,13 @@ class TapConnections(PacedChannel):
         self.tap = tap
 
 
-class CallerConnection(TapConnections):
+class CallerConnection(TapConnection):
     """A connection from src to the tap."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
         self.tap.callers.add(self)
-        if len(self.tap.callers) > MOST_CALLERS:
+        if len(self.tap.callers) > MAX_CALLER_CONNECTIONS:
             self.abort()
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -369,7 +369,7 @@ class CallerConnection(TapConnections):
         self.tap.adapt_to_callers()
 
 
-class Upstream(TapConnections):
+class Upstream(TapConnection):
     """The connection from the tap to dst. When it closes, every call on it fails."""
 
     def __init__(self, tap: Tap, endpoint: links.Endpoint) -> None:

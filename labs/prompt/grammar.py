@@ -57,7 +57,7 @@ class UsageWord:
         return not self.is_literal or word == self.word
 
 
-Form = tuple[UsageWord, ...]
+UsageForm = tuple[UsageWord, ...]
 """One form of a usage: each optional part is either there or left out."""
 
 
@@ -88,13 +88,13 @@ class Command:
         return inspect.cleandoc(self.action.__doc__ or "")
 
     @property
-    def forms(self) -> list[Form]:
+    def forms(self) -> list[UsageForm]:
         """Return all ways to write the command."""
         return forms(self.usage)
 
 
 C = TypeVar("C", bound=Command)
-LEAVE: Final = ("quit", "exit", "q")
+QUIT_COMMANDS: Final = ("quit", "exit", "q")
 """The words that end a session. The prompt's loop handles them itself, so no table of commands has them."""
 
 
@@ -142,12 +142,12 @@ def complete(commands: Sequence[Command], words: Sequence[str], choices: Mapping
     return list(dict.fromkeys(next_words))
 
 
-def explain(commands: Sequence[Command], name: str = "") -> str:
+def format_help(commands: Sequence[Command], name: str = "") -> str:
     """Return the help for the command with this name, or a list of all commands if there is no name.
 
     Raises `BadCommand`.
     """
-    if name in LEAVE:
+    if name in QUIT_COMMANDS:
         return "quit\n  End the session. Ctrl-D does the same."
     if name:
         return "\n\n".join(
@@ -167,7 +167,7 @@ def explain(commands: Sequence[Command], name: str = "") -> str:
 _BRACKET: Final = re.compile(r"\[([^\]]*)\]")
 
 
-def forms(usage: str) -> list[Form]:
+def forms(usage: str) -> list[UsageForm]:
     """Return all forms of a usage, without the command's name. Forms with more words come first."""
     bracket = _BRACKET.search(usage)
     if bracket is None:
@@ -188,12 +188,12 @@ def split(line: str) -> list[str]:
         raise BadCommand("A quotation mark is missing. To type one as it is, write \\\" or \\'.") from None
 
 
-def joined(words: Sequence[str]) -> str:
+def join_words(words: Sequence[str]) -> str:
     """Join words into a line, with quotes where they are needed. A lone `|` gets no quotes."""
     return " ".join(word if word == "|" else shlex.quote(word) for word in words)
 
 
-def read(form: Form, words: Sequence[str]) -> Arguments | None:
+def read(form: UsageForm, words: Sequence[str]) -> Arguments | None:
     """Match the words after the command's name with one form of its usage. Return None if they do not fit."""
     takes_more_words = bool(form) and form[-1].many
     if len(words) < len(form) or (len(words) > len(form) and not takes_more_words):
@@ -207,7 +207,7 @@ def read(form: Form, words: Sequence[str]) -> Arguments | None:
     return arguments
 
 
-def completions(form: Form, words: Sequence[str], choices: Mapping[str, Sequence[str]]) -> list[str]:
+def completions(form: UsageForm, words: Sequence[str], choices: Mapping[str, Sequence[str]]) -> list[str]:
     """Return the possible next words after `words`, if the command has this form."""
     place = len(words)
     if not form or not all(part.takes(word) for part, word in zip(form, words, strict=False)):

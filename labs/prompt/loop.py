@@ -15,18 +15,18 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.formatted_text import FormattedText
 from prompt_toolkit.history import FileHistory
 
-from labs.prompt.grammar import LEAVE
+from labs.prompt.grammar import QUIT_COMMANDS
 from labs.support.paths import runs_folder
 from labs.support.text import printable
-from labs.support.usage import FAILED, PASSED
+from labs.support.usage import EXIT_FAILED, EXIT_PASSED
 
-TOOLBAR_REFRESH: Final = 0.5
+TOOLBAR_REFRESH_INTERVAL: Final = 0.5
 """Seconds between two updates of the toolbar."""
-CC: Final = 6
+TERMIOS_CC_INDEX: Final = 6
 """The index of `cc`, the list of special characters, in the result of `termios.tcgetattr`."""
 
 
-async def converse(
+async def run_repl(
     do: Callable[[str], Awaitable[bool]],
     prompt: Callable[[], str],
     complete: Callable[[list[str]], list[str]],
@@ -41,39 +41,39 @@ async def converse(
     the input is a file or a pipe, the session goes on after the end of the input, unless a line says `quit`. Returns
     the exit status.
     """
-    if not at_terminal():
+    if not is_interactive():
         return await carry_out_input(do, prompt, needs_quit and not sys.stdin.isatty())
     runs_folder().mkdir(parents=True, exist_ok=True)
     session: PromptSession[str] = PromptSession(
         history=FileHistory(str(runs_folder() / history)),
-        completer=Completions(complete),
+        completer=CommandCompleter(complete),
         complete_while_typing=False,
         bottom_toolbar=toolbar,
-        refresh_interval=TOOLBAR_REFRESH if toolbar else 0.0,
+        refresh_interval=TOOLBAR_REFRESH_INTERVAL if toolbar else 0.0,
     )
     with keys_typed_ahead():
         while True:
             try:
                 line = await session.prompt_async(prompt(), handle_sigint=False)
             except (EOFError, KeyboardInterrupt):
-                return PASSED
-            if line.strip() in LEAVE:
-                return PASSED
+                return EXIT_PASSED
+            if line.strip() in QUIT_COMMANDS:
+                return EXIT_PASSED
             await do(line)
 
 
 async def carry_out_input(do: Callable[[str], Awaitable[bool]], prompt: Callable[[], str], needs_quit: bool) -> int:
     """Carry out all lines of standard input, and print each line. Returns 1 if one of them failed, or 0."""
-    status = PASSED
+    status = EXIT_PASSED
     lines = lines_of_input(needs_quit)
-    while (line := await lines.get()) not in LEAVE:
+    while (line := await lines.get()) not in QUIT_COMMANDS:
         show(f"\n{prompt()}{line}")
         if not await do(line):
-            status = FAILED
+            status = EXIT_FAILED
     return status
 
 
-def at_terminal() -> bool:
+def is_interactive() -> bool:
     """Whether a user sits at a terminal."""
     return sys.stdin.isatty() and sys.stdout.isatty()
 
@@ -84,7 +84,7 @@ def show(text: str) -> None:
         print(printable(text), flush=True)
 
 
-class Completions(Completer):
+class CommandCompleter(Completer):
     """Completes the word at the cursor when the user presses Tab."""
 
     def __init__(self, complete: Callable[[list[str]], list[str]]) -> None:
@@ -109,7 +109,7 @@ def keys_typed_ahead() -> Iterator[None]:
     before = termios.tcgetattr(sys.stdin)
     without_eof = termios.tcgetattr(sys.stdin)
     disabled = os.fpathconf(sys.stdin.fileno(), "PC_VDISABLE").to_bytes()
-    without_eof[CC][termios.VEOF] = disabled
+    without_eof[TERMIOS_CC_INDEX][termios.VEOF] = disabled
     termios.tcsetattr(sys.stdin, termios.TCSANOW, without_eof)
     try:
         yield
@@ -134,7 +134,7 @@ def lines_of_input(needs_quit: bool) -> asyncio.Queue[str]:
                 if line.strip():
                     loop.call_soon_threadsafe(lines.put_nowait, line.decode(errors="replace").strip())
             if not needs_quit:
-                loop.call_soon_threadsafe(lines.put_nowait, LEAVE[0])
+                loop.call_soon_threadsafe(lines.put_nowait, QUIT_COMMANDS[0])
 
     # The event loop cannot wait for a file, so a thread reads it. This is a daemon thread, so the process can end while
     # the thread still waits.

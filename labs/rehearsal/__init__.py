@@ -14,7 +14,9 @@ usual causes.
 
 from typing import Final, NamedTuple
 
-SAME_PID: Final = "in grading, every server has the process id 1. For an id, use the server's name or a random number"
+SAME_PID_MESSAGE: Final = (
+    "in grading, every server has the process id 1. For an id, use the server's name or a random number"
+)
 
 
 class Discrepancy(NamedTuple):

@@ -7,7 +7,7 @@ from tempfile import TemporaryDirectory
 
 from labs.course import Course
 from labs.course.manifest import Suite
-from labs.course.submission import SubmissionCommand, code_of, commands
+from labs.course.submission import SubmissionCommand, code_folder, commands
 from labs.go import installation
 from labs.rehearsal import Discrepancy, comparison, file_names, go_source, libraries, python_source
 from labs.starter import official
@@ -18,11 +18,11 @@ def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Pat
     """Return the differences between a student's `original` folder and its `unpacked` archive in grading."""
     package = suites[0].package
     command = commands(course, original).get(package)
-    seconds = comparison.SECONDS_FOR_PROGRAMS if command else comparison.SECONDS_FOR_PYTHON
+    seconds = comparison.PROGRAM_TEST_TIMEOUT if command else comparison.PYTHON_TEST_TIMEOUT
     print("Rehearsing the grading", flush=True)
     with TemporaryDirectory() as scratch, ThreadPoolExecutor(1) as thread:
-        harness = official.restored(paths.packages_folder(), Path(scratch))
-        modules = libraries.of_grader(course, package, harness)
+        harness = official.pristine_folder(paths.packages_folder(), Path(scratch))
+        modules = libraries.grader_modules(course, package, harness)
         reading = thread.submit(_in_source, course, package, command, unpacked, modules)
         try:
             rehearsal = comparison.rehearse(
@@ -55,8 +55,8 @@ def _in_source(
     course: Course, package: str, command: SubmissionCommand | None, unpacked: Path, modules: Collection[str]
 ) -> list[Discrepancy]:
     """Return the differences that the source shows. Skip the files that students may not change."""
-    code = code_of(course, unpacked, package) or unpacked
-    found = list(file_names.wrong_case(code))
+    code = code_folder(course, unpacked, package) or unpacked
+    found = list(file_names.case_mismatches(code))
     if command is None:
         found += python_source.differences(code, package, modules)
     elif command.kit:
@@ -66,7 +66,7 @@ def _in_source(
     return list(dict.fromkeys(found))
 
 
-def _coverage(rehearsal: comparison.Rehearsal, is_python: bool) -> Iterator[str]:
+def _coverage(rehearsal: comparison.RehearsalResult, is_python: bool) -> Iterator[str]:
     if rehearsal.roles:
         where = "in the sandbox" if rehearsal.has_sandbox else "from the archive"
         yield f"Started {where}: {', '.join(sorted(rehearsal.roles))}"

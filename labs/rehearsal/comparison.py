@@ -1,8 +1,8 @@
 """Find the tests that fail as the grader runs them, but not as `lab test` does.
 
 An unfinished solution fails in both ways, and a flaky one fails now and then. Neither is a difference. So a failure
-counts only if its message names one of the grader's restrictions, or if it comes `ROUNDS` times in a row as graded, and
-never at home.
+counts only if its message names one of the grader's restrictions, or if it comes `CONFIRMATION_ROUNDS` times in a row
+as graded, and never at home.
 """
 
 import os
@@ -21,10 +21,10 @@ import msgspec
 
 from labs.course import Course
 from labs.course.manifest import Suite
-from labs.course.tracebacks import place_in_log
+from labs.course.tracebacks import location_in_log
 from labs.rehearsal import Discrepancy
-from labs.rehearsal.messages import Played, Ready, Round, Setup
-from labs.sandbox.imitation import MARK
+from labs.rehearsal.messages import RehearsedTest, RoundRequest, WorkerReady, WorkerSetup
+from labs.sandbox.imitation import ERROR_PREFIX
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
 from labs.support.paths import python_path
@@ -33,15 +33,15 @@ from labs.support.usage import BadUsage
 
 T = TypeVar("T")
 
-ROUNDS: Final = 4
+CONFIRMATION_ROUNDS: Final = 4
 """A solution that fails at random is mistaken for a difference with a probability of at most 4 ** -ROUNDS."""
-SECONDS_FOR_PYTHON: Final = 1.5
+PYTHON_TEST_TIMEOUT: Final = 1.5
 """Each test is stopped after this time. Lab 1 has replaced a primary by then, and lab 3 has started a clerk."""
-SECONDS_FOR_PROGRAMS: Final = 12.0
+PROGRAM_TEST_TIMEOUT: Final = 12.0
 """Some languages start slowly, and a server has ten seconds for that."""
-MARGIN: Final = 0.5
+RERUN_MARGIN_SECONDS: Final = 0.5
 """A failed test is repeated for this many seconds longer than it had run."""
-_BETTER: Final = {"failed": ("passed", "stopped"), "hung": ("passed",)}
+_BETTER_STATUSES: Final = {"failed": ("passed", "stopped"), "hung": ("passed",)}
 """For each status in grading, the statuses at home that show a difference."""
 
 
@@ -50,7 +50,7 @@ class RehearsalFailed(Exception):
 
 
 @dataclass
-class Rehearsal:
+class RehearsalResult:
     """The result of `rehearse`."""
 
     has_sandbox: bool
@@ -66,7 +66,7 @@ class Rehearsal:
 class _Worker:
     """A process that runs `worker.py`."""
 
-    def __init__(self, setup: Setup, module_path: str, environment: Mapping[str, str]) -> None:
+    def __init__(self, setup: WorkerSetup, module_path: str, environment: Mapping[str, str]) -> None:
         os.mkdir(setup.scratch)
         self._log = Path(setup.scratch).with_suffix(".log")
         with self._log.open("wb") as log:
@@ -79,16 +79,16 @@ class _Worker:
             )
 
     @cached_property
-    def ready(self) -> Ready:
-        return self._receive(Ready)
+    def ready(self) -> WorkerReady:
+        return self._receive(WorkerReady)
 
-    def play(self, round_: Round) -> list[Played]:
+    def play(self, round_: RoundRequest) -> list[RehearsedTest]:
         if not round_ or self.ready.build_error:
             return []
         self.send(round_)
-        return self._receive(list[Played])
+        return self._receive(list[RehearsedTest])
 
-    def send(self, message: Sandbox | Round | None) -> None:
+    def send(self, message: Sandbox | RoundRequest | None) -> None:
         assert self._process.stdin
         with suppress(BrokenPipeError):
             self._process.stdin.write(msgspec.json.encode(message) + b"\n")
@@ -113,17 +113,17 @@ def rehearse(
     libraries: Collection[str],
     seconds: float,
     environment: Mapping[str, str],
-) -> Rehearsal:
+) -> RehearsalResult:
     """Compare the `unpacked` archive with the student's `original` folder. Raises `RehearsalFailed`.
 
     `harness` is the folder with the official `labs` and `common`. Both sides get the variables in `environment`.
     """
     package, names = suites[0].package, [suite.name for suite in suites]
 
-    def attempt(tries_sandbox: bool) -> Rehearsal:
+    def attempt(tries_sandbox: bool) -> RehearsalResult:
         with TemporaryDirectory() as scratch:
-            as_graded = Setup(package, names, str(unpacked), f"{scratch}/grader")
-            at_home = Setup(package, names, str(original), f"{scratch}/home")
+            as_graded = WorkerSetup(package, names, str(unpacked), f"{scratch}/grader")
+            at_home = WorkerSetup(package, names, str(original), f"{scratch}/home")
             with closing(_Worker(as_graded, str(harness), environment)) as grader:
                 sandbox = _sandbox(course, Path(as_graded.scratch), libraries, tries_sandbox)
                 grader.send(sandbox)
@@ -147,19 +147,19 @@ def _sandbox(course: Course, scratch: Path, libraries: Collection[str], probes: 
     return msgspec.structs.replace(sandbox, lends=tuple(course.known), libraries=sorted(libraries))
 
 
-def _compare(ready: Ready, grader: _Worker, home: _Worker, seconds: float, has_sandbox: bool) -> Rehearsal:
+def _compare(ready: WorkerReady, grader: _Worker, home: _Worker, seconds: float, has_sandbox: bool) -> RehearsalResult:
     if ready.build_error and not ready.has_verdict:
         raise RehearsalFailed(ready.build_error)
     if ready.build_error:
         text = f"your code builds here, but not in grading: {ready.build_error}"
-        return Rehearsal(has_sandbox, [Discrepancy("", text)])
+        return RehearsalResult(has_sandbox, [Discrepancy("", text)])
     results = grader.play(dict.fromkeys(ready.tests, seconds))
     if results and all(played.status == "inconclusive" for played in results):
         raise RehearsalFailed(_last_line(results[0].message))
     failures = [played for played in results if played.status in ("failed", "hung")]
-    confirmed = only_as_graded(failures, grader.play, home.play)
-    by_place = {place_in_log(played.message): played for played in reversed(confirmed)}
-    return Rehearsal(
+    confirmed = grading_only_failures(failures, grader.play, home.play)
+    by_place = {location_in_log(played.message): played for played in reversed(confirmed)}
+    return RehearsalResult(
         has_sandbox,
         differences=[_describe(played) for played in by_place.values()],
         roles={role for played in results for role in played.roles},
@@ -168,32 +168,39 @@ def _compare(ready: Ready, grader: _Worker, home: _Worker, seconds: float, has_s
     )
 
 
-def only_as_graded(
-    failures: list[Played], as_graded: Callable[[Round], list[Played]], at_home: Callable[[Round], list[Played]]
-) -> list[Played]:
+def grading_only_failures(
+    failures: list[RehearsedTest],
+    as_graded: Callable[[RoundRequest], list[RehearsedTest]],
+    at_home: Callable[[RoundRequest], list[RehearsedTest]],
+) -> list[RehearsedTest]:
     """Return those of the failures in grading that do not happen at home."""
-    if explained := [played for played in failures if MARK in _last_line(played.message)]:
+    if explained := [played for played in failures if ERROR_PREFIX in _last_line(played.message)]:
         return explained
     suspects = [played for played in failures if "NotImplementedError" not in played.message]
-    for number in range(ROUNDS):
+    for number in range(CONFIRMATION_ROUNDS):
         if number > 0 and suspects:
-            print(f"A test has failed only as graded. Repeating it to be sure ({number} of {ROUNDS - 1})", flush=True)
+            print(
+                f"A test has failed only as graded. Repeating it to be sure ({number} of {CONFIRMATION_ROUNDS - 1})",
+                flush=True,
+            )
             # The grader's side gets more time, so that a slow run is not taken for a hang.
-            again = _statuses(as_graded, suspects, MARGIN + SECONDS_FOR_PYTHON)
+            again = _statuses(as_graded, suspects, RERUN_MARGIN_SECONDS + PYTHON_TEST_TIMEOUT)
             suspects = [played for played in suspects if again.get(played.test) == played.status]
-        home = _statuses(at_home, suspects, MARGIN)
-        suspects = [played for played in suspects if home.get(played.test) in _BETTER[played.status]]
+        home = _statuses(at_home, suspects, RERUN_MARGIN_SECONDS)
+        suspects = [played for played in suspects if home.get(played.test) in _BETTER_STATUSES[played.status]]
     return suspects
 
 
-def _statuses(play: Callable[[Round], list[Played]], earlier: list[Played], margin: float) -> dict[str, str]:
+def _statuses(
+    play: Callable[[RoundRequest], list[RehearsedTest]], earlier: list[RehearsedTest], margin: float
+) -> dict[str, str]:
     """Play tests again, for `margin` seconds longer. Return the status of each."""
     return {played.test: played.status for played in play({each.test: each.seconds + margin for each in earlier})}
 
 
-def _describe(played: Played) -> Discrepancy:
+def _describe(played: RehearsedTest) -> Discrepancy:
     details = textwrap.indent(printable(played.message), "    ")
-    return Discrepancy(place_in_log(played.message), f"{played.test} would fail in grading:\n{details}")
+    return Discrepancy(location_in_log(played.message), f"{played.test} would fail in grading:\n{details}")
 
 
 def _last_line(text: str) -> str:

@@ -8,7 +8,7 @@ from typing import Final
 from labs.rehearsal import Discrepancy
 from labs.support.files import all_files
 
-_SOURCE: Final = re.compile(r"\.(py|go|[mc]?js|ts|rs|java|kt|[ch](pp)?|cc|sh|toml)")
+_SOURCE_SUFFIX: Final = re.compile(r"\.(py|go|[mc]?js|ts|rs|java|kt|[ch](pp)?|cc|sh|toml)")
 _QUOTED_PATH: Final = re.compile(r"""(["'`])([\w./{}-]{1,300})\1""")
 
 
@@ -19,13 +19,13 @@ def quoted_paths(source: Path) -> Iterator[tuple[int, str]]:
             yield from ((number, match[2]) for match in _QUOTED_PATH.finditer(line))
 
 
-def wrong_case(folder: Path) -> Iterator[Discrepancy]:
+def case_mismatches(folder: Path) -> Iterator[Discrepancy]:
     """Find the files that are named in another letter case than they have. That works only on macOS and Windows."""
     files = all_files(folder)
     names = {part for file in files for part in file.relative_to(folder).parts}
     by_lower_case = {name.lower(): name for name in names}
     for source in files:
-        if not _SOURCE.fullmatch(source.suffix):
+        if not _SOURCE_SUFFIX.fullmatch(source.suffix):
             continue
         for line, path in quoted_paths(source):
             parts = path.split("/")

@@ -6,16 +6,16 @@ from pathlib import Path
 from typing import Final
 
 from labs.go.installation import GoInstallation
-from labs.go.modules import NEW_LOOPS, GoModule
-from labs.rehearsal import SAME_PID, Discrepancy
+from labs.go.modules import LOOPVAR_GO_MINOR, GoModule
+from labs.rehearsal import SAME_PID_MESSAGE, Discrepancy
 from labs.rehearsal.python_source import missing_variable
-from labs.sandbox.imitation import NO_PROCESS
+from labs.sandbox.imitation import SPAWN_DENIED_MESSAGE
 
-_REFUSED: Final = {
-    r"\bexec\.Command": f"{NO_PROCESS}.",
-    r"\b(os|syscall)\.Getpid\(": f"{SAME_PID}.",
+_RESTRICTED_CALLS: Final = {
+    r"\bexec\.Command": f"{SPAWN_DENIED_MESSAGE}.",
+    r"\b(os|syscall)\.Getpid\(": f"{SAME_PID_MESSAGE}.",
 }
-_WRITES: Final = re.compile(
+_WRITE_CALL: Final = re.compile(
     r'\b(os|ioutil)\.((Create|Mkdir)(Temp|All)?|OpenFile|WriteFile|TempFile)\((?!""|.*(DevNull|O_RDONLY))'
 )
 _STRING_OR_COMMENT: Final = re.compile(r"""("(?:\\.|[^"\\\n])*"|'\\?.'|`[^`]*`)|//[^\n]*|/\*.*?\*/""", re.DOTALL)
@@ -24,7 +24,7 @@ _STRING_OR_COMMENT: Final = re.compile(r"""("(?:\\.|[^"\\\n])*"|'\\?.'|`[^`]*`)|
 def differences(folder: Path, installed: GoInstallation) -> Iterator[Discrepancy]:
     """Check the Go files in `folder`. `installed` is the student's Go."""
     modules = [GoModule.parse(file.read_text(errors="replace")) for file in folder.rglob("go.mod")]
-    if not modules and installed.minor >= NEW_LOOPS:
+    if not modules and installed.minor >= LOOPVAR_GO_MINOR:
         text = "there is no go.mod, so the grader's version of Go decides what your `for` loops mean"
         yield Discrepancy("", f"{text}. Add one with `go mod init labs`.")
     language = max(module.language for module in (GoModule(), *modules))
@@ -38,7 +38,7 @@ def differences(folder: Path, installed: GoInstallation) -> Iterator[Discrepancy
         for number, line in enumerate(source.split("\n"), 1):
             place = f"{file.relative_to(folder)}:{number}"
             yield from (Discrepancy(place, text) for text in _problems(line, imported))
-            if _WRITES.search(line) and "os.TempDir()" not in source:
+            if _WRITE_CALL.search(line) and "os.TempDir()" not in source:
                 yield Discrepancy(place, "in grading, a server can write only in os.TempDir(). Use log.Printf instead.")
 
 
@@ -47,7 +47,7 @@ def _without_comment(match: re.Match[str]) -> str:
 
 
 def _problems(line: str, added: dict[str, int]) -> Iterator[str]:
-    yield from (text for pattern, text in _REFUSED.items() if re.search(pattern, line))
+    yield from (text for pattern, text in _RESTRICTED_CALLS.items() if re.search(pattern, line))
     yield from filter(None, map(missing_variable, re.findall(r'\bos\.(?:Getenv|LookupEnv)\("(\w+)"', line)))
     for name in re.findall(r"\w+\.\w+", line):
         if minor := added.get(name):

@@ -7,16 +7,18 @@ from typing import Final
 
 from labs.course import Course
 
-_HARNESS: Final = "distributed-systems-labs"
+_DISTRIBUTION_NAME: Final = "distributed-systems-labs"
 
 
-def of_grader(course: Course, package: str, official: Path) -> set[str]:
+def grader_modules(course: Course, package: str, official: Path) -> set[str]:
     """Return the top-level modules that a lab's servers can import, besides Python's library and the submission.
 
     `official` is the folder with the course's `requirements.txt`. An installed harness has no such file.
     """
     file = official / "requirements.txt"
-    requirements = file.read_text(encoding="utf-8-sig").splitlines() if file.is_file() else metadata.requires(_HARNESS)
+    requirements = (
+        file.read_text(encoding="utf-8-sig").splitlines() if file.is_file() else metadata.requires(_DISTRIBUTION_NAME)
+    )
     modules = {"common", *_modules_of(requirements or [])}
     for lab in course.used_labs(package):
         messages = lab.file(lab.messages)

@@ -5,7 +5,7 @@ from typing import Literal
 import msgspec
 
 
-class Setup(msgspec.Struct):
+class WorkerSetup(msgspec.Struct):
     """The code that a worker runs."""
 
     package: str
@@ -15,7 +15,7 @@ class Setup(msgspec.Struct):
     """An empty folder for the worker's files."""
 
 
-class Ready(msgspec.Struct):
+class WorkerReady(msgspec.Struct):
     """A worker's first answer, after it has built the code."""
 
     tests: list[str]
@@ -24,12 +24,12 @@ class Ready(msgspec.Struct):
     """Whether `build_error` is the fault of the code, and not of the machine."""
 
 
-Round = dict[str, float]
+RoundRequest = dict[str, float]
 """The tests to play, each with the seconds after which it is stopped."""
 
 
-class Played(msgspec.Struct):
-    """The result of one test of a `Round`."""
+class RehearsedTest(msgspec.Struct):
+    """The result of one test of a `RoundRequest`."""
 
     test: str
     status: Literal["passed", "failed", "inconclusive", "stopped", "hung"] = "stopped"

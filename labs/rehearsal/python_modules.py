@@ -9,7 +9,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
-READS_VARIABLE: Final = ("os.environ.get", "os.getenv")
+GETENV_FUNCTIONS: Final = ("os.environ.get", "os.getenv")
 _EXPECTED_ERRORS: Final = frozenset({"ImportError", "ModuleNotFoundError", "OSError", "IOError", "PermissionError"})
 
 
@@ -95,7 +95,7 @@ class SourceModule:
             case ast.Constant(value):
                 return not value
             case ast.Call(function, [_]):
-                return self.full_name(function) in READS_VARIABLE
+                return self.full_name(function) in GETENV_FUNCTIONS
             case ast.Compare(ast.Call() as call, [ast.Eq()], [ast.Constant(str())]):
                 return self._is_off(call)
             case ast.Compare(ast.Name("__name__"), [ast.Eq()]):

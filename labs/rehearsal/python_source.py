@@ -7,19 +7,25 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
-from labs.rehearsal import SAME_PID, Discrepancy, python_versions
-from labs.rehearsal.python_modules import READS_VARIABLE, SourceModule, imported_names, used_modules
-from labs.sandbox.imitation import NO_CALL, NO_PROCESS, NO_READING, NO_WRITING, REFUSED_CALLS
-from labs.sandbox.plan import SYSTEM, harmless
+from labs.rehearsal import SAME_PID_MESSAGE, Discrepancy, python_versions
+from labs.rehearsal.python_modules import GETENV_FUNCTIONS, SourceModule, imported_names, used_modules
+from labs.sandbox.imitation import (
+    CALL_DENIED_MESSAGE,
+    READ_DENIED_MESSAGE,
+    REFUSED_CALLS,
+    SPAWN_DENIED_MESSAGE,
+    WRITE_DENIED_MESSAGE,
+)
+from labs.sandbox.plan import SYSTEM_FOLDERS, allowed_environment
 
-_REFUSED: Final = {
-    NO_PROCESS: (
+_RESTRICTED_CALLS: Final = {
+    SPAWN_DENIED_MESSAGE: (
         *("subprocess.", "os.fork", "os.popen"),
         *("asyncio.create_subprocess_", "concurrent.futures.ProcessPoolExecutor"),
     ),
-    NO_CALL: (*REFUSED_CALLS, "shutil.rmtree", "tempfile.TemporaryDirectory"),
+    CALL_DENIED_MESSAGE: (*REFUSED_CALLS, "shutil.rmtree", "tempfile.TemporaryDirectory"),
     "in grading, a server has no processes and no locks between them. Use asyncio": ("multiprocessing.",),
-    SAME_PID: ("os.getpid",),
+    SAME_PID_MESSAGE: ("os.getpid",),
     "in grading, the user of a server has no name": ("getpass.getuser", "os.getlogin", "pwd.getpwuid"),
     "in grading, a server has no network except its Host": (
         *("socket.create_connection", "socket.gethostby", "asyncio.open_connection", "urllib.request.urlopen"),
@@ -53,18 +59,18 @@ def _problem(module: SourceModule, node: ast.AST, available: Collection[str]) ->
     match node:
         case ast.Subscript(mapping, key, ast.Load()) if module.full_name(mapping) == "os.environ":
             return missing_variable(_beginning(module, key))
-        case ast.Call(function, [key, *_]) if module.full_name(function) in READS_VARIABLE:
+        case ast.Call(function, [key, *_]) if module.full_name(function) in GETENV_FUNCTIONS:
             return missing_variable(_beginning(module, key))
         case ast.Call(function):
             name = module.full_name(function)
-            reasons = [reason for reason, prefixes in _REFUSED.items() if name.startswith(prefixes)]
+            reasons = [reason for reason, prefixes in _RESTRICTED_CALLS.items() if name.startswith(prefixes)]
             return f"this calls {name}, but {reasons[0]}." if reasons else _file_problem(module, node)
     return ""
 
 
 def missing_variable(name: str) -> str:
     """Return a sentence if the student's environment has this variable and the grader's has not. Otherwise ""."""
-    if name not in os.environ or name in (*harmless(), "HOME", "TMPDIR"):
+    if name not in os.environ or name in (*allowed_environment(), "HOME", "TMPDIR"):
         return ""
     return f"the variable {name} is set here, but not in grading. Unset it, and run your tests again."
 
@@ -86,10 +92,10 @@ def _file_problem(module: SourceModule, call: ast.Call) -> str:
         return ""
     if writes or mode.strip("rbt"):
         place = "beside your code" if path == _OWN_FILE else f"to {path}"
-        return f"this writes {place}, but {NO_WRITING}. Use print or host.log instead."
-    if path.startswith((_OWN_FILE, *SYSTEM, "/dev/", "/proc/")):
+        return f"this writes {place}, but {WRITE_DENIED_MESSAGE}. Use print or host.log instead."
+    if path.startswith((_OWN_FILE, *SYSTEM_FOLDERS, "/dev/", "/proc/")):
         return ""
-    return f"this reads {path}, but {NO_READING}."
+    return f"this reads {path}, but {READ_DENIED_MESSAGE}."
 
 
 def _beginning(module: SourceModule, node: ast.expr, steps: int = _MAX_STEPS) -> str:
@@ -106,7 +112,7 @@ def _beginning(module: SourceModule, node: ast.expr, steps: int = _MAX_STEPS) ->
         case ast.Attribute(first) | ast.Subscript(first):
             parts = [first]
         case ast.Call(function, arguments):
-            parts = arguments[1:] if module.full_name(function) in READS_VARIABLE else [function, *arguments[:1]]
+            parts = arguments[1:] if module.full_name(function) in GETENV_FUNCTIONS else [function, *arguments[:1]]
         case _:
             return ""
     beginnings = (_beginning(module, part, steps - 1) for part in parts if steps > 0)

@@ -9,8 +9,8 @@ from typing import Final
 
 from labs.rehearsal.python_modules import SourceModule, imported_names, parse
 
-OLDEST: Final = (3, 11)
-_ADDED: Final = {
+MIN_PYTHON_VERSION: Final = (3, 11)
+_STDLIB_ADDITIONS: Final = {
     "3.12": """asyncio.eager_task_factory collections.abc.Buffer itertools.batched math.sumprod random.binomialvariate
         sys.monitoring typing.TypeAliasType typing.override""",
     "3.13": """asyncio.QueueShutDown copy.replace math.fma os.process_cpu_count queue.ShutDown typing.NoDefault
@@ -20,21 +20,21 @@ _ADDED: Final = {
         uuid.uuid7 uuid.uuid8""",
 }
 """The additions to Python's library that a solution is likely to use."""
-_REMOVED: Final = {
+_STDLIB_REMOVALS: Final = {
     "3.12": "asynchat asyncore distutils imp smtpd",
     "3.13": """aifc audioop cgi cgitb chunk crypt imghdr lib2to3 mailcap nis nntplib pipes sndhdr spwd sunau telnetlib
         uu xdrlib""",
 }
-_OPTIONAL: Final = ("tkinter", "turtle", "idlelib")
+_OPTIONAL_MODULES: Final = ("tkinter", "turtle", "idlelib")
 """Many installations lack these modules. Editors import them by mistake, as in `from turtle import done`."""
-_TOO_OLD: Final = "and the grader may have 3.11"
+_OLD_PYTHON_NOTE: Final = "and the grader may have 3.11"
 
 
 def _reasons() -> dict[str, str]:
-    reasons = dict.fromkeys(_OPTIONAL, "is an optional part of Python, which the grader may lack")
-    for version, names in _ADDED.items():
-        reasons |= dict.fromkeys(names.split(), f"needs Python {version}, {_TOO_OLD}")
-    for version, names in _REMOVED.items():
+    reasons = dict.fromkeys(_OPTIONAL_MODULES, "is an optional part of Python, which the grader may lack")
+    for version, names in _STDLIB_ADDITIONS.items():
+        reasons |= dict.fromkeys(names.split(), f"needs Python {version}, {_OLD_PYTHON_NOTE}")
+    for version, names in _STDLIB_REMOVALS.items():
         reasons |= dict.fromkeys(names.split(), f"was removed in Python {version}, which the grader may have")
     return reasons
 
@@ -50,7 +50,7 @@ def problems(module: SourceModule, own: Collection[str]) -> Iterator[tuple[int, 
             for name in (module.full_name(node), *imported, *(each.partition(".")[0] for each in imported)):
                 if name in _REASONS and name not in own:
                     yield node.lineno, f"{name} {_REASONS[name]}."
-    if sys.version_info[:2] > OLDEST:
+    if sys.version_info[:2] > MIN_PYTHON_VERSION:
         yield from _new_syntax(module)
     if sys.version_info[:2] >= (3, 14):
         yield from forward_references(module)
@@ -58,9 +58,9 @@ def problems(module: SourceModule, own: Collection[str]) -> Iterator[tuple[int, 
 
 def _new_syntax(module: SourceModule) -> Iterator[tuple[int, str]]:
     try:
-        parse(module.file, OLDEST)
+        parse(module.file, MIN_PYTHON_VERSION)
     except SyntaxError as error:
-        yield error.lineno or 1, f"{error.msg}, {_TOO_OLD}."
+        yield error.lineno or 1, f"{error.msg}, {_OLD_PYTHON_NOTE}."
     yield from _new_f_strings(module)
 
 
@@ -75,7 +75,10 @@ def _new_f_strings(module: SourceModule) -> Iterator[tuple[int, str]]:
             elif quotes and kind != "FSTRING_MIDDLE":
                 breaks_line = kind == "NL" and len(quotes[-1]) == 1
                 if breaks_line or any(text in token.string for text in (*quotes, "\\")):
-                    yield token.start[0], f"this f-string needs Python 3.12, {_TOO_OLD}. Compute its values before it."
+                    yield (
+                        token.start[0],
+                        f"this f-string needs Python 3.12, {_OLD_PYTHON_NOTE}. Compute its values before it.",
+                    )
             if kind == "FSTRING_START":
                 quotes.append(token.string.lstrip("fFrR"))
 
@@ -91,7 +94,7 @@ def forward_references(module: SourceModule) -> Iterator[tuple[int, str]]:
         for annotation in _annotations(statement):
             for node in ast.walk(annotation):
                 if isinstance(node, ast.Name) and node.id in undefined:
-                    text = f"{node.id} is not defined yet. That needs Python 3.14, {_TOO_OLD}"
+                    text = f"{node.id} is not defined yet. That needs Python 3.14, {_OLD_PYTHON_NOTE}"
                     yield node.lineno, f"{text}. Put the annotation in quotes."
         undefined -= _defined_by(statement)
 

@@ -4,9 +4,9 @@ It is a process of its own because it enters the sandbox's namespaces, and may h
 
     python -m labs.rehearsal.worker SETUP
 
-SETUP is a `Setup` as JSON (`messages.py`). The first line of input is the `Sandbox`, or null to run as `lab test` does.
-It comes later than SETUP, so that the tests load while the sandbox is probed. The worker answers with `Ready`. Then it
-answers each `Round` with a list of `Played`, until its input ends.
+SETUP is a `WorkerSetup` as JSON (`messages.py`). The first line of input is the `Sandbox`, or null to run as `lab test`
+does. It comes later than SETUP, so that the tests load while the sandbox is probed. The worker answers with
+`WorkerReady`. Then it answers each `RoundRequest` with a list of `RehearsedTest`, until its input ends.
 """
 
 import asyncio
@@ -21,30 +21,30 @@ from typing import Final
 
 import msgspec
 
-from labs.cluster.grading import play
+from labs.cluster.grading import run_graded_test
 from labs.cluster.verdicts import judge, status_of
 from labs.course import Course, inherited_course
 from labs.course.submission import module_path
 from labs.processes import interruption
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster
-from labs.rehearsal.messages import Played, Ready, Round, Setup
+from labs.rehearsal.messages import RehearsedTest, RoundRequest, WorkerReady, WorkerSetup
 from labs.runner.course_tests import course_tests, load_course
 from labs.runner.discovery import graded_items
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
-from labs.runner.programs import Program, Programs
+from labs.runner.programs import Program, ProgramCache
 from labs.sandbox.confined_launcher import ConfinedLauncher
-from labs.sandbox.imitated_launcher import ImitatedLauncher
+from labs.sandbox.imitated_launcher import EmulatedLauncher
 from labs.sandbox.plan import Sandbox
 from labs.support.runfolders import Run
 
 MAX_OTHER_TESTS: Final = 4
-TICK: Final = 0.05
+POLL_INTERVAL: Final = 0.05
 """Seconds between two checks whether a server has stopped."""
-HUNG_AFTER: Final = 1.0
+HANG_TIMEOUT: Final = 1.0
 """Seconds that a clerk must have waited for a test to count as hung."""
-FREE_START: Final = 1.0
+STARTUP_GRACE_PERIOD: Final = 1.0
 """The first seconds of a server's start do not count. So a test gets as far on a slow machine as on a quick one."""
 
 
@@ -68,15 +68,15 @@ def _launcher(course: Course, run: str, sandbox: Sandbox | None) -> Launcher:
     if sandbox is None:
         return Launcher(course, run)
     if not sandbox.layers:
-        return ImitatedLauncher(course, run, sandbox)
+        return EmulatedLauncher(course, run, sandbox)
     sandbox.enter()
     return ConfinedLauncher(course, run, sandbox)
 
 
-class _TestPlayer:
+class _TestRunner:
     """Plays tests side by side, each in a cluster of its own."""
 
-    def __init__(self, course: Course, setup: Setup, launcher: Launcher, program: Program) -> None:
+    def __init__(self, course: Course, setup: WorkerSetup, launcher: Launcher, program: Program) -> None:
         self._setup = setup
         self._launcher = launcher
         self._language = program.language
@@ -84,15 +84,15 @@ class _TestPlayer:
         folders = module_path(course, Path(setup.submission), setup.package)
         self._keeper = launcher.keepers.get(setup.package, folders, program.command)
 
-    async def play_all(self, tests: list[GradedItem], round_: Round) -> list[Played]:
+    async def play_all(self, tests: list[GradedItem], round_: RoundRequest) -> list[RehearsedTest]:
         return await asyncio.gather(*(self._play(test, round_[test.key]) for test in tests if test.key in round_))
 
-    async def _play(self, test: GradedItem, seconds: float) -> Played:
+    async def _play(self, test: GradedItem, seconds: float) -> RehearsedTest:
         folder = Path(mkdtemp(dir=self._setup.scratch))
         cluster = self._launcher.cluster(self._setup.package, self._keeper, 1, folder)
         cluster.rules = self._rules
         cluster.language = self._language
-        played = Played(test.key)
+        played = RehearsedTest(test.key)
         try:
             async with cluster:
                 await cluster.prepare()
@@ -103,13 +103,13 @@ class _TestPlayer:
         return played
 
 
-async def _play_for(seconds: float, item: GradedItem, cluster: ProcessCluster, played: Played) -> None:
+async def _play_for(seconds: float, item: GradedItem, cluster: ProcessCluster, played: RehearsedTest) -> None:
     """Play a test until it ends or `seconds` have passed. Raises the error of a test that fails in this time."""
-    test = cluster.spawn(play(item.function, cluster))
+    test = cluster.spawn(run_graded_test(item.function, cluster))
     while not test.done() and played.seconds < seconds:
-        await asyncio.wait([test], timeout=TICK)
-        if all(cluster.now() - began > FREE_START for began in cluster.starting.values()):
-            played.seconds += TICK
+        await asyncio.wait([test], timeout=POLL_INTERVAL)
+        if all(cluster.now() - began > STARTUP_GRACE_PERIOD for began in cluster.starting.values()):
+            played.seconds += POLL_INTERVAL
         cluster.check()
         played.roles |= {cluster.role(name) for name in cluster.names if name not in cluster.starting}
     played.starting = {cluster.role(name) for name in cluster.starting}
@@ -118,7 +118,7 @@ async def _play_for(seconds: float, item: GradedItem, cluster: ProcessCluster, p
         test.result()
         judge(cluster)
         played.status = "passed"
-    elif any(each.return_ is None and cluster.now() - each.call > HUNG_AFTER for each in cluster.history):
+    elif any(each.return_ is None and cluster.now() - each.call > HANG_TIMEOUT for each in cluster.history):
         played.status = "hung"
         played.message = "a clerk gets no answer. Does your code catch an error, and try again forever?"
 
@@ -127,7 +127,7 @@ def main() -> None:
     """Run the command."""
     answers = os.fdopen(os.dup(1), "wb", buffering=0)
     os.dup2(2, 1)  # a test may print
-    setup = msgspec.json.decode(sys.argv[1], type=Setup)
+    setup = msgspec.json.decode(sys.argv[1], type=WorkerSetup)
     course = inherited_course()
     load_course(course)
     tests = chosen_tests(course, setup.package, setup.suites)
@@ -136,12 +136,12 @@ def main() -> None:
     with closing(_launcher(course, Run.begin(setup.scratch).id, sandbox)) as launcher:
         builds = None if sandbox is None else Path(setup.scratch, "builds")
         options = TestOptions(course=course, submission=Path(setup.submission), builds=builds)
-        program = Programs(launcher, options).get(setup.package, "process")
-        player = _TestPlayer(course, setup, launcher, program)
-        ready = Ready([test.key for test in tests], program.error, program.has_verdict)
+        program = ProgramCache(launcher, options).get(setup.package, "process")
+        player = _TestRunner(course, setup, launcher, program)
+        ready = WorkerReady([test.key for test in tests], program.error, program.has_verdict)
         answers.write(msgspec.json.encode(ready) + b"\n")
         for line in sys.stdin:
-            played = interruption.run(player.play_all(tests, msgspec.json.decode(line, type=Round)))
+            played = interruption.run(player.play_all(tests, msgspec.json.decode(line, type=RoundRequest)))
             answers.write(msgspec.json.encode(played) + b"\n")
 
 

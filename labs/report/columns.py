@@ -8,13 +8,13 @@ import msgspec
 
 from labs.traces.events import Event
 from labs.traces.kinds import KINDS, STATE_SIGNS
-from labs.traces.wording import NamedEvent, content, format_value, is_below
+from labs.traces.wording import NamedEvent, content, format_value, is_lower_layer
 
-SCALE: Final = 1_000_000
+MICROSECONDS_PER_SECOND: Final = 1_000_000
 """Time units per second. Each time is stored as the difference from the previous one, in whole microseconds."""
 
 
-class _DistinctValues:
+class _InternTable:
     """A list of distinct values. Events refer to a value by its index."""
 
     def __init__(self) -> None:
@@ -35,13 +35,13 @@ def kinds_module() -> str:
     return f"export const INFO = {json.dumps(table)};\nexport const STATE_SIGNS = {json.dumps(STATE_SIGNS)};\n"
 
 
-def meanings(events: Sequence[Event]) -> dict[str, Any]:
+def message_columns(events: Sequence[Event]) -> dict[str, Any]:
     """Return further columns: the text of each message with its field names, and whether it is of the layer below.
 
     The layer below is a service on which the lab builds, such as Paxos. `said` has an index into `words` for each
     event.
     """
-    words = _DistinctValues()
+    words = _InternTable()
     words.add("", "")
 
     def index_of_words(event: Event) -> int:
@@ -53,20 +53,20 @@ def meanings(events: Sequence[Event]) -> dict[str, Any]:
     return {
         "said": [index_of_words(event) for event in events],
         "words": words.values,
-        "below": [int(is_below(event)) for event in events],
+        "below": [int(is_lower_layer(event)) for event in events],
     }
 
 
 def columns(events: Iterable[Event]) -> dict[str, Any]:
     """Return the events as columns. `Trace.append` in static/model.js reads them."""
-    names, methods, bodies, texts = _DistinctValues(), _DistinctValues(), _DistinctValues(), _DistinctValues()
+    names, methods, bodies, texts = _InternTable(), _InternTable(), _InternTable(), _InternTable()
     kinds = {kind: code for code, kind in enumerate(KINDS)}
     time_steps: list[int] = []
     rows: list[tuple[int, ...]] = []
     encode = msgspec.json.Encoder().encode
     previous_time = 0
     for event in events:
-        now = round(event.t * SCALE)
+        now = round(event.t * MICROSECONDS_PER_SECOND)
         time_steps.append(now - previous_time)
         previous_time = now
         src, dst = event.data.link or (event.src, event.dst)
@@ -84,7 +84,7 @@ def columns(events: Iterable[Event]) -> dict[str, Any]:
     fields = "kind", "src", "dst", "id", "method", "body", "text"
     transposed = zip(*rows, strict=True) if rows else [() for _ in fields]
     return {
-        "scale": SCALE,
+        "scale": MICROSECONDS_PER_SECOND,
         "kinds": list(KINDS),
         "names": names.values,
         "methods": methods.values,

@@ -9,8 +9,8 @@ import msgspec
 
 from labs.cluster import stuck
 from labs.scoring.results import (
-    ATTEMPTS,
-    RESULT,
+    ATTEMPTS_FILE,
+    RESULT_FILE,
     Attempt,
     Failure,
     RunResult,
@@ -22,15 +22,15 @@ from labs.scoring.results import (
 )
 from labs.support.usage import BadUsage
 from labs.traces import events
-from labs.traces.events import Unreadable
+from labs.traces.events import UnreadableTrace
 from labs.traces.legacy import failed_in_fixture
 
-DEEPEST: Final = 5
+MAX_SEARCH_DEPTH: Final = 5
 """If a run's folder was moved, the files of a failure are searched for at most this many levels below it."""
 
 
 @dataclass(slots=True)
-class FailedTest:
+class ReportedTest:
     """One run of one test that has a failure, a trace, or both."""
 
     title: str
@@ -53,7 +53,7 @@ class ReportedRun:
     name: str
     result: RunResult | None = None
     tests: list[TestResult] = field(default_factory=list)
-    scenes: list[FailedTest] = field(default_factory=list)
+    scenes: list[ReportedTest] = field(default_factory=list)
     """The runs of tests that get a section of their own on the page."""
 
 
@@ -65,9 +65,9 @@ def gather(place: Path) -> ReportedRun:
             raise BadUsage(scene.unreadable)
         return ReportedRun(place.name, scenes=[scene])
     folder = place.resolve()  # `latest` is a link, and the report should name the run itself
-    run = run_of(folder, _read_result(folder / RESULT), _read_attempts(folder / ATTEMPTS))
+    run = run_of(folder, _read_result(folder / RESULT_FILE), _read_attempts(folder / ATTEMPTS_FILE))
     if not run.tests and not run.scenes:
-        raise BadUsage(f"{place} is not the folder of a run. It contains neither {RESULT} nor {events.FILE}")
+        raise BadUsage(f"{place} is not the folder of a run. It contains neither {RESULT_FILE} nor {events.FILE}")
     return run
 
 
@@ -103,10 +103,10 @@ def _read_attempts(file: Path) -> list[Attempt]:
         raise BadUsage(f"{file} has a line that is not the run of a test: {error}") from None
 
 
-def _of_failure(attempt: Attempt, folder: Path) -> FailedTest:
+def _of_failure(attempt: Attempt, folder: Path) -> ReportedTest:
     failure = attempt.failure
     assert failure, "this attempt must have failed"
-    scene = FailedTest(attempt.title, attempt.suite, attempt.world, attempt.status, failure, stuck=failure.stuck)
+    scene = ReportedTest(attempt.title, attempt.suite, attempt.world, attempt.status, failure, stuck=failure.stuck)
     scene.stage = attempt.stage
     failure_folder = _folder_of(failure, folder)
     if failure_folder:
@@ -116,13 +116,13 @@ def _of_failure(attempt: Attempt, folder: Path) -> FailedTest:
     return scene
 
 
-def _of_results(tests: Iterable[TestResult], folder: Path) -> Iterator[FailedTest]:
+def _of_results(tests: Iterable[TestResult], folder: Path) -> Iterator[ReportedTest]:
     """Yield the failures from `result.json`. They are used for runs that have no list of attempts."""
     for test in tests:
         if test.message:
             seed = test.failed_seeds[0] if test.failed_seeds else 0
             failure = Failure(test.message, seed, test.replay, str(folder))
-            yield FailedTest(test.title, test.suite, "", test.status, failure)
+            yield ReportedTest(test.title, test.suite, "", test.status, failure)
 
 
 def _folder_of(failure: Failure, folder: Path) -> Path | None:
@@ -132,7 +132,7 @@ def _folder_of(failure: Failure, folder: Path) -> Path | None:
     `folder`.
     """
     recorded = Path(failure.folder)
-    last_parts = recorded.parts[-DEEPEST:]
+    last_parts = recorded.parts[-MAX_SEARCH_DEPTH:]
     moved = [folder.joinpath(*last_parts[start:]) for start in range(len(last_parts))]
     for candidate in [recorded, *moved]:
         if candidate.is_dir() and folder in candidate.parents:
@@ -147,12 +147,12 @@ def _read_text(file: Path) -> str:
         return ""
 
 
-def _of_trace(file: Path, folder: Path) -> FailedTest:
+def _of_trace(file: Path, folder: Path) -> ReportedTest:
     """Describe a trace that belongs to no recorded failure. Only its first and last line are read."""
-    scene = FailedTest(str(file.relative_to(folder)), "", "", "", trace=file)
+    scene = ReportedTest(str(file.relative_to(folder)), "", "", "", trace=file)
     try:
         header, last = events.header_and_last_event(file)
-    except (Unreadable, OSError) as error:
+    except (UnreadableTrace, OSError) as error:
         scene.unreadable = str(error)
         return scene
     scene.title = header.title or scene.title

@@ -16,19 +16,19 @@ from typing import Final
 import msgspec
 
 from labs.course import Course
-from labs.report.columns import columns, kinds_module, meanings
-from labs.report.gathering import FailedTest, ReportedRun
+from labs.report.columns import columns, kinds_module, message_columns
+from labs.report.gathering import ReportedRun, ReportedTest
 from labs.report.sequence import Diagram, diagram_of
-from labs.scoring.headlines import headline, unwritten
-from labs.scoring.server_errors import classified
+from labs.scoring.headlines import headline, unimplemented_headline
+from labs.scoring.server_errors import with_server_error
 from labs.story.telling import Story, story_of
 from labs.support.html import render
-from labs.support.paths import LABS, command, short
+from labs.support.paths import HARNESS_FOLDER, command, display_path
 from labs.traces import events, tables
 from labs.traces.events import Event, Header
 from labs.traces.naming import named_run
 
-MODULES: Final = (
+SCRIPT_MODULES: Final = (
     "kinds",
     "dom",
     "model",
@@ -43,14 +43,14 @@ MODULES: Final = (
     "report",
 )
 """The modules of the script. Each comes after the modules that it imports."""
-MOST: Final = 48 * 1024**2
+MAX_TOTAL_TRACE_BYTES: Final = 48 * 1024**2
 """The maximum size of all traces in one page, in bytes on disk. Failures are added first."""
-MOST_PASSED: Final = 8 * 1024**2
+MAX_PASSED_TRACE_BYTES: Final = 8 * 1024**2
 """The trace of a run that passed is added only if all traces then have at most this size, in bytes on disk."""
-COMPRESSION: Final = 6
+GZIP_LEVEL: Final = 6
 """The level of gzip, from 1 (fastest) to 9 (smallest)."""
-SIGNS: Final = {"passed": "✓", "failed": "✗", "error": "✗", "inconclusive": "?", "skipped": "·"}
-WORLDS: Final = {"process": "real processes", "sim": "the simulation", "both": "both worlds"}
+STATUS_SYMBOLS: Final = {"passed": "✓", "failed": "✗", "error": "✗", "inconclusive": "?", "skipped": "·"}
+WORLD_LABELS: Final = {"process": "real processes", "sim": "the simulation", "both": "both worlds"}
 
 _IMPORT: Final = re.compile(r'^import (\{[^}]*\}) from "\./(\w+)\.js";', re.MULTILINE)
 _EXPORT: Final = re.compile(r"^export (?=(?:async )?(?:const|class|function) (\w+))", re.MULTILINE)
@@ -66,7 +66,7 @@ class Section:
 
     number: int
     name: str
-    scene: FailedTest
+    scene: ReportedTest
     data: str = ""
     problem: str = ""
     command: str = ""
@@ -97,10 +97,12 @@ def page_with(run: ReportedRun, sections: list[Section]) -> str:
         sections=sections,
         cards=_cards(run, sections),
         numbers=first_sections,
-        counts=", ".join(f"{SIGNS[status]} {counts[status]} {status}" for status in SIGNS if counts[status]),
-        world=WORLDS.get(run.result.world, run.result.world) if run.result else "",
-        signs=SIGNS,
-        short=lambda folder: short(Path(folder)),
+        counts=", ".join(
+            f"{STATUS_SYMBOLS[status]} {counts[status]} {status}" for status in STATUS_SYMBOLS if counts[status]
+        ),
+        world=WORLD_LABELS.get(run.result.world, run.result.world) if run.result else "",
+        signs=STATUS_SYMBOLS,
+        short=lambda folder: display_path(Path(folder)),
         script=_script(),
     )
 
@@ -110,29 +112,29 @@ def _cards(run: ReportedRun, sections: list[Section]) -> list[tuple[Section, str
     cards: list[tuple[Section, str]] = []
     for section in sections:
         if failure := section.scene.failure:
-            finding = classified(failure.finding, failure.message)  # a trace or an old run has only the message
-            stub = unwritten(finding.unwritten, run.result.submission if run.result else None)
+            finding = with_server_error(failure.finding, failure.message)  # a trace or an old run has only the message
+            stub = unimplemented_headline(finding.unwritten, run.result.submission if run.result else None)
             if not stub or all(line != stub for _, line in cards):
                 cards.append((section, stub or headline(failure.message)))
     return cards
 
 
-def sections_of(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[Section]:
+def sections_of(scenes: Iterable[ReportedTest], course: Course | None) -> Iterator[Section]:
     """Make the sections of the page, with as many traces as fit."""
     used_bytes = 0
     for number, scene in enumerate(scenes):
         section = Section(number, _name(scene), scene)
         size = scene.trace.stat().st_size if scene.trace else 0
-        limit = MOST if scene.failure else MOST_PASSED
+        limit = MAX_TOTAL_TRACE_BYTES if scene.failure else MAX_PASSED_TRACE_BYTES
         if scene.trace is None:
             section.problem = "There is no picture, because this run left no trace."
         elif used_bytes + size > limit:
-            section.command = f"{command()} show {shlex.quote(short(scene.trace))}"
+            section.command = f"{command()} show {shlex.quote(display_path(scene.trace))}"
         else:
             used_bytes += size
             try:
                 _fill(section, scene.trace, course)
-            except (events.Unreadable, OSError) as error:
+            except (events.UnreadableTrace, OSError) as error:
                 section.problem = f"The trace cannot be shown: {error}"
         yield section
 
@@ -149,7 +151,7 @@ def _fill(section: Section, trace: Path, course: Course | None) -> None:
         section.parting = recorded[-1].body.get("parting", "")
 
 
-def _name(scene: FailedTest) -> str:
+def _name(scene: ReportedTest) -> str:
     seed = f"seed {scene.failure.seed}" if scene.failure else ""
     stage = f"stage {scene.stage}" if scene.stage else ""
     details = ", ".join(part for part in (stage, scene.suite, scene.world, seed) if part)
@@ -159,8 +161,10 @@ def _name(scene: FailedTest) -> str:
 def _script() -> str:
     """Join the modules into one script. Each module becomes a function that returns its exports."""
     parts = []
-    for name in MODULES:
-        source = kinds_module() if name == "kinds" else (LABS / "report" / "static" / f"{name}.js").read_text()
+    for name in SCRIPT_MODULES:
+        source = (
+            kinds_module() if name == "kinds" else (HARNESS_FOLDER / "report" / "static" / f"{name}.js").read_text()
+        )
         exported = ", ".join(_EXPORT.findall(source))
         body = _EXPORT.sub("", _IMPORT.sub(r"const \1 = \2_js;", source))
         parts.append(f"const {name}_js = (() => {{\n{body}\nreturn {{{exported}}};\n}})();\n")
@@ -174,11 +178,11 @@ def _final_crash(recorded: list[Event], story: Story) -> int | None:
 
 def pack(header: Header, recorded: list[Event], story: Story, course: Course | None) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
-    history = tables.follow(header, recorded, course, story.subject)
+    history = tables.build_table_history(header, recorded, course, story.subject)
     lines = [{"t": line.time, **line._asdict()} for line in story.lines]
     data = {
         "header": header,
-        "columns": columns(recorded) | meanings(recorded),
+        "columns": columns(recorded) | message_columns(recorded),
         "story": {
             "end": story.end,
             "lines": lines,
@@ -187,5 +191,5 @@ def pack(header: Header, recorded: list[Event], story: Story, course: Course | N
         },
         "table": history.for_page(story.servers) if history else None,
     }
-    compressed = gzip.compress(msgspec.json.encode(data), COMPRESSION, mtime=0)
+    compressed = gzip.compress(msgspec.json.encode(data), GZIP_LEVEL, mtime=0)
     return b64encode(compressed).decode()

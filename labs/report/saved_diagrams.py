@@ -12,8 +12,8 @@ import msgspec
 
 from labs.report.sequence import Diagram
 
-FILE: Final = "diagrams.json"
-LARGEST: Final = 50_000
+DIAGRAMS_FILE: Final = "diagrams.json"
+MAX_DIAGRAM_LENGTH: Final = 50_000
 """A diagram with more characters of JSON is not kept, because the grader has those of a whole class in memory."""
 
 
@@ -26,25 +26,25 @@ class SavedDiagram(NamedTuple):
 
 def write(run: Path, diagrams: Mapping[str, SavedDiagram]) -> None:
     """Write diagrams into the folder of a run. Each key is the `Failure.folder` of its failure."""
-    (run / FILE).write_bytes(msgspec.json.encode(diagrams))
+    (run / DIAGRAMS_FILE).write_bytes(msgspec.json.encode(diagrams))
 
 
 def read(run: Path) -> dict[str, str]:
     """Return the JSON of each diagram that `write` has saved. A run that has passed or was killed has none."""
     try:
-        diagrams = msgspec.json.decode((run / FILE).read_bytes(), type=dict[str, msgspec.Raw])
+        diagrams = msgspec.json.decode((run / DIAGRAMS_FILE).read_bytes(), type=dict[str, msgspec.Raw])
     except (OSError, msgspec.DecodeError):
         return {}
-    return {folder: bytes(raw).decode() for folder, raw in diagrams.items() if len(raw) <= LARGEST}
+    return {folder: bytes(raw).decode() for folder, raw in diagrams.items() if len(raw) <= MAX_DIAGRAM_LENGTH}
 
 
-def packed(json: str) -> bytes:
+def compress(json: str) -> bytes:
     """Compress a diagram that `read` has returned."""
     return zlib.compress(json.encode())
 
 
-def unpacked(data: bytes) -> SavedDiagram | None:
-    """Return a `packed` diagram, or None if another release has saved it in a form that this one cannot draw."""
+def decompress(data: bytes) -> SavedDiagram | None:
+    """Return a `compress` diagram, or None if another release has saved it in a form that this one cannot draw."""
     try:
         return msgspec.json.decode(zlib.decompress(data), type=SavedDiagram)
     except (zlib.error, msgspec.DecodeError):

@@ -7,24 +7,24 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from labs.story.groups import stem
-from labs.story.lines import Fate, Line
-from labs.support.text import visible
+from labs.story.lines import DeliveryStatus, Line
+from labs.support.text import printable_line
 from labs.traces.events import HARNESS, Event
 
-MOST_LANES: Final = 7
+MAX_LANES: Final = 7
 """If a story has more servers and clerks, groups of them share a lane."""
-NARROWEST: Final = 46
-WIDEST: Final = 76
+MIN_LANE_WIDTH: Final = 46
+MAX_LANE_WIDTH: Final = 76
 """The limits of a lane's width. A name that needs more room is wrapped."""
-ROOM: Final = 300
+PREFERRED_WIDTH: Final = 300
 """If there are only a few lanes, they are made wider to fill this width."""
-CHARACTER: Final = 6.7
+CHARACTER_WIDTH: Final = 6.7
 """The width of one character in a lane's name, in pixels."""
 PADDING: Final = 12
-SHORT_OF_LANE: Final = 15
+LOST_MESSAGE_GAP: Final = 15
 """A message that does not arrive ends this far before its lane."""
 
-_JOURNEY: Final = ("arrive", "reply", "lose request", "fail")
+_DELIVERY_EVENTS: Final = ("arrive", "reply", "lose request", "fail")
 """The events that show whether a request has arrived."""
 
 
@@ -38,21 +38,21 @@ class Lane(NamedTuple):
     is_client: bool
 
 
-class Tip(NamedTuple):
+class ArrowTip(NamedTuple):
     """An end of an arrow."""
 
     x: int
     direction: int
     """1 if the arrow points to the right, and -1 if it points to the left."""
-    fate: Fate
+    fate: DeliveryStatus
 
 
 class Arrow(NamedTuple):
     """A message from one lane to any number of lanes."""
 
     start: int
-    tips: list[Tip]
-    loop: Tip | None
+    tips: list[ArrowTip]
+    loop: ArrowTip | None
     """The end of a loop, if a receiver is on the sender's lane: the sender itself, or another server of its group."""
 
 
@@ -91,7 +91,7 @@ def diagram_of(lines: Sequence[Line], events: Sequence[Event]) -> Diagram:
         (index, event) for index, event in enumerate(events) if event.kind in ("start", "kill", "crash")
     ]
     calls = {call for line in lines for call in line.calls}
-    journeys = [event for event in events if event.id in calls and event.kind in _JOURNEY]
+    journeys = [event for event in events if event.id in calls and event.kind in _DELIVERY_EVENTS]
     rows: list[DiagramRow] = []
     for line in lines:
         dead = _dead_servers(starts_and_deaths, line)
@@ -126,7 +126,7 @@ def _groups(lines: Sequence[Line], roles: Mapping[str, str]) -> list[list[str]]:
     names = _in_order({name for line in lines for name in _names(line)}, roles)
     lanes = {name: [name] for name in names}
     for group in _mergeable(names, lines, roles):
-        if len(lanes) <= MOST_LANES:
+        if len(lanes) <= MAX_LANES:
             break
         lanes[group[0]] = group
         for name in group[1:]:
@@ -157,8 +157,8 @@ def _lanes(groups: Sequence[list[str]], roles: Mapping[str, str]) -> list[Lane]:
     left = 0
     for group in groups:
         name = _title(group)
-        name_width = round(len(name) * CHARACTER) + PADDING
-        width = min(WIDEST, max(NARROWEST, ROOM // len(groups), name_width))
+        name_width = round(len(name) * CHARACTER_WIDTH) + PADDING
+        width = min(MAX_LANE_WIDTH, max(MIN_LANE_WIDTH, PREFERRED_WIDTH // len(groups), name_width))
         lanes.append(Lane(name, tuple(group), left + width // 2, width, _is_client(group[0], roles)))
         left += width
     return lanes
@@ -166,8 +166,8 @@ def _lanes(groups: Sequence[list[str]], roles: Mapping[str, str]) -> list[Lane]:
 
 def _title(group: Sequence[str]) -> str:
     if len(group) > 1:
-        return f"{visible(stem(group[0]))}*"
-    return "the test" if group[0] == HARNESS else visible(group[0])
+        return f"{printable_line(stem(group[0]))}*"
+    return "the test" if group[0] == HARNESS else printable_line(group[0])
 
 
 def _dead_servers(starts_and_deaths: Iterable[tuple[int, Event]], line: Line) -> set[str]:
@@ -180,7 +180,7 @@ def _dead_servers(starts_and_deaths: Iterable[tuple[int, Event]], line: Line) ->
     return {name for name, kind in latest.items() if kind != "start"}
 
 
-def _fates(line: Line, lines: Iterable[Line], journeys: Sequence[Event]) -> dict[str, Fate]:
+def _fates(line: Line, lines: Iterable[Line], journeys: Sequence[Event]) -> dict[str, DeliveryStatus]:
     """Return what became of a line's message at each of its receivers.
 
     `line.fate` is set only if it is the same for all receivers. Otherwise look at `journeys`, the events that show
@@ -201,9 +201,9 @@ def _fates(line: Line, lines: Iterable[Line], journeys: Sequence[Event]) -> dict
     return fates
 
 
-def _arrow(line: Line, lane_of: Mapping[str, Lane], fates: Mapping[str, Fate]) -> Arrow:
+def _arrow(line: Line, lane_of: Mapping[str, Lane], fates: Mapping[str, DeliveryStatus]) -> Arrow:
     start = lane_of[line.src].x
-    fate_at: dict[int, Fate] = {}
+    fate_at: dict[int, DeliveryStatus] = {}
     for name, fate in fates.items():
         x = lane_of[name].x
         if x not in fate_at or fate_at[x] == "lost":  # a message has reached a group if it has reached one member
@@ -213,13 +213,13 @@ def _arrow(line: Line, lane_of: Mapping[str, Lane], fates: Mapping[str, Fate]) -
     return Arrow(start, tips, loop)
 
 
-def _tip(start: int, end: int, fate: Fate) -> Tip:
+def _tip(start: int, end: int, fate: DeliveryStatus) -> ArrowTip:
     direction = 1 if end > start else -1
-    gap = SHORT_OF_LANE if fate in ("lost", "held") else 0
-    return Tip(end - direction * gap, direction, fate)
+    gap = LOST_MESSAGE_GAP if fate in ("lost", "held") else 0
+    return ArrowTip(end - direction * gap, direction, fate)
 
 
 def _text(line: Line, lane_of: Mapping[str, Lane]) -> str:
     """Return the text of a row. It names the servers, unless the row has an arrow between lanes of single servers."""
     is_exact = line.src and line.dst and all(len(lane_of[name].members) == 1 for name in _names(line))
-    return visible(line.label if is_exact and line.label else line.text)
+    return printable_line(line.label if is_exact and line.label else line.text)

@@ -11,12 +11,12 @@ from labs.course import Course
 from labs.report import saved_diagrams
 from labs.report.gathering import ReportedRun, gather
 from labs.report.page import page_with, sections_of
-from labs.scoring.results import ATTEMPTS, RESULT
-from labs.support.paths import short
+from labs.scoring.results import ATTEMPTS_FILE, RESULT_FILE
+from labs.support.paths import display_path
 from labs.support.runfolders import find_run, locate
-from labs.support.usage import PASSED, BadUsage
+from labs.support.usage import EXIT_PASSED, BadUsage
 
-FILE: Final = "report.html"
+REPORT_FILE: Final = "report.html"
 """The report's name in the folder of its run."""
 
 
@@ -24,15 +24,15 @@ def show(run: str, opens: bool, course: Course | None = None) -> int:
     """Make the report if needed, and open it if `opens` is true. Returns the exit status. Raises `BadUsage`."""
     named = locate(Path(run))
     run_path = named if named.is_file() else find_run(run)  # a file, such as a trace, or a run's folder
-    report = run_path.with_suffix(".html") if run_path.is_file() else run_path.resolve() / FILE
+    report = run_path.with_suffix(".html") if run_path.is_file() else run_path.resolve() / REPORT_FILE
     if report == run_path:
         raise BadUsage(f"{run_path} is already a report. Open it in a browser")
     if not _is_up_to_date(report, run_path):
         report = write(report, gather(run_path), course)
-    print(f"report  {short(report)}")
+    print(f"report  {display_path(report)}")
     if opens and not open_in_browser(report):
         print("There is no screen here. Open the report in a browser.")
-    return PASSED
+    return EXIT_PASSED
 
 
 def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
@@ -58,7 +58,7 @@ def _is_up_to_date(report: Path, run_path: Path) -> bool:
     """Whether the report exists and is newer than the results that it shows."""
     if not report.is_file():
         return False
-    sources = [run_path] if run_path.is_file() else [run_path / RESULT, run_path / ATTEMPTS]
+    sources = [run_path] if run_path.is_file() else [run_path / RESULT_FILE, run_path / ATTEMPTS_FILE]
     return all(not each.exists() or each.stat().st_mtime <= report.stat().st_mtime for each in sources)
 
 

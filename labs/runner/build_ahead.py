@@ -9,11 +9,11 @@ from rich.text import Text
 
 from labs.course.manifest import Suite
 from labs.runner.display import Reporter
-from labs.runner.pytest_plugin import RUNNER
+from labs.runner.pytest_plugin import RUNNER_KEY
 from labs.support.text import printable
 
 
-class BuildAhead:
+class PrebuildPlugin:
     """Builds each lab, and reports a failed build at once.
 
     The tests of a lab whose build failed still get results. They print nothing, so the user sees the error only once.
@@ -26,7 +26,7 @@ class BuildAhead:
     @pytest.hookimpl(trylast=True)
     def pytest_configure(self, config: pytest.Config) -> None:
         """Build each lab. This runs after the sandbox is prepared, and before pytest-xdist reads its options."""
-        runner = config.stash[RUNNER]
+        runner = config.stash[RUNNER_KEY]
         lab_of_package = {suite.package: suite.lab for suite in self._suites}
         for package, lab in lab_of_package.items():
             for world in runner.options.worlds:
@@ -48,7 +48,7 @@ class BuildAhead:
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:
         """Send the built programs to a worker of pytest-xdist, so that it need not build them again."""
-        node.workerinput["lab_programs"] = pickle.dumps(node.config.stash[RUNNER].programs.known)
+        node.workerinput["lab_programs"] = pickle.dumps(node.config.stash[RUNNER_KEY].programs.known)
 
     def _say(self, text: str, style: str = "") -> None:
         if text:

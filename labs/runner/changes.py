@@ -18,7 +18,7 @@ from labs.scoring.results import Attempt, by_test
 from labs.support.paths import runs_folder
 from labs.support.text import shown_part
 
-Difference = Literal["fixed", "newly failing", "failing differently", "failing with a new seed"]
+VerdictChange = Literal["fixed", "newly failing", "failing differently", "failing with a new seed"]
 _UNWRITTEN: Final = "unwritten"
 
 
@@ -57,14 +57,14 @@ def record(options: TestOptions, attempts: Iterable[Attempt], folder: Path) -> s
     if options.out:
         return ""
     verdicts = load(options)
-    titles: dict[Difference, list[str]] = {each: [] for each in get_args(Difference)}
+    titles: dict[VerdictChange, list[str]] = {each: [] for each in get_args(VerdictChange)}
     has_old_failure = False
     for repeats in by_test(attempt for attempt in attempts if _has_verdict(attempt)):
         attempt = next((each for each in repeats if each.failure), repeats[0])
         name = key(attempt.item_id, attempt.world)
         old, new = verdicts.get(name), _verdict(attempt, options.seeds_from()[0])
         if old and old.failure and not new.failure and not new.covers(old):
-            if not tries_again(options, old):
+            if not includes_failed_seed(options, old):
                 continue
             new = new._replace(last_seed=new.last_seed - 1)  # one of its runs had the seed that failed
         verdicts[name] = new
@@ -79,7 +79,7 @@ def record(options: TestOptions, attempts: Iterable[Attempt], folder: Path) -> s
     return _sentence(titles) or ("Since the last run: nothing fixed, nothing newly failing." if has_old_failure else "")
 
 
-def tries_again(options: TestOptions, failed: LastVerdict) -> bool:
+def includes_failed_seed(options: TestOptions, failed: LastVerdict) -> bool:
     """Whether a simulation with these options has the seed that failed. It is added unless the user chooses seeds."""
     return failed.last_seed > 0 if options.seeds_by_time else failed.last_seed in options.seeds_from()
 
@@ -89,7 +89,7 @@ def _has_verdict(attempt: Attempt) -> bool:
     return attempt.status not in ("skipped", "inconclusive") and not could_not_run
 
 
-def compare(old: LastVerdict, new: LastVerdict) -> Difference | None:
+def compare(old: LastVerdict, new: LastVerdict) -> VerdictChange | None:
     """Say how a test's verdict has changed."""
     if old.failure == new.failure:
         return None
@@ -100,7 +100,7 @@ def compare(old: LastVerdict, new: LastVerdict) -> Difference | None:
     return "newly failing" if old.covers(new) else "failing with a new seed"
 
 
-def _sentence(titles: Mapping[Difference, list[str]]) -> str:
+def _sentence(titles: Mapping[VerdictChange, list[str]]) -> str:
     counts = ", ".join(f"{len(tests)} {difference}" for difference, tests in titles.items() if tests)
     lines = [f"Since the last run: {counts}."] if counts else []
     for difference in ("fixed", "newly failing"):

@@ -7,14 +7,14 @@ from itertools import accumulate, groupby, pairwise
 from typing import Final
 
 from labs.cluster.grading import GradingInfo
-from labs.course import RULE, Course, CourseSettings
-from labs.course.manifest import MANIFEST, Lab, suggestion
+from labs.course import RULE_ID, Course, CourseSettings
+from labs.course.manifest import MANIFEST_FILE, Lab, suggestion
 from labs.runner.graded_item import GradedItem
-from labs.runner.names import named
-from labs.scoring.results import Attempt, rounded
+from labs.runner.names import resolve_name
+from labs.scoring.results import Attempt, round_points
 from labs.support.usage import BadUsage
 
-WHOLE_FROM: Final = 50
+MIN_POINTS_FOR_ROUNDING: Final = 50
 """If a lab has at least this many points, each of its suites gets a whole number of points.
 
 With fewer points, rounding would noticeably change the weight of the suites.
@@ -89,11 +89,11 @@ class CourseTests:
         """
         items = self._kept(name)
         open_tests = [item for item in items if item.id not in points]
-        given = rounded(sum(points.get(item.id, 0) for item in items))
+        given = round_points(sum(points.get(item.id, 0) for item in items))
         if given > total or (not open_tests and given != total):
             raise self._error(f"{name!r} cannot have {total:g} points, because other lines give its tests {given:g}.")
         shares = self._in_proportion(open_tests, total - given)
-        if "::" not in name and total >= WHOLE_FROM:
+        if "::" not in name and total >= MIN_POINTS_FOR_ROUNDING:
             shares = self._with_whole_suites(items, points, shares)
         points |= shares
 
@@ -103,7 +103,7 @@ class CourseTests:
         if not any(weights):
             weights = [1] * len(items)
         exact = [total * weight / sum(weights) for weight in weights]
-        return dict(zip((item.id for item in items), _round_all(exact, rounded), strict=True))
+        return dict(zip((item.id for item in items), _round_all(exact, round_points), strict=True))
 
     def _with_whole_suites(
         self, items: list[GradedItem], fixed: dict[str, float], shares: dict[str, float]
@@ -116,13 +116,13 @@ class CourseTests:
         suites = [list(tests) for _, tests in groupby(items, lambda item: item.suite)]
         points = fixed | shares
         exact = [sum(points[item.id] for item in tests) for tests in suites]
-        if not float(rounded(sum(exact))).is_integer():
+        if not float(round_points(sum(exact))).is_integer():
             return shares
         moved: dict[str, float] = {}
         for tests, before, whole in zip(suites, exact, _round_all(exact, round), strict=True):
             free = [item for item in tests if item.id in shares]
             old_share = sum(shares[item.id] for item in free)
-            new_share = rounded(old_share + whole - before)
+            new_share = round_points(old_share + whole - before)
             # Rounding must not take all points from these tests, or give points to tests that had none.
             if new_share < 0 or (new_share > 0) != (old_share > 0):
                 return shares
@@ -136,7 +136,7 @@ class CourseTests:
         """
         scope, _, word = rule.partition("::")
         labs = [lab for lab in self._course.labs if scope in (*lab.names, lab.package)]
-        if not labs or not RULE.fullmatch(word.upper()):
+        if not labs or not RULE_ID.fullmatch(word.upper()):
             return self._named(rule)
         lab = min(labs, key=lambda lab: lab.optional)  # prefer a lab that is not optional
         items = [item for item in self._named(lab.name) if word.upper() in item.grade.rules]
@@ -167,7 +167,7 @@ class CourseTests:
         if scope not in known_names and scope not in packages:
             raise self._error(f"{name!r} names no test. {suggestion(scope, known_names)}")
         try:
-            return named(self._course, name)
+            return resolve_name(self._course, name)
         except BadUsage as error:
             raise self._error(str(error)) from None
 
@@ -178,7 +178,7 @@ class CourseTests:
 def _round_all(values: list[float], round_one: Callable[[float], float]) -> list[float]:
     """Round numbers so that they keep their sum, by rounding the running sum."""
     sums = [round_one(each) for each in accumulate(values)]
-    return [rounded(after - before) for before, after in pairwise([0, *sums])]
+    return [round_points(after - before) for before, after in pairwise([0, *sums])]
 
 
 def _edition_settings(course: Course) -> CourseSettings:
@@ -217,7 +217,7 @@ def load_course(course: Course) -> None:
         main_lab = course.lab_of(lab.package)
         if main_lab and lab.history and _history(lab) != _history(main_lab):
             raise BadUsage(
-                f"{lab.folder / MANIFEST}: all tests of {lab.package} use the `history` of {main_lab.name}. "
-                f"Move this check to {main_lab.folder / MANIFEST}, or into the tests of {lab.name}."
+                f"{lab.folder / MANIFEST_FILE}: all tests of {lab.package} use the `history` of {main_lab.name}. "
+                f"Move this check to {main_lab.folder / MANIFEST_FILE}, or into the tests of {lab.name}."
             )
     course_tests(course)

@@ -12,14 +12,14 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from labs.cluster.grading import grade_of
-from labs.course import COURSE, Course, helpers, is_built_in
+from labs.cluster.grading import grading_info_of
+from labs.course import COURSE_FILE, Course, helpers, is_built_in
 from labs.course.loading import load_tests
-from labs.course.manifest import MANIFEST, Lab, Suite, suggestion
+from labs.course.manifest import MANIFEST_FILE, Lab, Suite, suggestion
 from labs.course.stages import position_of
-from labs.course.tracebacks import own_traceback
+from labs.course.tracebacks import user_traceback
 from labs.runner.graded_item import GradedItem
-from labs.support.paths import editions, lab_folders, short
+from labs.support.paths import display_path, editions, lab_folders
 from labs.support.usage import BadUsage
 
 
@@ -48,7 +48,7 @@ def read_tests(course: Course, file: Path) -> GradedFile:
     except KeyboardInterrupt:
         raise
     except BaseException as error:  # also `sys.exit` and `pytest.skip`
-        raise BadUsage(f"cannot import {file}. These tests have an error:\n{own_traceback(error).strip()}") from None
+        raise BadUsage(f"cannot import {file}. These tests have an error:\n{user_traceback(error).strip()}") from None
     return tests_of(course, module)
 
 
@@ -63,7 +63,7 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
     for name, value in vars(module).items():
         if name in replaced:
             continue
-        if (grade := grade_of(value)) is None:
+        if (grade := grading_info_of(value)) is None:
             if _looks_like_a_test(name, value):
                 content.unusable[name] = "is not a function with @graded. Mark it, rename it, or run it with pytest"
             continue
@@ -95,7 +95,7 @@ def replacements(course: Course, suite: Suite, file: Path) -> dict[str, GradedIt
     return items
 
 
-def why_foreign(course: Course, path: Path) -> str | None:
+def wrong_course_message(course: Course, path: Path) -> str | None:
     """Return an error message if a file or folder of tests is not for this course, or else None. Imports nothing.
 
     Such tests belong to another edition, or to a lab that the course lacks. A handout contains tests of such a lab if
@@ -105,16 +105,16 @@ def why_foreign(course: Course, path: Path) -> str | None:
     folder = path if path.is_dir() else path.parent
     if folder not in (*course.helper_folders, *map(Path.resolve, lab_folders())):
         return None
-    edition = editions().get(folder / COURSE)
+    edition = editions().get(folder / COURSE_FILE)
     if edition and edition != course.settings.edition:
-        return f"{short(path)} needs the rules of its edition. Run it with --edition {edition}"
+        return f"{display_path(path)} needs the rules of its edition. Run it with --edition {edition}"
     if path.is_dir():
         return None
     owner = _owner(course, path)
     if owner and owner not in course.suites:
         return _not_in_course(course, path, owner)
     if owner is None and path in _imported_files(course):
-        return f"the tests of this course only import {short(path)}. Choose one of the suites {_suite_names(course)}"
+        return f"the tests of this course only import {display_path(path)}. Choose one of the suites {_suite_names(course)}"
     return None
 
 
@@ -136,7 +136,7 @@ def _suite_names(course: Course) -> str:
 def _looks_like_a_test(name: str, value: object) -> bool:
     if isclass(value):
         return any(
-            grade_of(member) or (name.startswith("Test") and member_name.startswith("test"))
+            grading_info_of(member) or (name.startswith("Test") and member_name.startswith("test"))
             for member_name, member in vars(value).items()
         )
     return name.startswith("test") and isfunction(value)
@@ -169,7 +169,7 @@ def _suite_of(course: Course, module: ModuleType) -> Suite:
         if suite := course.suite_named(str(declared)):
             return suite
         raise _no_suite(course, file)
-    if declared != owner.name and any(map(grade_of, vars(module).values())):
+    if declared != owner.name and any(map(grading_info_of, vars(module).values())):
         problem = "has no SUITE" if declared is None else f'says SUITE = "{declared}"'
         raise BadUsage(
             f'{file} {problem}, but the manifest of {owner.lab} says "{owner.name}". Write SUITE = "{owner.name}"'
@@ -211,7 +211,7 @@ def check_tests(course: Course, paths: Iterable[Path], strict: bool) -> None:
         _check_names(course, files)
     for file in files:
         for name, reason in (file.skipped | file.unusable).items():
-            remark(f"Left out: {name} in {short(file.path)} {reason}.")
+            warn_once(f"Left out: {name} in {display_path(file.path)} {reason}.")
 
 
 def check_stages(course: Course, labs: Iterable[Lab]) -> None:
@@ -228,7 +228,9 @@ def check_stages(course: Course, labs: Iterable[Lab]) -> None:
             for name in stage.tests:
                 if name.lower() not in names:
                     advice = suggestion(name, names.values())
-                    remark(f"{short(lab.folder / MANIFEST)}: {name!r} in stage {number} names no test. {advice}")
+                    warn_once(
+                        f"{display_path(lab.folder / MANIFEST_FILE)}: {name!r} in stage {number} names no test. {advice}"
+                    )
 
 
 def _check_names(course: Course, files: list[GradedFile]) -> None:
@@ -252,7 +254,7 @@ def _is_defined_twice(name: str, source: bytes) -> bool:
 
 
 @cache
-def remark(text: str) -> None:
+def warn_once(text: str) -> None:
     """Print a remark once, however often a command lists the tests."""
     print(text, file=sys.stderr)
 

@@ -22,20 +22,20 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
-from labs.processes.system import CRASHES
+from labs.processes.system import CRASH_SIGNALS
 from labs.runner import failure_text, output, summary
-from labs.runner.early_notice import Hung
+from labs.runner.early_notice import HangWarning
 from labs.runner.graded_item import GradedItem
-from labs.runner.in_simulation import SeedsLeft
-from labs.runner.last_screen import FinishedRun, LastScreen, Simplify, gets_ctrl_c
+from labs.runner.in_simulation import SeedsInterrupted
+from labs.runner.last_screen import FinishedRun, LastScreen, Simplifier, gets_ctrl_c
 from labs.runner.options import TestOptions
-from labs.runner.pytest_plugin import RUN
-from labs.runner.summary import COLOURS
+from labs.runner.pytest_plugin import RUN_KEY
+from labs.runner.summary import STATUS_COLOURS
 from labs.runner.variants import blank_attempts
-from labs.scoring.headlines import unwritten
+from labs.scoring.headlines import unimplemented_headline
 from labs.scoring.results import (
-    ATTEMPTS,
-    REMARK,
+    ATTEMPTS_FILE,
+    REMARK_FILE,
     Attempt,
     Failure,
     TestResult,
@@ -45,10 +45,10 @@ from labs.scoring.results import (
     summarise,
 )
 from labs.support import jsonlines
-from labs.support.text import counted, printable
-from labs.support.usage import BadUsage, discard
+from labs.support.text import pluralize, printable
+from labs.support.usage import BadUsage, redirect_to_devnull
 
-RUNNING_LINES: Final = 8
+MAX_RUNNING_LINES: Final = 8
 """The greatest number of running tests that the terminal shows at once."""
 
 
@@ -58,7 +58,7 @@ class Terminal(Console):
     def on_broken_pipe(self) -> None:
         """Discard all further output."""
         self.quiet = True
-        discard(self.file.fileno(), sys.__stdout__.fileno() if sys.__stdout__ else 1)
+        redirect_to_devnull(self.file.fileno(), sys.__stdout__.fileno() if sys.__stdout__ else 1)
 
 
 class Reporter:
@@ -71,7 +71,7 @@ class Reporter:
         options: TestOptions,
         items: Sequence[GradedItem],
         report: "Callable[[Reporter], None]",
-        simplify: Simplify | None,
+        simplify: Simplifier | None,
     ) -> None:
         """`items` are the tests that will run, and `report` writes the HTML report."""
         self._options = options
@@ -121,7 +121,7 @@ class Reporter:
     def pytest_configure(self, config: pytest.Config) -> None:
         """Replace pytest's own reporter."""
         config.pluginmanager.unregister(name="terminalreporter")
-        run = config.stash[RUN]
+        run = config.stash[RUN_KEY]
         run.make_folder()
         self.folder = run.folder
 
@@ -138,7 +138,7 @@ class Reporter:
         """Show the results, unless the run ended with `BadUsage` before it began, or no suite could be built."""
         if self._live is not None:
             self._live.stop()
-        if RUN in config.stash and any(each.suite not in self.unbuilt for each in self._expected.values()):
+        if RUN_KEY in config.stash and any(each.suite not in self.unbuilt for each in self._expected.values()):
             self._show_results()
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
@@ -146,7 +146,7 @@ class Reporter:
         from xdist.dsession import Interrupted as StoppedAfterFailure  # a run without workers need not import it
 
         self.interrupted = not isinstance(excinfo.value, StoppedAfterFailure)
-        self._seeds_left = str(excinfo.value) if isinstance(excinfo.value, SeedsLeft) else ""
+        self._seeds_left = str(excinfo.value) if isinstance(excinfo.value, SeedsInterrupted) else ""
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         """Remember the error if a file of tests cannot be imported."""
@@ -168,7 +168,7 @@ class Reporter:
             attempt = replace(msgspec.convert(result, Attempt), rank=self._expected[report.nodeid].rank)
             self._attempts[report.nodeid] = attempt
             test_folder = self.folder / folder_name(report.nodeid)
-            if file := next(test_folder.rglob(REMARK), None):
+            if file := next(test_folder.rglob(REMARK_FILE), None):
                 attempt.remark = file.read_text()
         elif report.failed and report.nodeid not in self._attempts:
             self._attempts[report.nodeid] = attempt = self._expected[report.nodeid]
@@ -196,7 +196,7 @@ class Reporter:
         self._running.pop(nodeid, None)
         self._finished += 1
         if nodeid in self._attempts:
-            jsonlines.append(self.folder / ATTEMPTS, self._attempts[nodeid])
+            jsonlines.append(self.folder / ATTEMPTS_FILE, self._attempts[nodeid])
             if self._attempts[nodeid].suite in self.unbuilt:
                 return
             server_output = output.read(self.folder / folder_name(nodeid))
@@ -209,7 +209,7 @@ class Reporter:
 
     def pytest_warning_recorded(self, warning_message: WarningMessage, nodeid: str) -> None:
         """Print the explanation of a test that has hung (see `early_notice`), if the run will end with that test."""
-        if warning_message.category is not Hung:
+        if warning_message.category is not HangWarning:
             return
         rank = next(blank.rank for blank in self._expected.values() if blank.item_id == nodeid)
         first = self._first_failure()
@@ -244,7 +244,11 @@ class Reporter:
             self._announced = first
 
     def _unwritten(self, attempt: Attempt) -> str:
-        return unwritten(attempt.failure.finding.unwritten, self._options.submission) if attempt.failure else ""
+        return (
+            unimplemented_headline(attempt.failure.finding.unwritten, self._options.submission)
+            if attempt.failure
+            else ""
+        )
 
     def _print_line(self, attempt: Attempt) -> None:
         if line := self._unwritten(attempt):
@@ -261,12 +265,12 @@ class Reporter:
                 details += f", {len(attempt.failed_seeds)} failed"
         played_episodes, known_episodes = attempt.episodes
         if known_episodes:
-            details += f", {counted(played_episodes, 'episode')}"
+            details += f", {pluralize(played_episodes, 'episode')}"
         if attempt.missed_episodes:
             details += f", {attempt.missed_episodes} more did not arise"
         self.console.print(
             Text.assemble(
-                (f"{attempt.status:12}", COLOURS[attempt.status]),
+                (f"{attempt.status:12}", STATUS_COLOURS[attempt.status]),
                 f" {attempt.world:7} {attempt.suite:11} {attempt.title} ({details})",
             ),
             soft_wrap=True,
@@ -284,11 +288,11 @@ class Reporter:
         bar.add_row(ProgressBar(total=max(len(self._expected), 1), completed=self._finished, width=60))
         lines = Table.grid(padding=(0, 2))
         running = list(self._running.items())
-        for nodeid, started in running[:RUNNING_LINES]:
+        for nodeid, started in running[:MAX_RUNNING_LINES]:
             elapsed = now - started
             lines.add_row(f"{elapsed:5.1f} s", str(folder_name(nodeid)), self._progress_of(nodeid, elapsed))
-        if len(running) > RUNNING_LINES:
-            lines.add_row("", f"and {len(running) - RUNNING_LINES} more", "")
+        if len(running) > MAX_RUNNING_LINES:
+            lines.add_row("", f"and {len(running) - MAX_RUNNING_LINES} more", "")
         first = self._first_failure()
         if first and (self._is_settled(first) or not self._unwritten(first)):
             hint = Text("Ctrl-C skips the other tests, and explains this one.", "dim")
@@ -342,7 +346,7 @@ class Reporter:
                 self._announce()
             with self.console.status("explaining the failure") as status, suppress(KeyboardInterrupt):
                 screen.explain_failure(self._simplify, status.update)
-                jsonlines.write(self.folder / ATTEMPTS, self.attempts())
+                jsonlines.write(self.folder / ATTEMPTS_FILE, self.attempts())
                 status.update("writing the report")
                 self._report(self)
         screen.show()
@@ -364,5 +368,5 @@ def _was_killed(report: pytest.TestReport) -> bool:
     """
     with suppress(subprocess.TimeoutExpired):
         signal_number: int = -report.node.gateway._io.popen.wait(timeout=5)
-        return signal_number > 0 and signal_number not in CRASHES
+        return signal_number > 0 and signal_number not in CRASH_SIGNALS
     return False

@@ -12,14 +12,16 @@ from labs.runner.graded_item import GradedItem
 from labs.scoring.results import Failure
 
 
-class Hung(Warning):
+class HangWarning(Warning):
     """The explanation of a test whose result is not final yet."""
 
 
 def send(config: pytest.Config, item: GradedItem, failure: Failure) -> None:
     """Send the explanation to the process that has the terminal."""
     heading = f"{item.grade.title}: this essential test hangs. It now runs once more, only for the points."
-    warning = WarningMessage(Hung(f"{heading}\n{failure.message}\n{failure.stuck}"), Hung, str(item.file), 0)
+    warning = WarningMessage(
+        HangWarning(f"{heading}\n{failure.message}\n{failure.stuck}"), HangWarning, str(item.file), 0
+    )
     config.hook.pytest_warning_recorded.call_historic(
         kwargs={"warning_message": warning, "when": "runtest", "nodeid": item.id, "location": None}
     )

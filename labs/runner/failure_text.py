@@ -9,14 +9,14 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.scoring.headlines import headline, without_traceback
-from labs.scoring.results import CATCHES, Attempt, Failure
-from labs.support.paths import root, short
+from labs.scoring.results import CATCHES_PREFIX, Attempt, Failure
+from labs.support.paths import display_path, root
 
 INDENT: Final = "  "
 HANGING_INDENT: Final = 4
-MAX_OTHERS: Final = 8
+MAX_OTHER_FAILURES: Final = 8
 """At most this many other failures are listed."""
-ROWS_OF_OTHERS: Final = 3
+MAX_ROWS_PER_OTHER_FAILURE: Final = 3
 """Each of them gets at most this many rows. One is too few: the end of a message often names the cause."""
 MIN_MESSAGE_ROWS: Final = 3
 """A message keeps this many rows, however small the terminal is."""
@@ -28,7 +28,7 @@ def notice(attempt: Attempt, label: str = "First failure") -> Text:
     return Text.assemble((f"{label}: ", "bold red"), f"{attempt.title}\n{INDENT}{headline(attempt.failure.message)}")
 
 
-def whole(console: Console, failure: Failure, is_simplified: bool) -> list[Text]:
+def format_full(console: Console, failure: Failure, is_simplified: bool) -> list[Text]:
     """Return the message of a failure with all its details. Without a story, these are the ends of the logs."""
     rows = [*_rows(console, failure.message), *_rows(console, failure.where, "dim"), *_hint(console, failure)]
     if failure.stuck:
@@ -40,10 +40,10 @@ def whole(console: Console, failure: Failure, is_simplified: bool) -> list[Text]
     rows += [*_section(console, failure.table), *_rows(console, failure.again)]
     if is_simplified:
         rows += _rows(console, f"This is a simpler run than that of seed {failure.seed}, whose message differs.", "dim")
-    return [*rows, Text(f"files   {short(Path(failure.folder))}")]
+    return [*rows, Text(f"files   {display_path(Path(failure.folder))}")]
 
 
-def shortened_to(console: Console, failure: Failure, room: int) -> list[Text]:
+def format_shortened(console: Console, failure: Failure, room: int) -> list[Text]:
     """Return the message, with the details that fit into `room` rows. The last row points to the rest."""
     room = max(room - 1, MIN_MESSAGE_ROWS)
     summary = without_traceback(failure.message)
@@ -59,7 +59,7 @@ def shortened_to(console: Console, failure: Failure, room: int) -> list[Text]:
     return [*rows, Text(f"{INDENT}Scroll up for all details.", "dim")]
 
 
-def others(console: Console, failed: Sequence[Attempt]) -> list[Text]:
+def format_others(console: Console, failed: Sequence[Attempt]) -> list[Text]:
     """List the failures that are in the same stage as the first one. The later stages can wait."""
     first, *rest = failed
     messages: dict[str, str] = {}
@@ -72,12 +72,14 @@ def others(console: Console, failed: Sequence[Attempt]) -> list[Text]:
         return []
     rows = []
     previous = ""
-    for name, message in list(messages.items())[:MAX_OTHERS]:
+    for name, message in list(messages.items())[:MAX_OTHER_FAILURES]:
         line = f"{INDENT}{name}: {'the same message' if message == previous else message}"
         previous = message
-        rows += textwrap.wrap(line, console.width, subsequent_indent="    ", max_lines=ROWS_OF_OTHERS, placeholder=" …")
-    if len(messages) > MAX_OTHERS:
-        rows.append(f"{INDENT}… and {len(messages) - MAX_OTHERS} more, which the report lists")
+        rows += textwrap.wrap(
+            line, console.width, subsequent_indent="    ", max_lines=MAX_ROWS_PER_OTHER_FAILURE, placeholder=" …"
+        )
+    if len(messages) > MAX_OTHER_FAILURES:
+        rows.append(f"{INDENT}… and {len(messages) - MAX_OTHER_FAILURES} more, which the report lists")
     heading = f"Other failures in stage {first.stage}:" if first.stage else "Other failures:"
     return [Text(), Text(heading, "bold"), *map(Text, rows)]
 
@@ -87,11 +89,11 @@ def _name(attempt: Attempt) -> str:
     file, _, name = attempt.item_id.rpartition("::")
     if Path(file).stem.startswith(f"test_{attempt.suite}"):
         return f"{attempt.suite}::{name}"
-    return f"{short(root() / file)}::{name}"
+    return f"{display_path(root() / file)}::{name}"
 
 
 def _hint(console: Console, failure: Failure) -> list[Text]:
-    return _rows(console, f"{CATCHES} {failure.catches}", "italic") if failure.catches else []
+    return _rows(console, f"{CATCHES_PREFIX} {failure.catches}", "italic") if failure.catches else []
 
 
 def _section(console: Console, lines: list[str]) -> list[Text]:

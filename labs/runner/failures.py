@@ -9,21 +9,21 @@ from typing import Final
 
 from labs.cluster import stuck
 from labs.course import given
-from labs.course.tracebacks import place_in_log
+from labs.course.tracebacks import location_in_log
 from labs.go.simulated import GoProgram
-from labs.go.words import in_words_of
+from labs.go.words import translate_hint
 from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Failure, Status
-from labs.scoring.server_errors import classified
+from labs.scoring.server_errors import with_server_error
 from labs.simulation.one_run import Outcome
 from labs.traces import events, saved_calls
 from labs.traces.events import Event, Header, LastAnswer, RandomFault, RunVerdict
 from labs.traces.findings import Frame
 from labs.traces.history import History
 
-LOG_LINES: Final = 8
+LOG_TAIL_LINES: Final = 8
 """A failure shows this many of the last lines of each server's log."""
-LONGEST_STATEMENT: Final = 100
+MAX_STATEMENT_LENGTH: Final = 100
 """A statement of several lines is only quoted if it has at most this many characters."""
 _SPACE_INSIDE_BRACKETS: Final = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")
 """Matches a space after an opening bracket, and a space or a comma and a space before a closing bracket."""
@@ -33,20 +33,20 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
     """Describe a failed run of the simulation."""
     finding = outcome.finding
     # If the message already shows where a server has stopped, the failure needs no logs.
-    message_shows_place = finding.symptom == "stop" and place_in_log(outcome.message)
+    message_shows_place = finding.symptom == "stop" and location_in_log(outcome.message)
     return Failure(
         message=item.with_episode(given.original_paths(outcome.message.strip()), outcome.arose),
         seed=outcome.seed,
         replay=replay,
         folder=folder,
         where="" if finding.cause == "crash" else line_of_test(item, finding.frames),
-        catches=in_words_of("go" if outcome.go else "python", item.hint_for(finding)),
+        catches=translate_hint("go" if outcome.go else "python", item.hint_for(finding)),
         logs={} if message_shows_place else log_tails(outcome.logs),
         stuck="" if outcome.runaway else stuck.summary(outcome.stuck),
         cause=finding.cause,
         episode=item.episode,
         steps=outcome.steps,
-        finding=classified(finding, given.original_paths(outcome.message)),
+        finding=with_server_error(finding, given.original_paths(outcome.message)),
     )
 
 
@@ -62,7 +62,7 @@ def header_of(
         suite=item.suite.name,
         seed=seed,
         replay=replay,
-        catches=in_words_of(language, item.hint),
+        catches=translate_hint(language, item.hint),
         complete=complete,
     )
 
@@ -94,7 +94,7 @@ def verdict_of(
     return Event(time, "verdict", body=verdict, text=failure.message)
 
 
-def keep(outcome: Outcome, folder: Path, failure: Failure, faults: Iterable[RandomFault] = ()) -> None:
+def save_artifacts(outcome: Outcome, folder: Path, failure: Failure, faults: Iterable[RandomFault] = ()) -> None:
     """Save the logs and the history of a simulated run next to its trace, and add the verdict to the trace."""
     if (folder / events.FILE).exists():
         last = verdict_of(outcome.status, outcome.virtual_seconds, failure, outcome.answers, faults)
@@ -105,10 +105,10 @@ def keep(outcome: Outcome, folder: Path, failure: Failure, faults: Iterable[Rand
         (logs / f"{name}.log").write_text(log)
     if outcome.stuck:
         (folder / stuck.FILE).write_text(outcome.stuck)
-    keep_history(outcome, folder)
+    save_history(outcome, folder)
 
 
-def keep_history(outcome: Outcome, folder: Path) -> None:
+def save_history(outcome: Outcome, folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     History(outcome.operations).write(folder / "history.jsonl")
     if outcome.calls:
@@ -152,17 +152,17 @@ def _statement(lines: list[str], number: int) -> str:
     if len(parts) == 1:
         return parts[0]
     text = _SPACE_INSIDE_BRACKETS.sub("", " ".join(parts))
-    return text if len(text) <= LONGEST_STATEMENT and "#" not in text else ""
+    return text if len(text) <= MAX_STATEMENT_LENGTH and "#" not in text else ""
 
 
 def _tail(lines: list[str]) -> str:
-    left_out = len(lines) - LOG_LINES
+    left_out = len(lines) - LOG_TAIL_LINES
     if left_out > 0:
-        lines = [f"… {left_out} lines before", *lines[-LOG_LINES:]]
+        lines = [f"… {left_out} lines before", *lines[-LOG_TAIL_LINES:]]
     return "\n".join(lines)
 
 
-_MARK: Final = re.compile(r"[\d. ]*---")
+_HARNESS_LOG_LINE: Final = re.compile(r"[\d. ]*---")
 """A line that the harness wrote into a log, for example when it started, paused or killed the server."""
 
 
@@ -171,5 +171,5 @@ def log_tails(logs: Mapping[str, str]) -> dict[str, str]:
     return {
         name: _tail(log.splitlines())
         for name, log in logs.items()
-        if any(line.strip() and not _MARK.match(line) for line in log.splitlines())
+        if any(line.strip() and not _HARNESS_LOG_LINE.match(line) for line in log.splitlines())
     }

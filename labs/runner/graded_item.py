@@ -11,21 +11,21 @@ from msgspec.structs import replace as replace_fields
 from common.host import CallRefused
 from labs.cluster.episodes import Episode
 from labs.cluster.grading import GradedTest, GradingInfo
-from labs.cluster.playlist import Tally
+from labs.cluster.playlist import EpisodeCounts
 from labs.course.manifest import Suite
-from labs.course.stages import Position
+from labs.course.stages import StagePosition
 from labs.course.submission import module_path
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Decision
-from labs.scoring.results import Failure, Repeat, Status, worst
+from labs.scoring.results import Failure, RepeatStatus, Status, worst
 from labs.simulation.job import SimJob
-from labs.support.paths import command, short
+from labs.support.paths import command, display_path
 from labs.support.usage import BadUsage
 from labs.traces.findings import Finding, Hint
 
 World = Literal["process", "sim"]
 
-BEFORE_EPISODE: Final = "The episode of this run had not arisen when the test failed."
+BEFORE_EPISODE_NOTE: Final = "The episode of this run had not arisen when the test failed."
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +46,7 @@ class GradedItem:
     """If the test is a sweep, the name of the only episode to play."""
     dropped_rules: frozenset[str] = frozenset()
     """The rules of its lab that the course does not have."""
-    position: Position = field(default_factory=Position)
+    position: StagePosition = field(default_factory=StagePosition)
 
     @property
     def hint(self) -> str:
@@ -97,7 +97,7 @@ class GradedItem:
     @property
     def key(self) -> str:
         """The name that means only this test, as in `kvpaxos::test_basic`."""
-        scope = short(self.file) if self.is_own() else self.suite.name
+        scope = display_path(self.file) if self.is_own() else self.suite.name
         return f"{scope}::{self.name}"
 
     @property
@@ -141,7 +141,7 @@ class GradedItem:
         if not self.episode:
             return message
         if not arose:
-            return f"{message}\n{BEFORE_EPISODE}"
+            return f"{message}\n{BEFORE_EPISODE_NOTE}"
         return f"{message}\nThe episode's plan: {Episode.named(self.episode).in_words()}."
 
     def is_own(self) -> bool:
@@ -168,12 +168,12 @@ class GradedItem:
 
     def _replay_options(self, options: TestOptions, seed: int | None, *more: str) -> str:
         """Return the options with which a command repeats the run of this seed. `more` names further options."""
-        submission = Path(short(options.submission)) if options.submission else None
+        submission = Path(display_path(options.submission)) if options.submission else None
         options = replace(options, seed=seed, submission=submission, episode=self.episode or None)
         return shlex.join(options.words("seed", "submission", "patience", *more, "episode"))
 
 
-NOT_ARISEN: Final = (
+NOT_TRIGGERED_NOTE: Final = (
     "this episode did not arise: the solution did not send its message, the sweep's own action had to wait for that"
     " message, or the sweep has no such episode. If you have changed your messages, leave --episode out."
 )
@@ -195,15 +195,15 @@ class WorldReport:
     """With `--until-confident`: whether the test is reliable."""
     earlier_seconds: float = 0.0
     """The real time of the first seed, if that seed ran earlier, in `SimRunner.run_first_seeds`."""
-    tally: Tally = field(default_factory=Tally)
+    tally: EpisodeCounts = field(default_factory=EpisodeCounts)
     """If the test is a sweep, the episodes that it has played."""
-    repeat: Repeat = ""
+    repeat: RepeatStatus = ""
     """If the test is essential and has failed: the result of its second run."""
 
     @classmethod
     def not_arisen(cls, item: GradedItem, options: TestOptions, world: World, seed: int, folder: Path) -> "WorldReport":
         """Return the result of a run in which the episode that the user asked for did not arise."""
-        failure = Failure(item.with_episode(NOT_ARISEN), seed, item.replay(options, world, seed), str(folder))
+        failure = Failure(item.with_episode(NOT_TRIGGERED_NOTE), seed, item.replay(options, world, seed), str(folder))
         return cls("inconclusive", 1, [], failure, undecided=1)
 
     def add(self, run: "WorldReport") -> None:

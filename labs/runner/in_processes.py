@@ -13,9 +13,9 @@ from common import platforms
 from common.main import STAMP_OUTPUT
 from labs.cluster import playlist
 from labs.course.submission import module_path
-from labs.go.words import in_words_of
+from labs.go.words import translate_hint
 from labs.processes.busyness import wait_for_ports
-from labs.processes.crowding import WaitingRoom
+from labs.processes.crowding import LoadThrottle
 from labs.processes.interruption import run
 from labs.processes.launcher import Launcher
 from labs.runner import output
@@ -23,40 +23,40 @@ from labs.runner.failures import header_of, verdict_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
 from labs.runner.process_run import ProcessRun
-from labs.runner.programs import Programs
-from labs.runner.progress import noting
-from labs.scoring.confidence import MOST_RUNS, RunCounts, decide
-from labs.scoring.results import REMARK, Failure, Status
-from labs.scoring.server_errors import classified
-from labs.support.paths import short
+from labs.runner.programs import ProgramCache
+from labs.runner.progress import progress_file
+from labs.scoring.confidence import MAX_RUNS, RunCounts, decide
+from labs.scoring.results import REMARK_FILE, Failure, Status
+from labs.scoring.server_errors import with_server_error
+from labs.support.paths import display_path
 from labs.support.runfolders import RunLock
 from labs.traces import events
 from labs.traces.recorder import Recorder
 
-TRIES: Final = 3
+MAX_STARVED_RUNS: Final = 3
 """After this many runs that failed on a busy machine, a test is inconclusive."""
-PROOF: Final = 5
+REQUIRED_PASSES: Final = 5
 """After a run that failed on a busy machine, a test must pass this many times in a row.
 
 Take a solution that is right in 40 % of its runs. If one pass were enough, this solution would pass 78 % of its tests
 on a busy machine. Because it needs five passes in a row, it passes only 41 %. A correct solution always passes.
 """
-TRIES_OF_AN_EPISODE: Final = 2
+MAX_EPISODE_ATTEMPTS: Final = 2
 """An episode is tried at most this many times. The servers' timing varies, so it may not arise in every run."""
-PAUSE: Final = 3.0
+RETRY_DELAY: Final = 3.0
 """Seconds to wait before a run that failed on a busy machine is repeated."""
-LARGE_TRACE: Final = 1024**2
+MAX_PASSED_TRACE_BYTES: Final = 1024**2
 """If a test passes in real processes, a trace with more bytes than this is deleted, unless the user asked for it."""
-RECORDED_AGAIN: Final = 5
+MAX_RECORDING_RERUNS: Final = 5
 """A process runs at most this many failed tests again to record all messages. The first few traces are enough."""
-WAITING_ROOM: Final = WaitingRoom()
+LOAD_THROTTLE: Final = LoadThrottle()
 """Delays runs while the machine is crowded. It is global, because `lab mistakes` makes a new runner for each job."""
 
 
 class ProcessRunner:
     """Runs tests in real processes. The tests share the keepers: the processes that start servers (see `Keepers`)."""
 
-    def __init__(self, launcher: Launcher, programs: Programs, options: TestOptions, lock: RunLock | None) -> None:
+    def __init__(self, launcher: Launcher, programs: ProgramCache, options: TestOptions, lock: RunLock | None) -> None:
         self.options = options
         self._recording_runs = 0
         """How many failed tests have run again to record all messages."""
@@ -93,12 +93,12 @@ class ProcessRunner:
             report.failure.message = f"{program.warning}\n{report.failure.message}"
         if not self.options.until_confident:
             return report
-        with noting(folder / "progress", MOST_RUNS) as progress:
+        with progress_file(folder / "progress", MAX_RUNS) as progress:
             while report.status != "error" and not report.undecided:
                 failed = len(report.failed_seeds)
                 progress.note(failed)
                 report.decision = decide(RunCounts(report.runs - failed, failed, starved=report.starved))
-                if report.decision or report.runs == MOST_RUNS:
+                if report.decision or report.runs == MAX_RUNS:
                     break
                 report.add(run_once(item, seed + report.runs, folder / str(report.runs + 1)))
         return report
@@ -132,22 +132,22 @@ class ProcessRunner:
         if not item.episode and not run_episode("").passed:  # the run without an episode fills `_learned`
             return report
         order = [item.episode] if item.episode else self._learned
-        tally = playlist.play(order, item.grade.episodes, run_episode, TRIES_OF_AN_EPISODE)
+        tally = playlist.run_episodes(order, item.grade.episodes, run_episode, MAX_EPISODE_ATTEMPTS)
         if item.episode and report.status == "passed" and not tally.played:
             return WorldReport.not_arisen(item, self.options, "process", seed, folder)
         return replace(report, starved=starved, tally=tally)
 
     def _conclusively(self, item: GradedItem, seed: int, folder: Path, explains: bool = True) -> WorldReport:
-        """Run the test once. If it fails on a busy machine, repeat it `PROOF` times, while no other test runs.
+        """Run the test once. If it fails on a busy machine, repeat it `REQUIRED_PASSES` times, while no other test runs.
 
         If `explains` is true, a test that failed without hanging may run once more, to record all messages.
         """
         starved = 0  # the number of runs that failed on a busy machine
         tried = 0  # the number of all runs so far
         passes_needed = 1
-        while passes_needed and starved < TRIES:
-            if passes_needed == PROOF:  # the previous run failed on a busy machine
-                time.sleep(PAUSE)
+        while passes_needed and starved < MAX_STARVED_RUNS:
+            if passes_needed == REQUIRED_PASSES:  # the previous run failed on a busy machine
+                time.sleep(RETRY_DELAY)
                 self._launcher.recover()
             with self._turn(alone=tried > 0):
                 run_folder = folder / f"again-{tried}" if tried else folder
@@ -156,18 +156,18 @@ class ProcessRunner:
                     status: Status = "inconclusive"
                     failure.message = "the test was not started, because the machine had no free ports."
                 else:
-                    WAITING_ROOM.wait()
+                    LOAD_THROTTLE.wait()
                     status = self._once(item, seed, run_folder, failure, self._records_all(item))
             tried += 1
             if status == "passed":
                 passes_needed -= 1
             elif status == "inconclusive":
                 starved += 1
-                passes_needed = PROOF
+                passes_needed = REQUIRED_PASSES
             else:
                 break
         if status == "inconclusive":
-            failure.message += f"\nThis happened in {TRIES} runs. Try again when the machine is less busy."
+            failure.message += f"\nThis happened in {MAX_STARVED_RUNS} runs. Try again when the machine is less busy."
             return WorldReport(status, 1, [], failure, undecided=1, starved=starved - 1)
         if status == "passed":
             return WorldReport(status, 1, starved=starved)
@@ -175,7 +175,7 @@ class ProcessRunner:
         lacks_messages = explains and self.options.record is None and not self._records_all(item)
         if status == "failed" and lacks_messages and self.has_hung:
             failure.again = "To see all messages between the servers, add --trace to the replay command."
-        elif status == "failed" and lacks_messages and self._recording_runs < RECORDED_AGAIN:
+        elif status == "failed" and lacks_messages and self._recording_runs < MAX_RECORDING_RERUNS:
             self._recording_runs += 1
             failure = self._recorded(item, seed, folder, failure)
         return WorldReport(status, 1, [seed], failure, starved=starved)
@@ -204,7 +204,7 @@ class ProcessRunner:
                 again.search = failure.search
             return again
         outcome = {"passed": "passed", "failed": "failed in another way"}.get(status, "gave no verdict")
-        place = short(folder / events.RERUN_FOLDER)
+        place = display_path(folder / events.RERUN_FOLDER)
         failure.again = f"It ran once more to record all messages, and {outcome}. That run is in {place}"
         return failure
 
@@ -243,23 +243,23 @@ class ProcessRunner:
             failure.message = item.with_episode(failure.message, self._arose)
             failure.episode = item.episode
             if status == "failed":
-                failure.catches = in_words_of(program.language, item.hint_for(failure.finding))
+                failure.catches = translate_hint(program.language, item.hint_for(failure.finding))
             original_paths = self._launcher.original_paths
             failure.message = original_paths(failure.message)
-            failure.finding = classified(failure.finding, failure.message)
+            failure.finding = with_server_error(failure.finding, failure.message)
             failure.stuck = original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}
             recorder.add(verdict_of(status, cluster.recorded_until, failure, cluster.last_answers))
         finally:
             recorder.close()
-            # The `BusynessMeter` has stopped by now, so a slow disk cannot make the machine seem busy.
+            # The `LoadMonitor` has stopped by now, so a slow disk cannot make the machine seem busy.
             cluster.save_history()
         if self.options.show_output:
             _, recorded = events.read(folder / events.FILE)
             output.write(folder, seed, ((event.t, event.src, event.text) for event in recorded if event.kind == "log"))
         if cluster.remark:
-            (folder / REMARK).write_text(cluster.remark)
-        if status == "passed" and not tap_all and (folder / events.FILE).stat().st_size > LARGE_TRACE:
+            (folder / REMARK_FILE).write_text(cluster.remark)
+        if status == "passed" and not tap_all and (folder / events.FILE).stat().st_size > MAX_PASSED_TRACE_BYTES:
             (folder / events.FILE).unlink()
         return status
 

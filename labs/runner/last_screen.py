@@ -20,20 +20,20 @@ from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import are_whole_labs, select, whole_original_labs
 from labs.runner.shown_failure import ShownFailure
-from labs.scoring.headlines import headline, unwritten
-from labs.scoring.results import SEARCH, Attempt, Failure, by_test, failures_in_order, remarks, summarise
+from labs.scoring.headlines import headline, unimplemented_headline
+from labs.scoring.results import SEED_SEARCH_HINT, Attempt, Failure, by_test, failures_in_order, remarks, summarise
 from labs.story.explaining import explain
-from labs.support.paths import command, short
+from labs.support.paths import command, display_path
 from labs.support.usage import BadUsage
 
-Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
+Simplifier = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
 
 The arguments are the id of the test, its failure, and a function that shows the progress.
 """
-NARROWEST_STORY: Final = 40
+MIN_STORY_WIDTH: Final = 40
 """The story of a failure gets at least this many columns."""
-ROWS_BELOW: Final = 2
+RESERVED_ROWS: Final = 2
 """The rows that stay free for the shell's prompt, or for the line of `--watch`."""
 
 
@@ -74,7 +74,7 @@ class LastScreen:
         attempt = self._failed[0]
         return attempt.world == "sim" and attempt.status == "failed" and not self._run.interrupted
 
-    def explain_failure(self, simplify: Simplify | None, progress: Callable[[str], object]) -> None:
+    def explain_failure(self, simplify: Simplifier | None, progress: Callable[[str], object]) -> None:
         """Add a story to the failure that will be shown. In the simulation, first look for a simpler run.
 
         If Ctrl-C ends the search, explain the original run before `KeyboardInterrupt` is passed on.
@@ -92,7 +92,7 @@ class LastScreen:
         finally:
             progress("explaining the failure")
             self._remember(attempt, failure)
-            width = max(NARROWEST_STORY, self._console.width - len(failure_text.INDENT))
+            width = max(MIN_STORY_WIDTH, self._console.width - len(failure_text.INDENT))
             attempt.failure = explain(failure, self._options.course, width)
 
     def _remember(self, attempt: Attempt, failure: Failure) -> None:
@@ -128,16 +128,16 @@ class LastScreen:
         title = Text.assemble(("Next: ", "bold red"), (attempt.title, "bold"))
         head = [Text(), self._counts(), *self._progress(), Text(), *title.wrap(console, console.width)]
         page = self._unfinished_before(attempt) or self._page(attempt.lab, attempt.stage)
-        if line := unwritten(failure.finding.unwritten, self._options.submission):
+        if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
             self._print([*head, Text(failure_text.INDENT + line), *page, Text(f"replay  {failure.replay}", "bold")])
             return
-        self._print(failure_text.others(console, self._failed))
-        whole = failure_text.whole(console, failure, self._is_simplified)
+        self._print(failure_text.format_others(console, self._failed))
+        whole = failure_text.format_full(console, failure, self._is_simplified)
         foot = [*page, *self._failure_commands(failure)]
-        room = console.height - ROWS_BELOW - self._height([*head[1:], *foot])
+        room = console.height - RESERVED_ROWS - self._height([*head[1:], *foot])
         if console.is_terminal and self._height(whole) > room:
             self._print([Text(), Text(attempt.title, "bold"), *whole])
-            whole = failure_text.shortened_to(console, failure, room)
+            whole = failure_text.format_shortened(console, failure, room)
         self._print([*head, *whole, *foot])
 
     def _print(self, lines: list[Text]) -> None:
@@ -241,19 +241,19 @@ class LastScreen:
     def _page(self, lab: str, stage: int) -> list[Text]:
         """Say where to read about a stage, if the submission has the assignment."""
         page = Path(self._options.submission or "", self._options.course.known[lab].package, "README.md")
-        return [Text(f"read    stage {stage} in {short(page)}")] if stage and os.path.isfile(page) else []
+        return [Text(f"read    stage {stage} in {display_path(page)}")] if stage and os.path.isfile(page) else []
 
     def _stage_command(self, lab: str, stage: int) -> Text:
         return Text("test    " + self._test_command(f"{lab}::stage{stage}", "world", "sandbox", "reference"), "bold")
 
     def _test_command(self, target: str, *kept_options: str) -> str:
-        submission = Path(short(self._options.submission)) if self._options.submission else None
+        submission = Path(display_path(self._options.submission)) if self._options.submission else None
         words = replace(self._options, submission=submission).words("submission", "patience", *kept_options)
         return f"{command()} test {shlex.join([target, *words])}"
 
     def _failure_commands(self, failure: Failure) -> list[Text]:
         if self._options.out:  # the plain commands would take `runs/latest`
-            show, debug = f"{command()} show {shlex.quote(short(self._run.folder))}", failure.debug
+            show, debug = f"{command()} show {shlex.quote(display_path(self._run.folder))}", failure.debug
         else:
             show, debug = f"{command()} show", f"{command()} debug"
         lines = [Text(f"picture {show}")]
@@ -262,5 +262,5 @@ class LastScreen:
         if failure.replay:
             lines.append(Text(f"replay  {failure.replay}", "bold"))
         if failure.search:
-            lines += [Text(SEARCH), Text(f"search  {failure.search}")]
+            lines += [Text(SEED_SEARCH_HINT), Text(f"search  {failure.search}")]
         return lines

@@ -8,11 +8,11 @@ from typing import Final, TypeVar
 
 T = TypeVar("T")
 
-SECONDS: Final = 10.0
+BUDGET_SECONDS: Final = 10.0
 """The time for the further seeds of all tests together."""
 
 
-def share(first_seconds: Mapping[T, float], seconds: float, most: int) -> dict[T, int]:
+def allocate_seeds(first_seconds: Mapping[T, float], seconds: float, most: int) -> dict[T, int]:
     """Return for each test its number of seeds, from 1 to `most`, given the time that its first seed took.
 
     In each round, every test gets one more seed, the quickest test first. This ends when the `seconds` are used up.

@@ -18,15 +18,15 @@ from labs.runner.graded_item import GradedItem
 from labs.support.usage import BadUsage
 
 
-def named(course: Course, name: str) -> list[GradedItem]:
+def resolve_name(course: Course, name: str) -> list[GradedItem]:
     """Return the tests that a name means, also those that the course leaves out. Raises `BadUsage`."""
     suites = course.find_suites(name.partition("::")[0])
-    return existing(name, [item for suite in suites for item in graded_items(course, suite).values()])
+    return require_matches(name, [item for suite in suites for item in graded_items(course, suite).values()])
 
 
-def existing(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
-    """Like `among`, but raise `BadUsage` with a suggestion if the name means none of the tests."""
-    tests = among(name, items)
+def require_matches(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
+    """Like `matching_tests`, but raise `BadUsage` with a suggestion if the name means none of the tests."""
+    tests = matching_tests(name, items)
     if not tests and "::" in name:
         scope, _, word = name.partition("::")
         stages = sorted({item.position.stage for item in items} - {0})
@@ -38,7 +38,7 @@ def existing(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
     return tests
 
 
-def among(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
+def matching_tests(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
     """Return the tests that a name means. `items` are all tests of the lab, suite or file before its `::`."""
     scope, is_narrower, word = name.partition("::")
     if not is_narrower:

@@ -5,14 +5,14 @@ from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
-from labs.course.submission import check_offered
+from labs.course.submission import check_runnable
 from labs.processes.launcher import Launcher
 from labs.runner.course_tests import course_tests
 from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.in_processes import ProcessRunner
 from labs.runner.in_simulation import SimRunner
 from labs.runner.options import TestOptions
-from labs.runner.programs import Programs
+from labs.runner.programs import ProgramCache
 from labs.scoring.results import Failure
 from labs.support.runfolders import RunLock
 from labs.support.usage import BadUsage
@@ -35,7 +35,7 @@ class Runner:
         self.options = options
         self._lock = run_lock
         launcher = launcher or Launcher(options.course, run, options.lends)
-        self.programs = Programs(launcher, options)
+        self.programs = ProgramCache(launcher, options)
         self.processes = ProcessRunner(launcher, self.programs, options, run_lock)
         self.simulation = SimRunner(self.programs, options, sim_workers)
         self.explain_early: Callable[[GradedItem, Failure], None] | None = None
@@ -51,7 +51,7 @@ class Runner:
         package = item.suite.package
         if self.options.submission is not None:
             try:
-                check_offered(self.options.course, self.options.submission, package, world, self.options.sandbox)
+                check_runnable(self.options.course, self.options.submission, package, world, self.options.sandbox)
             except BadUsage as error:
                 return WorldReport("error", 0, [], Failure(str(error), seeds[0], "", str(folder), cause="not loaded"))
         program = self.programs.get(package, world)

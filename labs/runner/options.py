@@ -17,19 +17,19 @@ import click
 
 from labs.cluster.episodes import Episode
 from labs.course import Course, inherited_course
-from labs.course.submission import own_code
+from labs.course.submission import default_submission
 from labs.scoring.confidence import POLICIES, Policy
 from labs.support.usage import BadUsage
 
 C = TypeVar("C", bound=Callable[..., Any])
 
-OWN_CODE: Final = own_code()
+DEFAULT_SUBMISSION: Final = default_submission()
 """The submission that is tested by default. None means the reference solution."""
 DEFAULT_SEEDS: Final = 20
 """Without `--seeds`, each test is simulated with at most this many seeds."""
 
 
-class _Factor(click.FloatRange):
+class _PositiveFloat(click.FloatRange):
     """A finite number above 0."""
 
     name = "number"
@@ -89,9 +89,9 @@ class _BaseLabs(click.types.StringParamType):
 
 FOLDER: Final = click.Path(path_type=Path)
 NEW_FILE: Final = click.Path(dir_okay=False, writable=True, path_type=Path)
-PATIENCE: Final = _Factor(min=0, min_open=True)
+TIMEOUT_FACTOR: Final = _PositiveFloat(min=0, min_open=True)
 DURATION: Final = _Duration()
-AT_LEAST_ONE: Final = click.IntRange(min=1)
+POSITIVE_INT: Final = click.IntRange(min=1)
 
 
 def _option(*names: str, default: Any = None, **settings: Any) -> Any:
@@ -130,7 +130,7 @@ class TestOptions:
     )
     seeds: int | None = _option(
         "--seeds",
-        type=AT_LEAST_ONE,
+        type=POSITIVE_INT,
         metavar="N",
         help=f"Simulate each test with N seeds, or until one fails.  [default: 1 to {DEFAULT_SEEDS}, as time allows]",
     )
@@ -139,7 +139,7 @@ class TestOptions:
         "--episode", type=_EpisodeName(), metavar="NAME", help="Play only this episode of a sweep."
     )
     repeat: int | None = _option(
-        "--repeat", type=AT_LEAST_ONE, metavar="N", help="Run each test N times in real processes.  [default: 1]"
+        "--repeat", type=POSITIVE_INT, metavar="N", help="Run each test N times in real processes.  [default: 1]"
     )
     until_confident: bool = _option(
         "--until-confident",
@@ -163,10 +163,10 @@ class TestOptions:
     )
     submission: Path | None = _option(
         "--submission",
-        default=OWN_CODE,
+        default=DEFAULT_SUBMISSION,
         type=FOLDER,
         metavar="DIR",
-        help=f"Use the lab packages in DIR, or in an archive.  [default: {OWN_CODE or 'the reference solution'}]",
+        help=f"Use the lab packages in DIR, or in an archive.  [default: {DEFAULT_SUBMISSION or 'the reference solution'}]",
     )
     json: Path | None = _option("--json", "json", type=NEW_FILE, metavar="FILE", help="Write the results as JSON.")
     junit: Path | None = _option("--junit", type=NEW_FILE, metavar="FILE", help="Write the results as JUnit XML.")
@@ -181,7 +181,7 @@ class TestOptions:
     patience: float = _option(
         "--patience",
         default=1.0,
-        type=PATIENCE,
+        type=TIMEOUT_FACTOR,
         metavar="F",
         help="Multiply all time limits by F, for a slow machine.",
     )
@@ -291,7 +291,7 @@ class TestOptions:
             raise BadUsage("--trace and --no-trace are for real processes: the simulation always sees every message")
 
 
-_DECLARED: Final = {each.name: each.metadata["option"] for each in fields(TestOptions) if each.metadata}
+_OPTION_DECORATORS: Final = {each.name: each.metadata["option"] for each in fields(TestOptions) if each.metadata}
 """The `click.option` decorator of each field that has one, by the name of the field."""
 
 
@@ -299,8 +299,8 @@ def with_options(*names: str) -> Callable[[C], C]:
     """Return a decorator that adds options of `lab test` to a command. Without names, it adds all options."""
 
     def decorate(command: C) -> C:
-        for name in reversed(names or tuple(_DECLARED)):
-            command = _DECLARED[name](command)
+        for name in reversed(names or tuple(_OPTION_DECORATORS)):
+            command = _OPTION_DECORATORS[name](command)
         return command
 
     return decorate

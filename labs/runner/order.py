@@ -19,11 +19,11 @@ from labs.support import size_limit
 
 T = TypeVar("T")
 
-FILE: Final = "order.toml"
+ORDER_FILE: Final = "order.toml"
 """An optional file beside a lab's manifest. `lab mistakes --order` writes it."""
 
 
-class _Order(msgspec.Struct):
+class _OrderFile(msgspec.Struct):
     tests: list[str]
 
 
@@ -55,7 +55,7 @@ def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
     Tests that the file does not list come first, except for long tests and sweeps.
     """
     labs = list(dict.fromkeys(item.suite.lab for item in tests.values()))
-    files = (lab.folder / FILE for lab in course.labs if lab.name in labs)
+    files = (lab.folder / ORDER_FILE for lab in course.labs if lab.name in labs)
     places = {key: place for file in files for place, key in enumerate(_listed(file))}
 
     def rank(test: T) -> tuple[int, int]:
@@ -68,7 +68,7 @@ def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
 
 def _listed(file: Path) -> list[str]:
     try:
-        return msgspec.toml.decode(size_limit.read(file), type=_Order).tests
+        return msgspec.toml.decode(size_limit.read(file), type=_OrderFile).tests
     except (OSError, ValueError, msgspec.DecodeError):  # the tests can run in any order
         return []
 

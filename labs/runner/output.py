@@ -6,7 +6,7 @@ from typing import Final
 
 from labs.support.text import printable
 
-FILE: Final = "output.txt"
+OUTPUT_FILE: Final = "output.txt"
 
 
 def write(folder: Path, seed: int, lines: Iterable[tuple[float, str, str]]) -> None:
@@ -14,11 +14,11 @@ def write(folder: Path, seed: int, lines: Iterable[tuple[float, str, str]]) -> N
     by_time = sorted(lines, key=lambda line: line[0])
     output = "".join(f"{time:9.4f}  {server}  {text}\n" for time, server, text in by_time)
     if output:
-        (folder / FILE).write_text(f"With seed {seed}, the servers wrote:\n{output}")
+        (folder / OUTPUT_FILE).write_text(f"With seed {seed}, the servers wrote:\n{output}")
     else:
-        (folder / FILE).write_text(f"With seed {seed}, the servers wrote nothing.\n")
+        (folder / OUTPUT_FILE).write_text(f"With seed {seed}, the servers wrote nothing.\n")
 
 
 def read(folder: Path) -> str:
     """Return the saved lines of a test, ready for a terminal. Return "" if none were saved."""
-    return printable((folder / FILE).read_text().rstrip()) if (folder / FILE).exists() else ""
+    return printable((folder / OUTPUT_FILE).read_text().rstrip()) if (folder / OUTPUT_FILE).exists() else ""

@@ -9,8 +9,8 @@ from common.host import CallFailed, CallRefused
 from common.snapshot import Snapshot
 from labs import linearizability
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, log_warnings, stuck
-from labs.cluster.grading import Inconclusive, NoStart, in_episode, play
-from labs.cluster.last_look import last_look
+from labs.cluster.grading import Inconclusive, NoStart, in_episode, run_graded_test
+from labs.cluster.last_look import query_final_state
 from labs.cluster.verdicts import NotLinearizable, describe, judge, message_of, status_of
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
@@ -20,11 +20,11 @@ from labs.runner.graded_item import GradedItem
 from labs.scoring.results import Failure, Status
 from labs.simulation import task_errors
 from labs.support import space
-from labs.support.text import shortened
+from labs.support.text import truncate_middle
 
-SHORT_RUN: Final = 3.0
+MIN_HANG_SECONDS: Final = 3.0
 """If a test fails within this many seconds, it does not count as hung, even if it failed by a timeout."""
-MOST_TASK_ERRORS: Final = 10
+MAX_TASK_ERRORS: Final = 10
 """At most this many errors of each server's tasks go into the description of a failure."""
 
 
@@ -83,7 +83,7 @@ class ProcessRun:
         await cluster.prepare()
         try:
             async with asyncio.timeout(limit) as timeout:
-                await play(in_episode(self._item.function, self._item.episode), cluster)
+                await run_graded_test(in_episode(self._item.function, self._item.episode), cluster)
         except TimeoutError as error:
             if not timeout.expired():
                 raise
@@ -111,16 +111,16 @@ class ProcessRun:
         if not isinstance(error, ServerStopped):  # this error already shows the log of its server
             failure.logs = log_tails(logs)
         if isinstance(error, NotInTime | CallFailed):
-            self.has_hung = cluster.now() >= SHORT_RUN
+            self.has_hung = cluster.now() >= MIN_HANG_SECONDS
             failure.stuck = await _stuck(cluster, self._folder)
         else:
             notes = log_warnings.describe(logs.values())
             if type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
                 with suppress(AssertionError):  # a later mistake must not hide this one
-                    notes += _task_errors(await stuck.examine(cluster))
+                    notes += _task_errors(await stuck.take_snapshots(cluster))
             failure.stuck = notes.rstrip()
         if self._launcher.is_trusted:
-            await last_look(cluster, finding.subject)
+            await query_final_state(cluster, finding.subject)
 
     def _failed(self, error: Exception) -> Status:
         """Add the last details to the failure. Return "failed", or "inconclusive" if a busy machine may be to blame."""
@@ -144,7 +144,7 @@ class ProcessRun:
 
     def _crashed(self, error: Exception) -> Status:
         """Return the status of a crash: "inconclusive" if a busy machine or a full disk may have caused it."""
-        lacks_space = isinstance(error, OSError) and error.errno in space.FULL
+        lacks_space = isinstance(error, OSError) and error.errno in space.DISK_FULL_ERRNOS
         is_full = lacks_space and (self._launcher.shares_disk or space.is_full(self._folder))
         is_excused = is_full or (self._busyness.complaint() and not isinstance(error, MemoryError))
         return "inconclusive" if is_excused else "error"
@@ -173,16 +173,16 @@ def _silence_task_errors(lacked_memory: asyncio.Event | None = None) -> None:
 def _task_errors(snapshots: dict[str, Snapshot]) -> str:
     errors = []
     for server, snapshot in snapshots.items():
-        errors += [(server, shortened(text)) for text in snapshot.errors[:MOST_TASK_ERRORS]]
+        errors += [(server, truncate_middle(text)) for text in snapshot.errors[:MAX_TASK_ERRORS]]
     return task_errors.describe(errors)
 
 
 async def _stuck(cluster: Cluster, folder: Path) -> str:
     """Write to a file what every server is doing. Return the most useful lines."""
     now = cluster.now()
-    snapshots = await stuck.examine(cluster)
+    snapshots = await stuck.take_snapshots(cluster)
     text = _task_errors(snapshots)
-    states = await stuck.ask(cluster, snapshots)
+    states = await stuck.query_servers(cluster, snapshots)
     text += stuck.report(cluster, snapshots, states, now)
     (folder / stuck.FILE).write_text(text)
     return stuck.summary(text)

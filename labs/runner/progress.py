@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-PROGRESS_EVERY: Final = 0.2
+PROGRESS_INTERVAL: Final = 0.2
 """Seconds between two updates of a progress file."""
 
 
@@ -22,13 +22,13 @@ class _ProgressFile:
     def note(self, failed: int) -> None:
         """Count one more run. `failed` is the number of failures so far."""
         self._done += 1
-        if time.monotonic() - self._written_at >= PROGRESS_EVERY:
+        if time.monotonic() - self._written_at >= PROGRESS_INTERVAL:
             self._written_at = time.monotonic()
             self._file.write_text(f"{self._done} {self._total} {failed}")
 
 
 @contextmanager
-def noting(file: Path, total: int) -> Iterator[_ProgressFile]:
+def progress_file(file: Path, total: int) -> Iterator[_ProgressFile]:
     """Create a progress file, and delete it when the test is over."""
     file.parent.mkdir(parents=True, exist_ok=True)
     try:

@@ -8,12 +8,12 @@ from typing import Any, Final
 import click
 import pytest
 
-from labs.course import VARIABLE, Course, choose, editions, inherited_course
-from labs.course.submission import packages, submission_around
+from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, editions, inherited_course
+from labs.course.submission import enclosing_submission, packages
 from labs.runner.options import OPTIONS, TestOptions
 from labs.support.usage import BadUsage
 
-OWN_OPTIONS: Final = {
+PLUGIN_OPTIONS: Final = {
     name: option
     for name, option in OPTIONS.items()
     if name not in ("keyword", "first", "workers", "json", "junit", "table")
@@ -28,7 +28,7 @@ def add_options(parser: pytest.Parser) -> None:
     Each option is named after its field of `TestOptions`. So `--trace`, which pytest already has, becomes `--record`.
     """
     group = parser.getgroup("labs", "graded tests of the distributed-systems labs")
-    for name, option in OWN_OPTIONS.items():
+    for name, option in PLUGIN_OPTIONS.items():
         settings: dict[str, Any] = {"metavar": option.metavar, "choices": getattr(option.type, "choices", None)}
         if option.default is False:
             settings = {"action": "store_true"}
@@ -45,11 +45,11 @@ def add_options(parser: pytest.Parser) -> None:
     )
 
 
-def asked_for(config: pytest.Config) -> TestOptions:
+def read_options(config: pytest.Config) -> TestOptions:
     """Read the options of this session. Raises `BadUsage`."""
     course = _course(config)  # first, because the values of --reference depend on it
     values: dict[str, Any] = {}
-    for name, option in OWN_OPTIONS.items():
+    for name, option in PLUGIN_OPTIONS.items():
         if (value := config.getoption(f"lab_{name}")) is not None:
             try:
                 values[name] = option.type(value, option)
@@ -63,7 +63,7 @@ def asked_for(config: pytest.Config) -> TestOptions:
         return options
     # If the user has named a lab's package, use the submission that contains it. A run in the sandbox does not do this,
     # because it must open only the folder that the user has named.
-    enclosing = None if options.sandbox else submission_around(options.course, options.submission)
+    enclosing = None if options.sandbox else enclosing_submission(options.course, options.submission)
     submission = enclosing or options.submission
     packages(options.course, submission)  # called only for its checks, which raise `BadUsage`
     return replace(options, submission=submission.absolute())
@@ -75,6 +75,6 @@ def _course(config: pytest.Config) -> Course:
     if path and edition:
         raise BadUsage('choose either --course or --edition. Your course.toml can have a line edition = "NAME"')
     if edition:
-        return choose(editions.file_of(edition))
-    path = path or os.environ.get(VARIABLE)
-    return choose(Path(path)) if path else inherited_course()
+        return activate_course(editions.file_of(edition))
+    path = path or os.environ.get(ENVIRONMENT_VARIABLE)
+    return activate_course(Path(path)) if path else inherited_course()

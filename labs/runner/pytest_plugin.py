@@ -29,8 +29,8 @@ import msgspec
 import psutil
 import pytest
 
-from labs.cluster.grading import grade_of
-from labs.cluster.playlist import PLAYED_FEW
+from labs.cluster.grading import grading_info_of
+from labs.cluster.playlist import FEW_EPISODES_WARNING
 from labs.course.loading import load_tests
 from labs.processes import leftovers, quota, system
 from labs.processes.interruption import hide_errors_of_abandoned_generators
@@ -41,23 +41,23 @@ from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
 from labs.runner.order import long_first
-from labs.runner.pytest_options import add_options, asked_for
+from labs.runner.pytest_options import add_options, read_options
 from labs.runner.pytest_selection import SelectionHooks, graded_item, is_graded
 from labs.runner.variants import RunVariant, blank_attempt, variants
 from labs.scoring.results import Attempt, folder_name
 from labs.support.runfolders import Run, RunLock
-from labs.support.usage import BadUsage, discard
+from labs.support.usage import BadUsage, redirect_to_devnull
 
 if TYPE_CHECKING:
     from labs.sandbox.confined_launcher import ConfinedLauncher
     from labs.sandbox.plan import Sandbox
 
 
-TEST_OPTIONS: Final = pytest.StashKey[TestOptions]()
-RUN: Final = pytest.StashKey[Run]()
-RUNNER: Final = pytest.StashKey[Runner]()
-SANDBOX: Final["pytest.StashKey[Sandbox | None]"] = pytest.StashKey()
-ATTEMPT: Final = pytest.StashKey[Attempt]()
+OPTIONS_KEY: Final = pytest.StashKey[TestOptions]()
+RUN_KEY: Final = pytest.StashKey[Run]()
+RUNNER_KEY: Final = pytest.StashKey[Runner]()
+SANDBOX_KEY: Final["pytest.StashKey[Sandbox | None]"] = pytest.StashKey()
+ATTEMPT_KEY: Final = pytest.StashKey[Attempt]()
 
 
 # --- options ---------------------------------------------------------------------------------------------------------
@@ -71,7 +71,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     """Read the options, and make SIGTERM end a run in the same way as Ctrl-C."""
     try:
-        options = asked_for(config)
+        options = read_options(config)
         load_course(options.course)
         config.pluginmanager.register(SelectionHooks(config, options))
         worker_input: dict[str, Any] | None = getattr(config, "workerinput", None)
@@ -85,21 +85,21 @@ def pytest_configure(config: pytest.Config) -> None:
         )
     except BadUsage as error:
         raise pytest.UsageError(str(error)) from None
-    config.stash[RUN] = run
-    config.stash[SANDBOX] = confined.sandbox if confined else None
-    config.stash[TEST_OPTIONS] = options
-    config.stash[RUNNER] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), confined)
+    config.stash[RUN_KEY] = run
+    config.stash[SANDBOX_KEY] = confined.sandbox if confined else None
+    config.stash[OPTIONS_KEY] = options
+    config.stash[RUNNER_KEY] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), confined)
     # `--noconftest` means that `lab test` has started pytest. Plain pytest would show the early notice only at the end.
     if config.getoption("noconftest"):
-        config.stash[RUNNER].explain_early = partial(early_notice.send, config)
+        config.stash[RUNNER_KEY].explain_early = partial(early_notice.send, config)
     if worker_input and "lab_programs" in worker_input:  # see `build_ahead`
-        config.stash[RUNNER].programs.known = pickle.loads(worker_input["lab_programs"])
+        config.stash[RUNNER_KEY].programs.known = pickle.loads(worker_input["lab_programs"])
     if confined and not config.getoption("collectonly"):
-        config.pluginmanager.register(_CrashWithoutMemory())
+        config.pluginmanager.register(_AbortOnMemoryError())
     if terminal := config.getoption("prompt_on"):
-        config.stash[RUNNER].simulation.prompt_on(terminal)
+        config.stash[RUNNER_KEY].simulation.prompt_on(terminal)
     if options.coverage:
-        config.stash[RUNNER].simulation.coverage = run.folder
+        config.stash[RUNNER_KEY].simulation.coverage = run.folder
     if threading.current_thread() is threading.main_thread():  # no other thread may handle signals
         signal.signal(signal.SIGTERM, _interrupt)
 
@@ -151,9 +151,9 @@ def pytest_collection() -> Generator[None, object, object]:
 @pytest.hookimpl(optionalhook=True)
 def pytest_configure_node(node: Any) -> None:
     """Tell a worker of pytest-xdist which run it belongs to."""
-    run = node.config.stash[RUN]
+    run = node.config.stash[RUN_KEY]
     node.workerinput.update(lab_run=run.id, lab_folder=str(run.folder), lab_prunable=run.prunable)
-    sandbox = node.config.stash[SANDBOX]
+    sandbox = node.config.stash[SANDBOX_KEY]
     node.workerinput["lab_sandbox"] = msgspec.json.encode(sandbox)
     if sandbox is not None:
         sandbox.enter()  # this worker's process exists already, so this gives the next worker its own network
@@ -174,7 +174,7 @@ def pytest_pycollect_makemodule(module_path: Path, parent: pytest.Collector) -> 
     """With `--noconftest`, which `lab test` uses, import only the files of tests themselves."""
     if not parent.config.getoption("noconftest"):
         return None
-    course = parent.config.stash[TEST_OPTIONS].course
+    course = parent.config.stash[OPTIONS_KEY].course
     return _TestFile.from_parent(parent, path=module_path, nodeid=course.id_of_file(module_path))
 
 
@@ -183,7 +183,7 @@ def pytest_pycollect_makeitem(collector: pytest.Collector, name: str) -> list[py
     """With `--noconftest`, collect only the graded tests that `discovery` finds."""
     if not isinstance(collector, _TestFile):
         return None
-    course = collector.config.stash[TEST_OPTIONS].course
+    course = collector.config.stash[OPTIONS_KEY].course
     if name in tests_of(course, collector.obj).items:
         return None  # pytest collects it as usual
     return []
@@ -211,7 +211,7 @@ def pytest_start_long_tests_first(config: pytest.Config, items: list[pytest.Item
 
 def _is_marked(item: pytest.Item, *marks: str) -> bool:
     """Whether the item is a graded test in whose `GradingInfo` one of the fields named in `marks` is true."""
-    grade = grade_of(getattr(item, "function", None))
+    grade = grading_info_of(getattr(item, "function", None))
     return grade is not None and any(getattr(grade, mark) for mark in marks)
 
 
@@ -220,7 +220,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     tests = {item.nodeid.partition("[")[0] for item in session.items if is_graded(item) and not _is_skipped(item)}
     workers = getattr(session.config, "workerinput", {}).get("workercount", 1)
     tests_per_core = len(tests) / min(workers, quota.cores())
-    session.config.stash[RUNNER].simulation.more_seconds /= max(1, tests_per_core)
+    session.config.stash[RUNNER_KEY].simulation.more_seconds /= max(1, tests_per_core)
     gc.freeze()  # pytest often runs the garbage collector, which can now skip all objects that exist so far
 
 
@@ -234,19 +234,19 @@ def cluster() -> None:
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Make an item for each world in which a graded test runs. For real processes, make one for each repeat."""
-    by_name = variants(metafunc.config.stash[TEST_OPTIONS])
-    if grade_of(metafunc.function) and len(by_name) > 1:
+    by_name = variants(metafunc.config.stash[OPTIONS_KEY])
+    if grading_info_of(metafunc.function) and len(by_name) > 1:
         metafunc.parametrize("cluster", list(by_name.values()), ids=list(by_name), indirect=True)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtestloop(session: pytest.Session) -> bool | None:
     """If this process simulates all tests, run the first seed of each before more seeds of any."""
-    config, run = session.config, session.config.stash[RUN]
+    config, run = session.config, session.config.stash[RUN_KEY]
     uses_workers = hasattr(config, "workerinput") or config.pluginmanager.has_plugin("dsession")
     if (
         uses_workers
-        or config.stash[TEST_OPTIONS].world != "sim"
+        or config.stash[OPTIONS_KEY].world != "sim"
         or config.getoption("collectonly")
         or session.testsfailed
     ):
@@ -264,8 +264,8 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
         config.hook.pytest_runtest_protocol(item=item, nextitem=None)
     run.make_folder()
     tests = {folder: _graded(item) for folder, item in items.items()}
-    seeds = config.stash[TEST_OPTIONS].seeds_from()
-    with closing(config.stash[RUNNER].simulation.run_first_seeds(tests, seeds)) as finished:
+    seeds = config.stash[OPTIONS_KEY].seeds_from()
+    with closing(config.stash[RUNNER_KEY].simulation.run_first_seeds(tests, seeds)) as finished:
         for folder in chain(finished, tests):  # first the tests that need no more seeds, then all others
             if folder in items:
                 config.hook.pytest_runtest_protocol(item=items.pop(folder), nextitem=None)
@@ -283,34 +283,34 @@ def _may_be_skipped(item: pytest.Item) -> bool:
 
 
 def _graded(item: pytest.Function) -> GradedItem:
-    return graded_item(item.config.stash[TEST_OPTIONS], item)
+    return graded_item(item.config.stash[OPTIONS_KEY], item)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     """Run a graded test in its world. If it fails, show a readable message without the traceback of the harness."""
-    grade = grade_of(pyfuncitem.function)
+    grade = grading_info_of(pyfuncitem.function)
     if grade is None:
         return None
     config = pyfuncitem.config
-    options = config.stash[TEST_OPTIONS]
-    run = config.stash[RUN]
+    options = config.stash[OPTIONS_KEY]
+    run = config.stash[RUN_KEY]
     variant = variant_of(pyfuncitem)
     run.make_folder()
-    if (sandbox := config.stash[SANDBOX]) is not None:
+    if (sandbox := config.stash[SANDBOX_KEY]) is not None:
         sandbox.note(run.folder)
     folder = run.folder / folder_name(pyfuncitem.nodeid)
     started = time.monotonic()
     seeds = options.seeds_from(variant.repeat)
-    report = config.stash[RUNNER].run(_graded(pyfuncitem), variant.world, seeds, folder)
+    report = config.stash[RUNNER_KEY].run(_graded(pyfuncitem), variant.world, seeds, folder)
     if server_output := output.read(folder):
         print(server_output)  # for plain pytest
     attempt = blank_attempt(options, _graded(pyfuncitem), variant)
     _fill_in(attempt, report, time.monotonic() - started)
     is_whole_sweep = grade.episodes and not options.episode
     if is_whole_sweep and report.status == "passed" and report.tally.played_few(grade.episodes):
-        attempt.remark = PLAYED_FEW
-    pyfuncitem.stash[ATTEMPT] = attempt
+        attempt.remark = FEW_EPISODES_WARNING
+    pyfuncitem.stash[ATTEMPT_KEY] = attempt
     if attempt.failure is not None:
         pytest.fail(f"{grade.title}: {attempt.status}\n{attempt.failure.text()}", pytrace=False)
     return True
@@ -335,23 +335,23 @@ def variant_of(item: pytest.Function) -> RunVariant:
     """Return the world and the repeat in which this item runs its graded test."""
     if hasattr(item, "callspec"):  # the test has several variants, see `pytest_generate_tests`
         return cast(RunVariant, item.callspec.params["cluster"])
-    return RunVariant(item.config.stash[TEST_OPTIONS].worlds[0])
+    return RunVariant(item.config.stash[OPTIONS_KEY].worlds[0])
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Any:
     """Add the result of a graded test to its pytest report. Workers send their reports to the main process."""
     report: pytest.TestReport = yield
-    if call.when == "call" and ATTEMPT in item.stash:
-        report.duration = item.stash[ATTEMPT].seconds
-        report.lab = msgspec.to_builtins(item.stash[ATTEMPT])  # type: ignore[attr-defined]
+    if call.when == "call" and ATTEMPT_KEY in item.stash:
+        report.duration = item.stash[ATTEMPT_KEY].seconds
+        report.lab = msgspec.to_builtins(item.stash[ATTEMPT_KEY])  # type: ignore[attr-defined]
     return report
 
 
 # --- the end ---------------------------------------------------------------------------------------------------------
 
 
-class _CrashWithoutMemory:
+class _AbortOnMemoryError:
     """End this process with SIGABRT after a `MemoryError` that no test has caught.
 
     In the sandbox, servers can use up the harness's memory. `lab grade` recognises this signal as a crash, and then
@@ -390,20 +390,20 @@ def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
         for worker in psutil.Process().children():  # otherwise the workers would finish their tests first
             with suppress(psutil.Error):  # it has just ended
                 worker.terminate()
-    session.config.stash[RUNNER].close()
+    session.config.stash[RUNNER_KEY].close()
 
 
 @pytest.hookimpl(trylast=True)
 def pytest_unconfigure(config: pytest.Config) -> None:
     """Remove the processes and socket files that a run of graded tests has left behind. Print how many, if any."""
-    if RUN not in config.stash or hasattr(config, "workerinput") or config.getoption("collectonly"):
+    if RUN_KEY not in config.stash or hasattr(config, "workerinput") or config.getoption("collectonly"):
         return
-    config.stash[RUNNER].close()
-    run = config.stash[RUN]
-    if run.folder.exists() and "process" in config.stash[TEST_OPTIONS].worlds:
-        left = leftovers.sweep(run.id, run.folder)
+    config.stash[RUNNER_KEY].close()
+    run = config.stash[RUN_KEY]
+    if run.folder.exists() and "process" in config.stash[OPTIONS_KEY].worlds:
+        left = leftovers.kill_leftovers(run.id, run.folder)
         try:
             if left != leftovers.Leftovers(0, 0):
                 print(left.sentence(), file=sys.__stdout__, flush=True)
         except BrokenPipeError:  # nobody reads the output; without this, Python would print an error at exit
-            discard(1)
+            redirect_to_devnull(1)

@@ -6,13 +6,13 @@ from typing import NamedTuple, TypeGuard
 
 import pytest
 
-from labs.cluster.grading import grade_of
+from labs.cluster.grading import grading_info_of
 from labs.course import Course
-from labs.runner.discovery import replacements, tests_of, why_foreign
+from labs.runner.discovery import replacements, tests_of, wrong_course_message
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
-from labs.runner.selection import called, default_labs, is_in_course, refuse_foreign
-from labs.support.paths import LABS, command, is_checkout, root, short
+from labs.runner.selection import check_path_in_course, default_labs, is_in_course, named_by_keyword
+from labs.support.paths import HARNESS_FOLDER, command, display_path, is_checkout, root
 from labs.support.usage import BadUsage
 
 
@@ -38,13 +38,13 @@ class SelectionHooks:
             config.args[:] = map(_with_path, config.args)
         self._targets = {_target(config, argument) for argument in config.args}
         for path in sorted({target.path for target in self._targets if target.path.exists()}):
-            refuse_foreign(self._course, path)
+            check_path_in_course(self._course, path)
         for target in self._targets:
             _refuse_replaced(self._course, target)
 
     def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
         """In a folder, pass over the files of other editions and labs. They may not even be importable."""
-        if collection_path.match("test_*.py") and why_foreign(self._course, collection_path):
+        if collection_path.match("test_*.py") and wrong_course_message(self._course, collection_path):
             return True
         return None  # False would overrule the other plugins
 
@@ -54,7 +54,7 @@ class SelectionHooks:
         graded = {item: graded_item(self._options, item) for item in items if is_graded(item)}
         wanted: dict[pytest.Item, GradedItem] = {item: test for item, test in graded.items() if self._is_wanted(test)}
         kept = [item for item in items if item in wanted or item not in graded]
-        if named := called(self._course, list(wanted.values()), config.getoption("keyword")):
+        if named := named_by_keyword(self._course, list(wanted.values()), config.getoption("keyword")):
             kept = [item for item in kept if wanted.get(item) in named]
             config.option.keyword = ""
         dropped = set(items) - set(kept)
@@ -82,9 +82,9 @@ class SelectionHooks:
             if lab.name in usual or test.is_own():
                 continue
             if lab.optional:
-                reason = f"{lab.name} is optional. To run it: pytest {short(lab.tests)}"
+                reason = f"{lab.name} is optional. To run it: pytest {display_path(lab.tests)}"
             else:
-                reason = f"you have no {lab.name} yet. To begin: {command()} new {lab.name} {short(submission)}"
+                reason = f"you have no {lab.name} yet. To begin: {command()} new {lab.name} {display_path(submission)}"
             item.add_marker(pytest.mark.skip(reason=reason))
 
 
@@ -97,7 +97,7 @@ def _with_path(argument: str) -> str:
     package, *parts = name.split(".")
     if package != "labs" or not parts:
         return argument
-    top = root() / "tests" if is_checkout() and parts[0] == "graded" else LABS
+    top = root() / "tests" if is_checkout() and parts[0] == "graded" else HARNESS_FOLDER
     for path in (top.joinpath(*parts), top.joinpath(*parts[:-1], f"{parts[-1]}.py")):
         if path.exists():
             return f"{path}{colons}{test}"
@@ -117,18 +117,18 @@ def _refuse_replaced(course: Course, target: _Target) -> None:
         new_test = replacements(course, suite, target.path).get(target.test)
         if new_test and target.path in suite.files:
             raise BadUsage(
-                f"this course has its own version of {new_test.name}. Run {short(new_test.file)}::{new_test.name}"
+                f"this course has its own version of {new_test.name}. Run {display_path(new_test.file)}::{new_test.name}"
             )
 
 
 def is_graded(item: pytest.Item) -> TypeGuard[pytest.Function]:
     """Whether pytest's item is a function with `@graded`."""
-    return isinstance(item, pytest.Function) and grade_of(item.function) is not None
+    return isinstance(item, pytest.Function) and grading_info_of(item.function) is not None
 
 
 def graded_item(options: TestOptions, item: pytest.Function) -> GradedItem:
     """Return the graded test for pytest's item."""
-    grade = grade_of(item.function)
+    grade = grading_info_of(item.function)
     assert grade, "only graded tests are attempted"
     try:
         file = tests_of(options.course, item.module)

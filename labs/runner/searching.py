@@ -12,25 +12,25 @@ from typing import Final
 
 from rich.console import Console
 
-from labs.cluster.playlist import Tally
+from labs.cluster.playlist import EpisodeCounts
 from labs.runner import suites_run, summary
-from labs.runner.discovery import remark
+from labs.runner.discovery import warn_once
 from labs.runner.graded_item import GradedItem
-from labs.runner.last_screen import Simplify
+from labs.runner.last_screen import Simplifier
 from labs.runner.options import TestOptions
 from labs.runner.order import quick_first
 from labs.runner.programs import simulated_program
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
-from labs.simulation.workers import MANY_SEEDS, SimWorker
-from labs.support.text import counted
-from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage, interruptible
+from labs.simulation.workers import MIN_SEEDS_FOR_REPEAT_CHECK, SimWorker
+from labs.support.text import pluralize
+from labs.support.usage import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 
-EXTRA: Final = 3
+EXTRA_RUNS_PER_ROUND: Final = 3
 """The number of extra runs of each storm, attack and sweep in a round. More would delay the other tests too much."""
 
 
-def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
+def search(options: TestOptions, seconds: float, simplify: Simplifier) -> int:
     """Look for a failure for this many seconds, and explain it. Return the exit status. Raises `BadUsage`."""
     _check(options)
     console = Console(highlight=False, soft_wrap=True)
@@ -40,19 +40,19 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
             seed_search.run(time.monotonic() + seconds, progress.update)
     except KeyboardInterrupt:
         console.print(f"interrupted: {seed_search.summary()}")
-        return INTERRUPTED
+        return EXIT_INTERRUPTED
     console.print(seed_search.summary())
     if seed_search.failed is None:
-        return PASSED
+        return EXIT_PASSED
     item, outcome = seed_search.failed
     # With only one seed, a run that cannot be repeated might pass.
-    seeds = MANY_SEEDS if outcome.finding == NOT_REPEATABLE else None
+    seeds = MIN_SEEDS_FOR_REPEAT_CHECK if outcome.finding == NOT_REPEATABLE else None
     again = replace(options, targets=(item.target,), keyword=None, seed=outcome.seed, seeds=seeds)
     again = replace(again, episode=outcome.episode or None)
     status = suites_run.run(again, simplify)
-    if status == PASSED:  # for example, another program has killed the worker
+    if status == EXIT_PASSED:  # for example, another program has killed the worker
         console.print(f"The failure did not repeat. In the search, it was this:\n{outcome.message}", markup=False)
-    return status or FAILED
+    return status or EXIT_FAILED
 
 
 def _check(options: TestOptions) -> None:
@@ -70,18 +70,19 @@ def _check(options: TestOptions) -> None:
         raise BadUsage("--coverage does not work with --for: use --seeds N")
 
 
-def turns(
+def schedule_runs(
     tests: Sequence[str], first: int, sweeps: Collection[str] = (), storms: Collection[str] = ()
 ) -> Iterator[tuple[str, int]]:
     """Yield the test and the seed of each run, forever. The seeds of each test begin at `first`.
 
     In each round, all tests run once. The sweeps come last, because one seed of a sweep is many runs. Then the storms,
-    attacks and sweeps run `EXTRA` times more. Only such tests combine several faults, so only they notice some rare
-    mistakes. Each test gets consecutive seeds, because the seed chooses a sweep's episodes, and none may be skipped.
+    attacks and sweeps run `EXTRA_RUNS_PER_ROUND` times more. Only such tests combine several faults, so only they
+    notice some rare mistakes. Each test gets consecutive seeds, because the seed chooses a sweep's episodes, and none
+    may be skipped.
     """
     tests = sorted(tests, key=lambda test: test in sweeps)
     repeated = [test for test in tests if test in storms or test in sweeps]
-    one_round = tests + repeated * EXTRA
+    one_round = tests + repeated * EXTRA_RUNS_PER_ROUND
     seeds = {test: count(first) for test in tests}
     return ((test, next(seeds[test])) for test in cycle(one_round))
 
@@ -106,12 +107,12 @@ class _SeedSearch:
         self._options = options
         self._items = {item.target: item for item in suites_run.selected(options)}
         packages = dict.fromkeys(item.suite.package for item in self._items.values())
-        self._go = {package: simulated_program(options, package, remark) for package in packages}
+        self._go = {package: simulated_program(options, package, warn_once) for package in packages}
         self._first = options.seeds_from()[0]
         """The first seed."""
         self._newest = self._first
         """The highest seed that any test has been given so far."""
-        self._tallies: defaultdict[str, Tally] = defaultdict(Tally)
+        self._tallies: defaultdict[str, EpisodeCounts] = defaultdict(EpisodeCounts)
         self._passed: list[str] = []
         """The test of each run that passed."""
         self.failed: tuple[GradedItem, Outcome] | None = None
@@ -133,7 +134,7 @@ class _SeedSearch:
     def _jobs(self) -> Iterator[SimJob]:
         sweeps = [test for test, item in self._items.items() if item.grade.episodes]
         storms = [test for test, item in self._items.items() if item.combines_faults]
-        for test, seed in turns(quick_first(self._options.course, self._items), self._first, sweeps, storms):
+        for test, seed in schedule_runs(quick_first(self._options.course, self._items), self._first, sweeps, storms):
             self._newest = max(self._newest, seed)
             item = self._items[test]
             yield item.job(self._options, [seed], go=self._go[item.suite.package])
@@ -149,7 +150,7 @@ class _SeedSearch:
         )
         end = ", and one failed" if self.failed else ""
         seeds = f"seeds {self._first} to {self._newest}" if self._newest > self._first else f"seed {self._first}"
-        runs = f"{len(self._passed):,} runs of {counted(len(reached), 'test')} passed{end}, with {seeds}."
+        runs = f"{len(self._passed):,} runs of {pluralize(len(reached), 'test')} passed{end}, with {seeds}."
         unreached = "" if self.failed else not_reached(list(self._items.values()), reached)
         # Suggest new seeds only if no test is still unreached. Such a test, if a sweep, would skip its first episodes.
         if not unreached:

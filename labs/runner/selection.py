@@ -13,20 +13,28 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from labs.course import Course
-from labs.course.manifest import MANIFEST, Lab, Suite, suggestion
-from labs.course.submission import FILE as LAB_TOML
+from labs.course.manifest import MANIFEST_FILE, Lab, Suite, suggestion
+from labs.course.submission import CONFIG_FILE as LAB_TOML
 from labs.course.submission import packages
 from labs.runner.course_tests import course_tests
-from labs.runner.discovery import check_stages, check_tests, graded_items, read_tests, remark, replacements, why_foreign
+from labs.runner.discovery import (
+    check_stages,
+    check_tests,
+    graded_items,
+    read_tests,
+    replacements,
+    warn_once,
+    wrong_course_message,
+)
 from labs.runner.graded_item import GradedItem
 from labs.runner.keyword_expression import InvalidExpression, evaluate
-from labs.runner.names import among, existing, named
+from labs.runner.names import matching_tests, require_matches, resolve_name
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order, ranks
 from labs.scoring.results import Attempt
-from labs.support.files import matching
-from labs.support.paths import command, short
-from labs.support.text import counted
+from labs.support.files import glob_files
+from labs.support.paths import command, display_path
+from labs.support.text import pluralize
 from labs.support.usage import BadUsage
 
 
@@ -50,7 +58,7 @@ def select(
     if original:
         items = [item for item in items if item.grade.is_original]
     if keyword and keyword.strip():
-        items = called(course, items, keyword) or _matching(course, items, keyword)
+        items = named_by_keyword(course, items, keyword) or _matching(course, items, keyword)
     if not items:
         raise BadUsage(_why_none(course, targets, keyword, original))
     return items
@@ -98,7 +106,7 @@ def titles(options: TestOptions) -> list[str]:
     lines = []
     for name, tests in groupby(items, heading):
         grades = [item.grade for item in tests]
-        lines.append(f"{name}: {counted(len(grades), 'test')}")
+        lines.append(f"{name}: {pluralize(len(grades), 'test')}")
         lines += [f"  {grade.part:{width}}  {grade.title}" for grade in grades]
     return lines
 
@@ -138,7 +146,7 @@ def select_one(course: Course, target: str) -> GradedItem:
         items = select(course, [target])  # this raises `BadUsage` with the reason why there is no test
     if len(items) > 1:
         choices = ", ".join(item.key for item in items[:5]) + (", …" if len(items) > 5 else "")
-        raise BadUsage(f"{target!r} names {counted(len(items), 'test')}. Choose one of {choices}")
+        raise BadUsage(f"{target!r} names {pluralize(len(items), 'test')}. Choose one of {choices}")
     return items[0]
 
 
@@ -168,9 +176,9 @@ def default_labs(course: Course, submission: Path | None) -> list[Lab]:
     return [lab for lab in course.labs if not lab.optional and lab.package in offered]
 
 
-def refuse_foreign(course: Course, path: Path) -> None:
+def check_path_in_course(course: Course, path: Path) -> None:
     """Raise `BadUsage` if the user has named a file or folder of tests that is not for this course."""
-    if reason := why_foreign(course, path):
+    if reason := wrong_course_message(course, path):
         raise BadUsage(reason)
 
 
@@ -188,14 +196,16 @@ def _resolve(course: Course, target: str, strict: bool) -> tuple[list[Path], lis
             raise
         return [item.file], [item]
     items = [item for file in files for item in read_tests(course, file).items.values()]
-    if word and not among(target, items) and len(files) == 1:  # the test may have moved to another file of its suite
+    if (
+        word and not matching_tests(target, items) and len(files) == 1
+    ):  # the test may have moved to another file of its suite
         suite = read_tests(course, files[0]).suite
         if files[0].resolve() in suite.files:
             items = list(graded_items(course, suite).values())
     # A test that the target names directly runs even if the course leaves it out. Grading needs this for late work: it
     # names the tests of its grading folder one by one, and the course may have left some of them out since then.
     kept = [item for item in tests.checkpoints.get(scope, items) if is_in_course(course, item)]
-    items = [item for item in existing(target, items) if item.is_called(word) or item in kept]
+    items = [item for item in require_matches(target, items) if item.is_called(word) or item in kept]
     if word:
         files = [item.file for item in items]
     return files, items
@@ -222,7 +232,7 @@ def _files(course: Course, target: str, strict: bool) -> list[Path]:
     scope, _, word = target.partition("::")
     path = Path(scope)
     if scope.endswith(".py") and path.is_file():  # a student could hand in a file called lab1
-        refuse_foreign(course, path)
+        check_path_in_course(course, path)
         return [path]
     try:
         suites: Iterable[Suite] = course.find_suites(scope)
@@ -248,23 +258,23 @@ def _in_folder(course: Course, folder: Path) -> list[Path]:
         offered = packages(course, folder)
         labs = " ".join(dict.fromkeys(suite.lab for suite in course.main_suites if suite.package in offered))
         raise BadUsage(f"{folder} is a folder. To test your code in it: {command()} test {labs} --submission {folder}")
-    if (folder / MANIFEST).is_file() and all(folder.resolve() != lab.folder for lab in course.labs):
+    if (folder / MANIFEST_FILE).is_file() and all(folder.resolve() != lab.folder for lab in course.labs):
         return []
-    refuse_foreign(course, folder)
-    files = [file for file in matching(folder, ["**/test_*.py"]).values() if not why_foreign(course, file)]
+    check_path_in_course(course, folder)
+    files = [file for file in glob_files(folder, ["**/test_*.py"]).values() if not wrong_course_message(course, file)]
     graded = [file for file in files if b"SUITE" in file.read_bytes()]
     if files and not graded:
         raise BadUsage(f"{folder} has no graded tests, which need a line SUITE = …. Run unit tests with pytest")
     for file in files:
         if file not in graded:
-            remark(f"Left out: {short(file)} has no SUITE. Run unit tests with pytest.")
+            warn_once(f"Left out: {display_path(file)} has no SUITE. Run unit tests with pytest.")
     return graded
 
 
 # --- -k --------------------------------------------------------------------------------------------------------------
 
 
-def called(course: Course, items: Sequence[GradedItem], keyword: str) -> list[GradedItem]:
+def named_by_keyword(course: Course, items: Sequence[GradedItem], keyword: str) -> list[GradedItem]:
     """Return the tests that the value of `-k` names, if it is read as a name and not as an expression.
 
     If the value has several words and is no test's whole title, return the tests whose titles contain it.
@@ -274,7 +284,7 @@ def called(course: Course, items: Sequence[GradedItem], keyword: str) -> list[Gr
     with suppress(BadUsage):
         if word:
             suites = course.find_suites(scope)
-            return among(keyword, [item for item in items if item.suite in suites])
+            return matching_tests(keyword, [item for item in items if item.suite in suites])
     exact = [item for item in items if item.is_called(keyword)]
     if exact or " " not in keyword:
         return exact
@@ -292,7 +302,7 @@ def _with_word(course: Course, items: Sequence[GradedItem], word: str) -> list[G
     there are none, return the tests with the word in their titles. A word with `::` is a name as in `names.py`.
     """
     if "::" in word:
-        return called(course, items, word) or named(course, word)
+        return named_by_keyword(course, items, word) or resolve_name(course, word)
     by_name = []
     for item in items:
         names = " ".join([item.suite.lab, item.file.parent.name, item.file.name, item.name, *item.marks])

@@ -6,10 +6,10 @@ from typing import Final
 import msgspec
 
 from labs.support.paths import command, runs_folder
-from labs.support.runfolders import LATEST, locate
+from labs.support.runfolders import LATEST_LINK, locate
 from labs.support.usage import BadUsage
 
-FILE: Final = ".shown-failure.json"
+SHOWN_FAILURE_FILE: Final = ".shown-failure.json"
 
 
 class ShownFailure(msgspec.Struct, frozen=True):
@@ -28,13 +28,13 @@ class ShownFailure(msgspec.Struct, frozen=True):
 
     def write(self, run: Path) -> None:
         """Save the failure in the folder of its run."""
-        (run / FILE).write_bytes(msgspec.json.encode(self))
+        (run / SHOWN_FAILURE_FILE).write_bytes(msgspec.json.encode(self))
 
     @classmethod
     def latest(cls) -> "ShownFailure":
         """Return the failure of the latest run. Raises `BadUsage` unless it is a failure in the simulation."""
         try:
-            shown = msgspec.json.decode(locate(runs_folder() / LATEST / FILE).read_bytes(), type=cls)
+            shown = msgspec.json.decode(locate(runs_folder() / LATEST_LINK / SHOWN_FAILURE_FILE).read_bytes(), type=cls)
         except (OSError, msgspec.MsgspecError):
             raise BadUsage(
                 f"the latest run has shown no failure. Run `{command()} test --world sim` first, "

@@ -12,34 +12,34 @@ import pytest
 
 from labs.building.for_simulation import toolchain
 from labs.course.manifest import Suite
-from labs.course.submission import FILE as LAB_TOML
-from labs.course.submission import check_offered, commands, module_path, packages, unused_changes
+from labs.course.submission import CONFIG_FILE as LAB_TOML
+from labs.course.submission import check_runnable, commands, module_path, packages, unused_changes
 from labs.processes import quota
-from labs.runner.build_ahead import BuildAhead
+from labs.runner.build_ahead import PrebuildPlugin
 from labs.runner.course_tests import load_course
-from labs.runner.discovery import remark
+from labs.runner.discovery import warn_once
 from labs.runner.display import Reporter, Terminal
 from labs.runner.graded_item import GradedItem
-from labs.runner.last_screen import Simplify
+from labs.runner.last_screen import Simplifier
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order
 from labs.runner.selection import select_for
 from labs.runner.variants import variants
 from labs.scoring import points
-from labs.scoring.results import RESULT, VERSION, RunResult, TestResult, folder_name
-from labs.simulation.guard import in_editor
+from labs.scoring.results import FORMAT_VERSION, RESULT_FILE, RunResult, TestResult, folder_name
+from labs.simulation.guard import is_debugger_attached
 from labs.support.files import is_empty
 from labs.support.paths import command, packages_folder, root, runs_folder
-from labs.support.usage import BAD_USAGE, FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
+from labs.support.usage import EXIT_BAD_USAGE, EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage
 
-WIDTH: Final = 100
+FALLBACK_WIDTH: Final = 100
 """If the output does not go to a terminal, it is this many characters wide."""
 
-QUICK_REPORT: Final = 4 * 1024**2
+MAX_QUICK_REPORT_BYTES: Final = 4 * 1024**2
 """A report on traces of this many bytes takes about two seconds to write."""
 
 
-def run(options: TestOptions, simplify: Simplify | None = None) -> int:
+def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
     """Run the tests and show the results. Return the exit status. Raises `BadUsage`."""
     items = selected(options)
     _check_outputs(options)
@@ -48,7 +48,7 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     runs = len(items) * len(variants(options))
     workers = _workers(options, runs)
     prompt = _prompt(options, runs)
-    if in_editor():
+    if is_debugger_attached():
         # The search for a simpler failure makes many runs, and the editor's debugger would stop in each of them.
         simplify = None
     lab = " ".join(dict.fromkeys(suite.lab for suite in suites))
@@ -60,27 +60,27 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         os.environ["PYTHONSAFEPATH"] = "1"
     # Pytest captures standard output while a test runs. A copy of the file descriptor still reaches the user.
     with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as terminal:
-        width = None if terminal.isatty() else WIDTH
+        width = None if terminal.isatty() else FALLBACK_WIDTH
         report = partial(_report, options, lab)
         console = Terminal(file=terminal, width=width)
         reporter = Reporter(console, heading, options, items, report, simplify)
         if prompt:
             reporter.animated = False
         os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
-        plugins = [reporter, BuildAhead(suites, reporter)]
+        plugins = [reporter, PrebuildPlugin(suites, reporter)]
         code = pytest.main([*_arguments(options, items, workers), *prompt], plugins=plugins)
         if options.coverage:
             reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
     results = reporter.results()
     encoded = msgspec.json.format(msgspec.json.encode(_run_result(options, lab, reporter)), indent=2) + b"\n"
-    (reporter.folder / RESULT).write_bytes(encoded)
+    (reporter.folder / RESULT_FILE).write_bytes(encoded)
     if options.json:
         options.json.write_bytes(encoded)
     if reporter.interrupted:
-        return INTERRUPTED
+        return EXIT_INTERRUPTED
     if not options.sandbox and any(result.cause == "not built" for result in results):
-        return BAD_USAGE  # the user has to install something
-    return FAILED if reporter.problems else _status(results, code)
+        return EXIT_BAD_USAGE  # the user has to install something
+    return EXIT_FAILED if reporter.problems else _status(results, code)
 
 
 def _check_folders(options: TestOptions, items: list[GradedItem]) -> None:
@@ -103,7 +103,7 @@ def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
     if options.coverage and is_go:
         raise BadUsage("--coverage works only for Python: leave it out for a solution in Go")
     if "sim" in options.worlds and is_go:
-        toolchain(options.builds, remark, options.submission)
+        toolchain(options.builds, warn_once, options.submission)
 
 
 def _prompt(options: TestOptions, tests: int) -> list[str]:
@@ -128,13 +128,13 @@ def _coverage(options: TestOptions, suites: list[Suite], folder: Path) -> str:
 def _run_result(options: TestOptions, lab: str, reporter: Reporter) -> RunResult:
     tests = reporter.selected()
     return RunResult(
-        version=VERSION,
+        version=FORMAT_VERSION,
         lab=lab,
         submission=str(options.submission) if options.submission else None,
         world=options.world,
         points=points.total(tests),
         max_points=points.max_points(tests),
-        limits=points.limits(tests),
+        limits=points.cap_explanations(tests),
         tests=reporter.results(),
         interrupted=reporter.interrupted,
         missing_layers=_missing_layers(reporter.folder) if options.sandbox else [],
@@ -150,13 +150,16 @@ def _missing_layers(run: Path) -> list[str]:
 def _report(options: TestOptions, lab: str, reporter: Reporter) -> None:
     """Write the report about the failures. Without `--out`, leave a large report to `lab show`."""
     from labs.report.gathering import run_of
-    from labs.report.showing import FILE, write
+    from labs.report.showing import REPORT_FILE, write
 
     run = run_of(reporter.folder.resolve(), _run_result(options, lab, reporter), reporter.attempts())
-    if not options.out and sum(scene.trace.stat().st_size for scene in run.scenes if scene.trace) > QUICK_REPORT:
+    if (
+        not options.out
+        and sum(scene.trace.stat().st_size for scene in run.scenes if scene.trace) > MAX_QUICK_REPORT_BYTES
+    ):
         return
     try:
-        write(reporter.folder / FILE, run)
+        write(reporter.folder / REPORT_FILE, run)
     except BadUsage as error:  # for example, the disk is full. The results are still shown
         reporter.problems.append(str(error))
 
@@ -178,11 +181,11 @@ def _check_outputs(options: TestOptions) -> None:
 def _status(results: list[TestResult], code: int) -> int:
     statuses = {result.status for result in results}
     if statuses & {"failed", "error"}:
-        return FAILED
+        return EXIT_FAILED
     if "inconclusive" in statuses:
-        return INCONCLUSIVE
+        return EXIT_INCONCLUSIVE
     # Pytest reports a failure if any run failed, but with `--policy` the test may still have passed.
-    return PASSED if code in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED) else FAILED
+    return EXIT_PASSED if code in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED) else EXIT_FAILED
 
 
 # --- which tests, and how --------------------------------------------------------------------------------------------
@@ -200,16 +203,16 @@ def selected(options: TestOptions) -> list[GradedItem]:
                     f"there is no {suite.package} in the submission {submission}. "
                     f"To begin with it: {command()} new {suite.lab} {submission}"
                 )
-            check_offered(course, submission, suite.package, options.world, options.sandbox)
+            check_runnable(course, submission, suite.package, options.world, options.sandbox)
             if unused := unused_changes(course, submission, suite.package):
-                remark(unused)
+                warn_once(unused)
     options.check()
     _check_language(options, items)
     load_course(course)
     return items
 
 
-class _Workers(NamedTuple):
+class _WorkerCounts(NamedTuple):
     """How many processes share the work."""
 
     tests: int
@@ -223,7 +226,7 @@ class _Workers(NamedTuple):
         return max(1, self.tests) * self.seeds
 
 
-def _workers(options: TestOptions, tests: int) -> _Workers:
+def _workers(options: TestOptions, tests: int) -> _WorkerCounts:
     """Decide how many processes share the work.
 
     Tests in real processes mostly wait, so several of them run on each core. The processes of the simulation share
@@ -231,18 +234,18 @@ def _workers(options: TestOptions, tests: int) -> _Workers:
     """
     cores = max(1, int(quota.cores()))
     if options.world == "sim":
-        return _Workers(tests=0, seeds=options.sim_workers)
+        return _WorkerCounts(tests=0, seeds=options.sim_workers)
     workers = options.workers
     if workers is None:
-        wanted = min(tests, quota.tests_at_once(quota.TESTS_PER_CORE))
+        wanted = min(tests, quota.max_parallel_tests(quota.TESTS_PER_CORE))
         workers = wanted if wanted > 1 else 0
     if options.world != "both":
-        return _Workers(tests=workers, seeds=1)
+        return _WorkerCounts(tests=workers, seeds=1)
     cores_per_worker = cores // max(1, workers)
-    return _Workers(tests=workers, seeds=max(1, cores_per_worker))
+    return _WorkerCounts(tests=workers, seeds=max(1, cores_per_worker))
 
 
-def _arguments(options: TestOptions, items: list[GradedItem], workers: _Workers) -> list[str]:
+def _arguments(options: TestOptions, items: list[GradedItem], workers: _WorkerCounts) -> list[str]:
     """Return the command line for pytest. Settings files are ignored, so that the tests run the same everywhere."""
     arguments = ["-c", os.devnull, "--noconftest", "--rootdir", str(root()), "--import-mode=importlib"]
     arguments += ["-p", "labs.runner.pytest_plugin", "-p", "no:cacheprovider"]

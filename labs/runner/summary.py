@@ -8,7 +8,7 @@ from rich.table import Table
 from rich.text import Text
 
 from labs.course.manifest import Lab
-from labs.scoring.points import ESSENTIAL_RULE, by_suite, limits, max_points, percent, total
+from labs.scoring.points import ESSENTIAL_RULE, by_suite, cap_explanations, max_points, percent, total
 from labs.scoring.results import (
     Attempt,
     Status,
@@ -16,10 +16,10 @@ from labs.scoring.results import (
     remarks,
     summarise,
 )
-from labs.scoring.server_errors import unwritten_in
-from labs.support.text import counted
+from labs.scoring.server_errors import find_unimplemented
+from labs.support.text import pluralize
 
-COLOURS: Final[dict[Status, str]] = {
+STATUS_COLOURS: Final[dict[Status, str]] = {
     "passed": "green",
     "failed": "red",
     "error": "red",
@@ -34,7 +34,7 @@ def points_of_lab(label: str, results: list[TestResult]) -> list[Text]:
     scores = [f"{score.suite} {score.points:g}/{score.max_points:g}" for score in by_suite(results)]
     if len(scores) > 1:
         line.append(f" ({', '.join(scores)})")
-    return [line, *(Text(f"{limit}.", "yellow") for limit in limits(results))]
+    return [line, *(Text(f"{limit}.", "yellow") for limit in cap_explanations(results))]
 
 
 def stages(lab: Lab, results: list[TestResult], current: Attempt | None) -> list[Text]:
@@ -72,7 +72,7 @@ def seeds(attempts: list[Attempt]) -> str:
     runs = [attempt.runs for attempt in attempts if attempt.world == "sim" and attempt.status == "passed"]
     if not runs:
         return ""
-    count = counted(max(runs), "seed")
+    count = pluralize(max(runs), "seed")
     if min(runs) < max(runs):
         count = f"{min(runs)} to {count}"
     return f"Each test ran with {count}. To find rarer mistakes, add --seeds 200."
@@ -121,13 +121,13 @@ def table_of_tests(lab: str, tests: list[list[Attempt]], label: str) -> Table:
 
 def tally(results: Iterable[TestResult]) -> Text:
     """Say how many tests have each status. Those that reach unwritten code are counted apart."""
-    counts = Counter("unwritten" if unwritten_in(test.message) else test.status for test in results)
+    counts = Counter("unwritten" if find_unimplemented(test.message) else test.status for test in results)
     words = {
         "skipped": "not finished",
         "unwritten": "lacking code",
         "error": "errors" if counts["error"] > 1 else "error",
     }
-    colours = [*COLOURS.items(), ("unwritten", "dim")]
+    colours = [*STATUS_COLOURS.items(), ("unwritten", "dim")]
     parts = [Text(f"{counts[kind]} {words.get(kind, kind)}", colour) for kind, colour in colours if counts[kind]]
     return Text(", ").join(parts)
 
@@ -145,4 +145,4 @@ def _verdict(attempts: list[Attempt], result: TestResult) -> Text:
                 text += f", {result.decision}"
     if result.starved:
         text += f"\n{result.starved} more failed while the machine was too busy"
-    return Text(text, COLOURS[result.status])
+    return Text(text, STATUS_COLOURS[result.status])

@@ -24,23 +24,23 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.course import Course
-from labs.course.submission import FILE, commands, module_path
+from labs.course.submission import CONFIG_FILE, commands, module_path
 from labs.processes import system
-from labs.processes.interruption import held_back
+from labs.processes.interruption import defer_interrupt
 from labs.runner import changes, suites_run
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order
-from labs.scoring.results import RESULT, RunResult, failures_in_order
-from labs.support.files import is_system_file, matching
-from labs.support.paths import packages_folder, python_path, runs_folder, short
-from labs.support.usage import INTERRUPTED, BadUsage, handled
+from labs.scoring.results import RESULT_FILE, RunResult, failures_in_order
+from labs.support.files import glob_files, is_system_file
+from labs.support.paths import display_path, packages_folder, python_path, runs_folder
+from labs.support.usage import EXIT_INTERRUPTED, BadUsage, signal_handler
 
-LOOK_EVERY: Final = 100
+POLL_INTERVAL_MS: Final = 100
 """How often to check whether the run is over, in milliseconds."""
-STOP_WITHIN: Final = 20.0
+STOP_TIMEOUT: Final = 20.0
 """Seconds that an interrupted run may take to clean up. After that it is killed, and its keepers clean up."""
-SUFFIX: Final = ".py"
+PYTHON_SUFFIX: Final = ".py"
 
 
 class WatchRun(NamedTuple):
@@ -97,30 +97,30 @@ def watch(options: TestOptions) -> int:
     items = in_learning_order(options.course, suites_run.selected(options))
     own_packages = dict.fromkeys(item.suite.package for item in items)
     borrowed = [package for own_package in own_packages for package in options.course.borrows(own_package)]
-    folders = watched(options.course, options.submission, dict.fromkeys([*own_packages, *borrowed]))
+    folders = watched_paths(options.course, options.submission, dict.fromkeys([*own_packages, *borrowed]))
     console = Console(highlight=False, soft_wrap=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="lab-watch-") as temporary:
         watcher = _Watcher(options, items, folders, console, Path(temporary))
         try:
-            watcher.begin(f"Testing {', '.join(map(short, folders))}")
+            watcher.begin(f"Testing {', '.join(map(display_path, folders))}")
             for events in watchfiles.watch(
                 *folders,
                 watch_filter=watchfiles.DefaultFilter(ignore_paths=[runs_folder()]),
-                rust_timeout=LOOK_EVERY,
+                rust_timeout=POLL_INTERVAL_MS,
                 yield_on_timeout=True,
             ):
                 if files := {Path(file) for _, file in events if not is_system_file(Path(file).name)}:
                     watcher.changed(sorted(files, key=lambda file: (not file.exists(), file)))  # temporary files last
                 watcher.look()
         except KeyboardInterrupt:
-            with handled(signal.SIGINT, signal.SIG_IGN):  # a second Ctrl-C must not stop the cleanup
+            with signal_handler(signal.SIGINT, signal.SIG_IGN):  # a second Ctrl-C must not stop the cleanup
                 watcher.stop()
         console.print("\nno longer watching")
-    return INTERRUPTED
+    return EXIT_INTERRUPTED
 
 
-def watched(course: Course, submission: Path | None, packages: Iterable[str]) -> list[Path]:
+def watched_paths(course: Course, submission: Path | None, packages: Iterable[str]) -> list[Path]:
     """Return the paths to watch: the tested packages, and `lab.toml` if there is one.
 
     If a package has a command in `lab.toml`, or is in `course.given`, the whole submission is watched instead.
@@ -134,8 +134,8 @@ def watched(course: Course, submission: Path | None, packages: Iterable[str]) ->
             if (parent / package).is_dir():
                 folders.append(parent / package)
                 break
-    if submission and (submission / FILE).is_file():
-        folders.append(submission / FILE)
+    if submission and (submission / CONFIG_FILE).is_file():
+        folders.append(submission / CONFIG_FILE)
     return folders
 
 
@@ -145,7 +145,7 @@ def failed_last(options: TestOptions, tests: Iterable[GradedItem]) -> set[str]:
     failed = set()
     for test, world in product(tests, options.worlds):
         last = verdicts.get(changes.key(test.id, world))
-        if last and last.failure and (world == "process" or changes.tries_again(options, last)):
+        if last and last.failure and (world == "process" or changes.includes_failed_seed(options, last)):
             failed.add(test.id)
     return failed
 
@@ -153,7 +153,7 @@ def failed_last(options: TestOptions, tests: Iterable[GradedItem]) -> set[str]:
 def syntax_errors(folders: Iterable[Path]) -> Iterator[str]:
     """Describe each syntax error in these folders. The code is not executed."""
     for folder in folders:
-        for file in matching(folder, [f"**/*{SUFFIX}"]).values():
+        for file in glob_files(folder, [f"**/*{PYTHON_SUFFIX}"]).values():
             try:
                 ast.parse(file.read_bytes(), str(file))
             except SyntaxError as error:
@@ -161,9 +161,9 @@ def syntax_errors(folders: Iterable[Path]) -> Iterator[str]:
                 offset = error.offset or 1  # Python counts from 1
                 column = len(text[: max(0, offset - 1)].expandtabs())
                 line = text.rstrip("\n").expandtabs()
-                yield f"{short(file)}, line {error.lineno}: {error.msg}\n    {line}\n    {' ' * column}^"
+                yield f"{display_path(file)}, line {error.lineno}: {error.msg}\n    {line}\n    {' ' * column}^"
             except (ValueError, RecursionError, MemoryError) as error:
-                yield f"{short(file)}: {str(error) or type(error).__name__}"
+                yield f"{display_path(file)}: {str(error) or type(error).__name__}"
             except OSError:
                 continue  # the file was just deleted, which counts as the next change
 
@@ -178,7 +178,7 @@ class _Watcher:
         self._tests = tests
         self._folders = folders
         self._console = console
-        self._result_file = scratch / RESULT
+        self._result_file = scratch / RESULT_FILE
         self._hidden_folder = scratch / "run"
         self._plan = plan(tests, ())
         self._run: subprocess.Popen[bytes] | None = None
@@ -189,7 +189,7 @@ class _Watcher:
         self.stop()
         self._console.clear()
         more = f", and {len(files) - 1} more" if len(files) > 1 else ""
-        self.begin(f"{short(files[0])} has changed{more}")
+        self.begin(f"{display_path(files[0])} has changed{more}")
 
     def begin(self, heading: str) -> None:
         """Start the first run of a new plan, unless the code has a syntax error."""
@@ -226,7 +226,7 @@ class _Watcher:
             shutil.rmtree(self._hidden_folder, ignore_errors=True)
             options = replace(options, out=self._hidden_folder, first=True)
         output = None if run.is_shown else subprocess.DEVNULL
-        with held_back():
+        with defer_interrupt():
             self._run = subprocess.Popen(
                 [sys.executable, "-P", "-m", "labs", "test", *options.words()],
                 stdin=subprocess.DEVNULL,
@@ -246,7 +246,7 @@ class _Watcher:
             return
         self._run.send_signal(signal.SIGINT)
         try:
-            self._run.wait(STOP_WITHIN)
+            self._run.wait(STOP_TIMEOUT)
         except subprocess.TimeoutExpired:
             self._run.kill()
             self._run.wait()

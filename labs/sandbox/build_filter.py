@@ -1,8 +1,8 @@
 """The seccomp filter for builds.
 
 Nobody can list the system calls of all toolchains. So this filter allows calls by default. It blocks those that could
-reach something outside of the build, unless another layer prevents that. Calls that are newer than `NEWEST_CALL` fail
-as they would on an older kernel.
+reach something outside of the build, unless another layer prevents that. Calls that are newer than `MAX_SYSCALL_NUMBER`
+fail as they would on an older kernel.
 """
 
 import errno
@@ -11,15 +11,25 @@ from collections.abc import Collection
 from typing import Final
 
 from labs.sandbox import kernel, landlock, seccomp, system_calls
-from labs.sandbox.layers import Name
-from labs.sandbox.seccomp import ALLOWED, DO_NOTHING, for_call, if_equal, refuse, refuse_flags, refuse_unless, step
+from labs.sandbox.layers import LayerName
+from labs.sandbox.seccomp import (
+    ALLOW,
+    FAKE_SUCCESS,
+    for_syscall,
+    if_equal,
+    instruction,
+    refuse,
+    refuse_flags,
+    refuse_unless,
+)
 
 SYS_fchmodat2: Final = 452
-NEWEST_CALL: Final = SYS_fchmodat2
+MAX_SYSCALL_NUMBER: Final = SYS_fchmodat2
 """The newest allowed call, from Linux 6.6. Before you raise this number, check what the newer calls can reach."""
 
-# The following tables have the format of `system_calls.ALLOWED`: a name, and its numbers on x86_64 and on aarch64.
-MISSING: Final = """
+# The following tables have the format of `system_calls.ALLOWED_SYSCALLS`: a name, and its numbers on x86_64 and on
+# aarch64.
+DENIED_SYSCALLS: Final = """
 other processes:
     ptrace 101 117, process_vm_readv 310 270, process_vm_writev 311 271, kcmp 312 272, pidfd_getfd 438 438,
     process_madvise 440 440, process_mrelease 448 448, migrate_pages 256 238, move_pages 279 239
@@ -37,7 +47,7 @@ the kernel itself, and calls whose arguments a filter cannot see:
     io_uring_setup 425 425, clone3 435 435, openat2 437 437
 """
 """These calls fail as if the kernel did not have them."""
-UNSUPPORTED: Final = """
+XATTR_SYSCALLS: Final = """
     setxattr 188 5, lsetxattr 189 6, fsetxattr 190 7, removexattr 197 14, lremovexattr 198 15, fremovexattr 199 16,
     getxattr 191 8, lgetxattr 192 9
 """
@@ -45,21 +55,21 @@ UNSUPPORTED: Final = """
 
 Programs are prepared for such file systems.
 """
-IGNORED: Final = """
+IGNORED_SYSCALLS: Final = """
     flock 73 32, sync 162 81, syncfs 306 267, sync_file_range 277 84, chown 92 -, fchown 93 55, lchown 94 -,
     fchownat 260 54, setpriority 141 140, ioprio_set 251 30, sched_setaffinity 203 122, sched_setparam 142 118,
     sched_setscheduler 144 119, sched_setattr 314 274
 """
 """These calls do nothing, because they could delay other programs or change their files. A build does not need them."""
-SIGNALS: Final = """
+SIGNAL_SYSCALLS: Final = """
     kill 62 129, tkill 200 130, tgkill 234 131, rt_sigqueueinfo 129 138, rt_tgsigqueueinfo 297 240,
     pidfd_send_signal 424 424
 """
 """These calls do nothing, unless another layer keeps signals inside the build."""
-TRUNCATE: Final = "truncate 76 45"
+TRUNCATE_SYSCALL: Final = "truncate 76 45"
 """This call fails, unless another layer protects the files of others from it."""
 
-AS_FOR_SERVERS: Final = (
+RESTRICTED_SYSCALLS: Final = (
     "open",
     "openat",
     "fsync",
@@ -78,43 +88,50 @@ NOTIFY_COMMANDS: Final = (kernel.F_SETOWN, kernel.F_SETOWN_EX, kernel.F_SETLEASE
 """The commands of `fcntl` that signal a process, or watch a file."""
 
 
-def program(layers: Collection[Name]) -> bytes:
+def program(layers: Collection[LayerName]) -> bytes:
     """Return the filter for a build that has these layers."""
     results = _fixed_results(layers)
-    steps = seccomp.first_steps()
-    steps += [step(seccomp.JUMP_IF_GREATER, NEWEST_CALL, if_false=1), refuse(errno.ENOSYS)]  # refuse newer calls
+    steps = seccomp.prologue()
+    steps += [
+        instruction(seccomp.JUMP_IF_GREATER, MAX_SYSCALL_NUMBER, if_false=1),
+        refuse(errno.ENOSYS),
+    ]  # refuse newer calls
     for table, result in results.items():
-        steps += [for_call(number, result) for number in system_calls.parse(table).values()]
+        steps += [for_syscall(number, result) for number in system_calls.parse(table).values()]
     numbers = system_calls.allowed()
     for name, checks in _conditions(layers).items():
         if name in numbers:  # aarch64 lacks some calls
-            steps.append(for_call(numbers[name], *checks, ALLOWED))
-    return b"".join([*steps, ALLOWED])
+            steps.append(for_syscall(numbers[name], *checks, ALLOW))
+    return b"".join([*steps, ALLOW])
 
 
-def _fixed_results(layers: Collection[Name]) -> dict[str, bytes]:
+def _fixed_results(layers: Collection[LayerName]) -> dict[str, bytes]:
     """Map some of the tables above to the result that all their calls get, whatever the arguments are."""
     version = landlock.version() if "landlock" in layers else 0
     hides_others = "processes" in layers or "user" in layers
-    results = {MISSING: refuse(errno.ENOSYS), UNSUPPORTED: refuse(errno.EOPNOTSUPP), IGNORED: DO_NOTHING}
-    if not hides_others and version < landlock.SCOPED_SINCE:
-        results[SIGNALS] = DO_NOTHING
-    if not hides_others and version < landlock.TRUNCATE_SINCE:
-        results[TRUNCATE] = refuse(errno.EACCES)
+    results = {
+        DENIED_SYSCALLS: refuse(errno.ENOSYS),
+        XATTR_SYSCALLS: refuse(errno.EOPNOTSUPP),
+        IGNORED_SYSCALLS: FAKE_SUCCESS,
+    }
+    if not hides_others and version < landlock.MIN_ABI_FOR_SCOPES:
+        results[SIGNAL_SYSCALLS] = FAKE_SUCCESS
+    if not hides_others and version < landlock.MIN_ABI_FOR_TRUNCATE:
+        results[TRUNCATE_SYSCALL] = refuse(errno.EACCES)
     return results
 
 
-def _conditions(layers: Collection[Name]) -> dict[str, list[bytes]]:
+def _conditions(layers: Collection[LayerName]) -> dict[str, list[bytes]]:
     """Return the steps that check the arguments of some system calls.
 
     In each check, the first number is the index of the argument, from 0.
     """
-    server_checks = seccomp.conditions(process=0)
-    checks = {name: server_checks[name] for name in AS_FOR_SERVERS}
+    server_checks = seccomp.argument_checks(process=0)
+    checks = {name: server_checks[name] for name in RESTRICTED_SYSCALLS}
     checks["clone"] = refuse_flags(0, seccomp.NEW_NAMESPACES)
     checks["fcntl"] = []
     for command in LOCK_COMMANDS:
-        checks["fcntl"] += if_equal(1, command, [DO_NOTHING])
+        checks["fcntl"] += if_equal(1, command, [FAKE_SUCCESS])
     for command in NOTIFY_COMMANDS:
         checks["fcntl"] += if_equal(1, command, [refuse(errno.EINVAL)])
     checks["socketpair"] = refuse_unless(0, (socket.AF_UNIX,), errno.EAFNOSUPPORT)

@@ -14,14 +14,14 @@ import msgspec
 
 from common import main as common_main
 from labs.course.loading import load_module
-from labs.processes.leftovers import cell_prefix, group_of
+from labs.processes.leftovers import group_of, jail_prefix
 from labs.sandbox import confine, imitation, users
-from labs.sandbox.compiled import CompiledModules
-from labs.sandbox.confine import FilesAndUser, SandboxSettings, Started
+from labs.sandbox.compiled import BytecodeFinder
+from labs.sandbox.confine import ConfinedProcess, FilesAndUser, SandboxSettings
 from labs.sandbox.users import User
 from labs.support.files import remove_tree
 
-PRELOADED: Final = (
+PRELOADED_MODULES: Final = (
     "asyncio",
     "bisect",
     "collections",
@@ -53,14 +53,14 @@ def _left_out(folder: str, _names: list[str]) -> list[str]:
     return names if not runs.is_symlink() and any(runs.glob("*.py")) else [*names, "runs"]
 
 
-class SandboxCell:
+class Jail:
     """The common environment of one submission's servers. It copies their code before any of it can be imported."""
 
     def __init__(self, settings: SandboxSettings, folders: list[str], packages: Iterable[str] = ()) -> None:
         """Copy the code in `folders`, so that only the servers of this submission can read it. Compile `packages`."""
         self._run = os.environ["LAB_RUN"]
         self._has_users = "user" in settings.layers
-        self.home = Path(tempfile.mkdtemp(prefix=cell_prefix(self._run, os.getpid())))
+        self.home = Path(tempfile.mkdtemp(prefix=jail_prefix(self._run, os.getpid())))
         if self._has_users:
             os.chown(self.home, -1, group_of(self._run))
             self.home.chmod(0o750)
@@ -75,7 +75,7 @@ class SandboxCell:
             load_module(Path(shutil.copy(messages, borrowed)), importable=True)
         self._module_path = [*self._copies.values(), str(borrowed)]
         copies = [Path(folder) for folder in self._module_path]
-        self._compiled = CompiledModules([folder / package for package in packages for folder in copies])
+        self._compiled = BytecodeFinder([folder / package for package in packages for folder in copies])
         for code in copies:
             subprocess.run(["chmod", "-R", "a+rX", code], check=True)
         self._root = self.home / "root"
@@ -84,7 +84,7 @@ class SandboxCell:
         # lies below `home`. If we made all of `home` readable, and not just the code, the server could read every file.
         self.settings = msgspec.structs.replace(settings, readable=[*settings.readable, *self._module_path])
         common_main.event_loop_maker()  # imports the event loop's module before the fork
-        for name in PRELOADED:
+        for name in PRELOADED_MODULES:
             importlib.import_module(name)
 
     def copy_of(self, folder: str) -> str:
@@ -101,8 +101,8 @@ class SandboxCell:
             folder.chmod(0o700)
         return folder
 
-    def start(self, folder: Path, log: Path, body: Callable[[], NoReturn]) -> Started:
-        """Start a confined process that runs `body` and can write to `folder`. Raises `confine.Unconfined`."""
+    def start(self, folder: Path, log: Path, body: Callable[[], NoReturn]) -> ConfinedProcess:
+        """Start a confined process that runs `body` and can write to `folder`. Raises `confine.ConfinementFailed`."""
 
         def with_submission_modules() -> NoReturn:
             self.enter()

@@ -17,20 +17,20 @@ from types import CodeType
 from typing import Final
 
 from labs.processes import system
-from labs.sandbox.limits import NO_CORE
+from labs.sandbox.limits import NO_CORE_DUMP
 
-MOST_COMPILED: Final = 2 * 2**20
+MAX_BYTECODE_BYTES: Final = 2 * 2**20
 """No more modules are compiled once the results have this many bytes. Even a small module can give a huge file."""
 COMPILER_LIMITS: Final = {
     resource.RLIMIT_CPU: 10,
     resource.RLIMIT_DATA: 2**29,
-    resource.RLIMIT_FSIZE: MOST_COMPILED,
-    resource.RLIMIT_CORE: NO_CORE,
+    resource.RLIMIT_FSIZE: MAX_BYTECODE_BYTES,
+    resource.RLIMIT_CORE: NO_CORE_DUMP,
 }
 """The limits of the process that compiles a submission, in seconds and bytes."""
 
 
-class CompiledModules:
+class BytecodeFinder:
     """A finder for `sys.meta_path`. Modules that it does not know are imported in the usual way."""
 
     def __init__(self, packages: Sequence[Path]) -> None:
@@ -85,9 +85,9 @@ def _compile(modules: list[Path]) -> None:
     if compiler == 0:
         try:
             system.die_with_parent(os.getppid())
-            system.redirect(Path(os.devnull))  # each warning would quote a line, which can be very long
+            system.redirect_output(Path(os.devnull))  # each warning would quote a line, which can be very long
             system.lower_limits(COMPILER_LIMITS)
-            bytes_left = MOST_COMPILED
+            bytes_left = MAX_BYTECODE_BYTES
             for module in modules:
                 if bytes_left > 0 and module.is_file():
                     bytes_left -= _compile_module(module)
@@ -102,6 +102,6 @@ def _compile_module(module: Path) -> int:
     if not compiled:
         return 0
     size = os.path.getsize(compiled)
-    if size >= MOST_COMPILED:  # the file is incomplete, and some Pythons do not notice that
+    if size >= MAX_BYTECODE_BYTES:  # the file is incomplete, and some Pythons do not notice that
         os.unlink(compiled)
     return size

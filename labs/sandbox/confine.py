@@ -19,13 +19,13 @@ import msgspec
 
 from labs.processes import system
 from labs.sandbox import build_filter, foreign, kernel, landlock, namespaces, seccomp, users
-from labs.sandbox.layers import Name
-from labs.sandbox.limits import NO_CORE, Limits
+from labs.sandbox.layers import LayerName
+from labs.sandbox.limits import NO_CORE_DUMP, Limits
 from labs.sandbox.users import User
 
 # /dev/zero is left out: by mapping it, a server could use memory that the harness cannot measure.
 DEVICES: Final = ("/dev/null", "/dev/random", "/dev/urandom")
-PROC: Final = (
+PROC_FILES: Final = (
     "/proc/cpuinfo",
     "/proc/meminfo",
     "/proc/stat",
@@ -39,24 +39,24 @@ PROC: Final = (
 
 The rest of /proc stays closed. For example, by reading the list of mounts, a server could delay the start of others.
 """
-PACKAGES: Final = tuple(site.getsitepackages())
+SITE_PACKAGES: Final = tuple(site.getsitepackages())
 """The folders of installed packages. Servers may list them, because otherwise Python could not import from them.
 
 If the harness was installed by pip, its own files are there, too. Servers can see their names, but cannot read them.
 """
-ANSWER_LIMIT: Final = 10.0
+CONFINE_TIMEOUT: Final = 10.0
 """The time limit for confining a process, in seconds. Normally it takes milliseconds."""
-MOST_DESCRIPTORS: Final = 2**20
+MAX_DESCRIPTORS: Final = 2**20
 """A number above all descriptors that a keeper ever has."""
-OVERSHOOT: Final = 1.5
+KERNEL_LIMIT_FACTOR: Final = 1.5
 """The kernel's limits for the number of processes and for the disk are our own limits times this factor. So a server
 can exceed our limit, and the harness can report it."""
-CONFINED: Final = "confined"
-"""The new process sends this word when it is confined. The number of its `Started.listener` follows, if it has one."""
-MAX_MESSAGE: Final = 60_000
+CONFINED_MESSAGE: Final = "confined"
+"""The new process sends this word when it is confined. The number of its `ConfinedProcess.listener` follows, if it has one."""
+MAX_MESSAGE_BYTES: Final = 60_000
 """The maximum length of an error message, in bytes."""
-GO: Final = b"go"
-"""The keeper's answer to `CONFINED`. After it, the new process may run the submission."""
+PROCEED_MESSAGE: Final = b"go"
+"""The keeper's answer to `CONFINED_MESSAGE`. After it, the new process may run the submission."""
 OOM_SCORE_ADJ_MAX: Final = 1000
 """If memory runs out, Linux kills processes with this score first."""
 
@@ -64,7 +64,7 @@ OOM_SCORE_ADJ_MAX: Final = 1000
 class SandboxSettings(msgspec.Struct, frozen=True):
     """The settings of the sandbox that a keeper needs."""
 
-    layers: list[Name]
+    layers: list[LayerName]
     limits: Limits
     readable: list[str]
     """The files and folders that servers may read besides their own folder."""
@@ -80,11 +80,11 @@ class SandboxSettings(msgspec.Struct, frozen=True):
     """As in `Sandbox.libraries`."""
 
 
-class Unconfined(Exception):
+class ConfinementFailed(Exception):
     """A layer of the sandbox could not be activated, so the submission's code was not run."""
 
 
-class Started(NamedTuple):
+class ConfinedProcess(NamedTuple):
     """A confined process."""
 
     pid: int
@@ -108,10 +108,10 @@ class FilesAndUser(NamedTuple):
     """The process runs as this user. None without the layer "user"."""
 
 
-def start(settings: SandboxSettings, files_and_user: FilesAndUser, body: Callable[[], NoReturn]) -> Started:
+def start(settings: SandboxSettings, files_and_user: FilesAndUser, body: Callable[[], NoReturn]) -> ConfinedProcess:
     """Fork a child, confine it, and let it run `body`.
 
-    The child has its own session, and dies with this process. Raises `Unconfined`.
+    The child has its own session, and dies with this process. Raises `ConfinementFailed`.
     """
     if "calls" in settings.layers and not settings.builds:
         # This call only fills two caches, which all children inherit: the table of system calls, and the filter for a
@@ -120,32 +120,32 @@ def start(settings: SandboxSettings, files_and_user: FilesAndUser, body: Callabl
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     keeper = os.getpid()
     try:
-        pid = namespaces.fork_server() if "processes" in settings.layers else os.fork()
+        pid = namespaces.fork_into_namespaces() if "processes" in settings.layers else os.fork()
     except OSError as error:
-        raise Unconfined(f"no new process: {error}") from None
+        raise ConfinementFailed(f"no new process: {error}") from None
     if pid == 0:
         ours.close()
         _run_child(settings, files_and_user, body, theirs, keeper)
     theirs.close()
     with ours:
-        ours.settimeout(ANSWER_LIMIT)
+        ours.settimeout(CONFINE_TIMEOUT)
         try:
             return _wait_until_confined(pid, ours)
         except OSError as error:
             system.kill(pid)
-            raise Unconfined(f"the new process does not answer: {error}") from None
+            raise ConfinementFailed(f"the new process does not answer: {error}") from None
 
 
-def _wait_until_confined(pid: int, ours: socket.socket) -> Started:
+def _wait_until_confined(pid: int, ours: socket.socket) -> ConfinedProcess:
     """Wait in the keeper until the child is confined."""
-    message = ours.recv(MAX_MESSAGE).decode()
-    if not message.startswith(CONFINED):
+    message = ours.recv(MAX_MESSAGE_BYTES).decode()
+    if not message.startswith(CONFINED_MESSAGE):
         os.waitpid(pid, 0)
-        raise Unconfined(message or "the new process ended")
-    descriptor = message.removeprefix(CONFINED)
-    listener = foreign.take(pid, int(descriptor)) if descriptor else None
-    ours.send(GO)
-    return Started(pid, listener)
+        raise ConfinementFailed(message or "the new process ended")
+    descriptor = message.removeprefix(CONFINED_MESSAGE)
+    listener = foreign.duplicate_descriptor(pid, int(descriptor)) if descriptor else None
+    ours.send(PROCEED_MESSAGE)
+    return ConfinedProcess(pid, listener)
 
 
 def _run_child(
@@ -162,7 +162,7 @@ def _run_child(
     try:
         signal.set_wakeup_fd(-1)
         os.setsid()
-        system.redirect(files_and_user.log)
+        system.redirect_output(files_and_user.log)
         _die_first()
         _restrict_files(settings, files_and_user)
         _limit(settings.limits, files_and_user.user)
@@ -174,15 +174,15 @@ def _run_child(
             system.become_subreaper()  # adopt orphans, so that the keeper inherits them when we die
             system.die_with_parent(parent)
         listener = _filter_calls(settings)
-        message = CONFINED if listener is None else f"{CONFINED}{listener}"
+        message = CONFINED_MESSAGE if listener is None else f"{CONFINED_MESSAGE}{listener}"
         # If the keeper has died, these calls fail, and the new process ends.
         keeper.send(message.encode())
-        if not keeper.recv(len(GO)):
+        if not keeper.recv(len(PROCEED_MESSAGE)):
             os._exit(1)
     except BaseException as error:
         why = str(error) if isinstance(error, OSError) else traceback.format_exc()
         with contextlib.suppress(OSError):
-            keeper.send(why[-MAX_MESSAGE:].encode())
+            keeper.send(why[-MAX_MESSAGE_BYTES:].encode())
         os._exit(1)
     try:
         keeper.detach()
@@ -201,9 +201,9 @@ def _close_descriptors() -> None:
     In some builds of Python, such as conda's, `os.closerange` makes one call for each number, and takes a second.
     """
     try:
-        kernel.syscall(kernel.SYS_close_range, 3, MOST_DESCRIPTORS, 0)
+        kernel.syscall(kernel.SYS_close_range, 3, MAX_DESCRIPTORS, 0)
     except OSError:  # Linux before 5.9
-        os.closerange(3, MOST_DESCRIPTORS)
+        os.closerange(3, MAX_DESCRIPTORS)
 
 
 def _restrict_files(settings: SandboxSettings, files_and_user: FilesAndUser) -> None:
@@ -213,7 +213,7 @@ def _restrict_files(settings: SandboxSettings, files_and_user: FilesAndUser) -> 
     has_own_tmp = settings.builds and "processes" in settings.layers
     if "processes" in settings.layers:
         tmp = f"{folder}/tmp" if has_own_tmp else ""
-        namespaces.keep_user()
+        namespaces.map_current_user()
         namespaces.enter_root(str(files_and_user.root), settings.readable, [folder, *devices], tmp)
     os.chdir(files_and_user.folder)
     kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)  # Landlock and seccomp need this
@@ -224,9 +224,9 @@ def _restrict_files(settings: SandboxSettings, files_and_user: FilesAndUser) -> 
             readable = [*settings.readable, "/proc"]
             writable = [folder, "/tmp"]
         else:
-            readable = [*settings.readable, *PROC]
+            readable = [*settings.readable, *PROC_FILES]
             writable = [folder]
-        landlock.restrict(readable, writable, devices, PACKAGES, settings.builds)
+        landlock.restrict(readable, writable, devices, SITE_PACKAGES, settings.builds)
 
 
 def _filter_calls(settings: SandboxSettings) -> int | None:
@@ -247,7 +247,7 @@ def _die_first() -> None:
 def _drop_privileges(settings: SandboxSettings, user: User | None) -> None:
     """Change the user, and give up root's privileges."""
     if "privileges" in settings.layers:
-        kernel.bar_capabilities()
+        kernel.forbid_new_capabilities()
     if user is not None:
         users.become(user)
     if "privileges" in settings.layers:
@@ -260,8 +260,8 @@ def _limit(limits: Limits, user: User | None) -> None:
         resource.RLIMIT_DATA: limits.memory,
         resource.RLIMIT_FSIZE: max(limits.disk, limits.output),
         resource.RLIMIT_NOFILE: limits.files,
-        resource.RLIMIT_CORE: NO_CORE,
+        resource.RLIMIT_CORE: NO_CORE_DUMP,
     }
     if user is not None:  # the kernel counts all processes of a user together, so this limit needs a separate user
-        wanted[resource.RLIMIT_NPROC] = int(limits.processes * OVERSHOOT)
+        wanted[resource.RLIMIT_NPROC] = int(limits.processes * KERNEL_LIMIT_FACTOR)
     system.lower_limits(wanted)

@@ -2,7 +2,7 @@
 
     python -m labs.sandbox.confined_build
 
-The process reads a `BuildOrder` as one line of JSON, and prints a `BuildResult`. When its input ends, because the run
+The process reads a `BuildRequest` as one line of JSON, and prints a `BuildResult`. When its input ends, because the run
 is over or the harness has died, it deletes all files. Each build has a new home folder for its caches, so two builds
 share nothing that they can write.
 """
@@ -22,20 +22,20 @@ from typing import Final
 import msgspec
 import psutil
 
-from labs.building import through_shell
+from labs.building import wrap_in_shell
 from labs.go import go_build
 from labs.processes import system
 from labs.processes.forkserver import execute
 from labs.sandbox import namespaces
-from labs.sandbox.cell import SandboxCell
-from labs.sandbox.confine import SandboxSettings, Unconfined
-from labs.sandbox.limits import Limits, show_size
-from labs.sandbox.toolchains import VARIABLE, Toolchains, is_of_system
+from labs.sandbox.cell import Jail
+from labs.sandbox.confine import ConfinementFailed, SandboxSettings
+from labs.sandbox.limits import Limits, format_size
+from labs.sandbox.toolchains import TOOLCHAINS_ENV_VAR, Toolchains, is_system_path
 from labs.support.files import remove_tree
 
-PROCESSOR_LIMIT: Final = 300.0
+MAX_CPU_SECONDS: Final = 300.0
 """Seconds of processor time for all processes of a build. Waiting does not count, because the machine may be busy."""
-WAIT_LIMIT: Final = 900.0
+BUILD_TIMEOUT: Final = 900.0
 """After this many seconds, we give up without a verdict."""
 CORES: Final = 2
 """A build sees only this many cores. Build tools start one compiler per core, and too many would exceed our limits."""
@@ -43,20 +43,20 @@ NICENESS: Final = 10
 """A build has a lower priority, so that the tests of other submissions come first."""
 DISK_FACTOR: Final = 4
 """A build may write this many times as much as the servers, because compilers keep large caches."""
-LEAST_FILE: Final = 4096
+MIN_FILE_BYTES: Final = 4096
 """Every file counts as at least this many bytes, even if it is empty."""
-LOOK_EVERY: Final = 0.2
+RESOURCE_POLL_INTERVAL: Final = 0.2
 """Seconds between two checks of the limits."""
-POLL: Final = 0.02
+EXIT_POLL_INTERVAL: Final = 0.02
 """Seconds between two checks whether the build has ended."""
 READ_SIZE: Final = 2**16
 """At most this many bytes of output are read at once."""
-MOST_OUTPUT: Final = 2 * 2**20
+OUTPUT_HEAD_TAIL_BYTES: Final = 2 * 2**20
 """Of a very long output, we keep this many bytes from its beginning, and the same number from its end."""
 _OWN_PATH: Final = os.pathsep.join(os.get_exec_path())
 
 
-class BuildOrder(msgspec.Struct):
+class BuildRequest(msgspec.Struct):
     """What to build."""
 
     run: str
@@ -84,18 +84,18 @@ class BuildResult(msgspec.Struct):
 
 def main() -> None:
     """Run the command."""
-    order = msgspec.json.decode(sys.stdin.readline(), type=BuildOrder)
+    order = msgspec.json.decode(sys.stdin.readline(), type=BuildRequest)
     os.environ["LAB_RUN"] = order.run
     system.become_subreaper()
     os.umask(0o022)
     os.nice(NICENESS)
     with suppress(OSError, ValueError):  # the machine may have fewer cores
         os.sched_setaffinity(0, random.sample(sorted(os.sched_getaffinity(0)), CORES))
-    cell = SandboxCell(order.settings, [])
+    cell = Jail(order.settings, [])
     try:
         try:
             result = _build(cell, order)
-        except (Unconfined, OSError) as error:
+        except (ConfinementFailed, OSError) as error:
             result = BuildResult(problem=str(error))
         print(msgspec.json.encode(result).decode(), flush=True)
         sys.stdin.read()
@@ -103,7 +103,7 @@ def main() -> None:
         cell.remove()
 
 
-def _build(cell: SandboxCell, order: BuildOrder) -> BuildResult:
+def _build(cell: Jail, order: BuildRequest) -> BuildResult:
     if "network" in cell.settings.layers:
         namespaces.enter()  # tests may be running in the harness's network
     tools = _set_up_path(cell, order.toolchains)
@@ -117,7 +117,7 @@ def _build(cell: SandboxCell, order: BuildOrder) -> BuildResult:
         os.chown(path, owner.st_uid, owner.st_gid)
     _try_compiler(cell, code, order)
     words = go_build.with_relative_paths(order.words, code) if order.uses_kit else order.words
-    status, output = _run(cell, code, through_shell(words))
+    status, output = _run(cell, code, wrap_in_shell(words))
     _seal(home)
     # Make `home` readable, not `code`. The build could replace `code` by a link to any folder, but not `home`.
     readable = (*order.toolchains.readable, str(tools), str(home))
@@ -127,7 +127,7 @@ def _build(cell: SandboxCell, order: BuildOrder) -> BuildResult:
 # --- toolchains ------------------------------------------------------------------------------------------------------
 
 
-def _set_up_path(cell: SandboxCell, toolchains: Toolchains) -> Path:
+def _set_up_path(cell: Jail, toolchains: Toolchains) -> Path:
     """Give the build a PATH that has only programs which it may run. Return a new folder with links to them."""
     tools = cell.home / "tools"
     (tools / "bin").mkdir(parents=True)
@@ -139,7 +139,7 @@ def _set_up_path(cell: SandboxCell, toolchains: Toolchains) -> Path:
     for name, file in toolchains.programs.items():
         copy = copies / file.lstrip("/")
         (tools / "bin" / name).symlink_to(copy if copy.exists() else file)
-    usable = [each for each in os.get_exec_path() if is_of_system(Path(each)) or each in toolchains.readable]
+    usable = [each for each in os.get_exec_path() if is_system_path(Path(each)) or each in toolchains.readable]
     os.environ["PATH"] = os.pathsep.join([str(tools / "bin"), *usable])
     cell.settings.readable.append(str(tools))
     return tools
@@ -153,21 +153,23 @@ def _copy(source: Path, target: Path) -> None:
         subprocess.call(["cp", "-anT", source, target], stderr=subprocess.DEVNULL)
 
 
-def _try_compiler(cell: SandboxCell, code: Path, order: BuildOrder) -> None:
+def _try_compiler(cell: Jail, code: Path, order: BuildRequest) -> None:
     """Check that the build's program works in the sandbox. Raises `OSError` if it cannot even print its version."""
     name = order.words[0]
     file = order.toolchains.programs.get(name)
-    if file and not is_of_system(Path(file)):
+    if file and not is_system_path(Path(file)):
         script = 'cd; "$0" --version || "$0" version || "$0" -version'
         status, output = _run(cell, code, ["/bin/sh", "-c", script, name])
         if status:
-            raise OSError(f"{name} does not work in the sandbox. Staff can add its files to {VARIABLE}.\n{output}")
+            raise OSError(
+                f"{name} does not work in the sandbox. Staff can add its files to {TOOLCHAINS_ENV_VAR}.\n{output}"
+            )
 
 
 # --- running ---------------------------------------------------------------------------------------------------------
 
 
-def _run(cell: SandboxCell, code: Path, words: list[str]) -> tuple[int, str]:
+def _run(cell: Jail, code: Path, words: list[str]) -> tuple[int, str]:
     """Run a confined command, and return its exit status and its output. Then kill its remaining processes."""
     os.environ["PWD"] = str(code)
     tmp = code.parent / "tmp"
@@ -199,14 +201,14 @@ def _watch(pid: int, home: Path, limits: Limits, pipe: int, output: bytearray) -
         if ended:
             break
         _collect_output(pipe, output)
-        if time.monotonic() > checked_at + LOOK_EVERY:
+        if time.monotonic() > checked_at + RESOURCE_POLL_INTERVAL:
             descendants = system.tree(os.getpid(), limits.processes + 1)[1:]
             why = _excess(descendants, limits) or _disk_excess(home, limits)
             if why:
                 return 1, why
             checked_at = time.monotonic()
-            if checked_at > began + WAIT_LIMIT:
-                raise TimeoutError(f"it was not finished after {WAIT_LIMIT:g} s")
+            if checked_at > began + BUILD_TIMEOUT:
+                raise TimeoutError(f"it was not finished after {BUILD_TIMEOUT:g} s")
     if why := _disk_excess(home, limits):
         return 1, why
     return os.waitstatus_to_exitcode(status), ""
@@ -214,12 +216,12 @@ def _watch(pid: int, home: Path, limits: Limits, pipe: int, output: bytearray) -
 
 def _collect_output(pipe: int, output: bytearray) -> None:
     """Wait a moment for more output, and append it to `output`. Exit if the harness has closed our input."""
-    ready, _, _ = select.select([pipe, sys.stdin.fileno()], [], [], POLL)
+    ready, _, _ = select.select([pipe, sys.stdin.fileno()], [], [], EXIT_POLL_INTERVAL)
     if sys.stdin.fileno() in ready:
         sys.exit()
     if pipe in ready:
         output += os.read(pipe, READ_SIZE)
-        del output[MOST_OUTPUT:-MOST_OUTPUT]
+        del output[OUTPUT_HEAD_TAIL_BYTES:-OUTPUT_HEAD_TAIL_BYTES]
 
 
 def _excess(pids: list[int], limits: Limits) -> str:
@@ -235,9 +237,9 @@ def _excess(pids: list[int], limits: Limits) -> str:
     if len(pids) > limits.processes:
         return f"it had more than {limits.processes} processes"
     if memory > limits.memory:
-        return f"it used more than {show_size(limits.memory)} of memory"
-    if seconds > PROCESSOR_LIMIT:
-        return f"it computed for more than {PROCESSOR_LIMIT:g} s"
+        return f"it used more than {format_size(limits.memory)} of memory"
+    if seconds > MAX_CPU_SECONDS:
+        return f"it computed for more than {MAX_CPU_SECONDS:g} s"
     return ""
 
 
@@ -248,9 +250,9 @@ def _disk_excess(home: Path, limits: Limits) -> str:
     for parent, _, names in os.walk(home):
         for name in (".", *names):
             with suppress(OSError):
-                size += max(LEAST_FILE, os.lstat(os.path.join(parent, name)).st_size)
+                size += max(MIN_FILE_BYTES, os.lstat(os.path.join(parent, name)).st_size)
         if size > most:
-            return f"it wrote more than {show_size(most)}"
+            return f"it wrote more than {format_size(most)}"
     return ""
 
 

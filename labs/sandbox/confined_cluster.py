@@ -14,19 +14,19 @@ from typing import Any, Final
 from common import links
 from labs.cluster import NotInTime, ServerStopped
 from labs.processes import files, leftovers, logs
-from labs.processes.busyness import Traffic
+from labs.processes.busyness import DiskIO
 from labs.processes.process_cluster import ProcessCluster, Server, ServerSuspected
 from labs.processes.servers import ServerProcess
 from labs.sandbox import consumption
-from labs.sandbox.confined_forkserver import IMPORTING
-from labs.sandbox.confined_starter import ConfinedStarter
-from labs.sandbox.consumption import Meter
-from labs.sandbox.gate import Gate, is_right, own_socket, socket_at
-from labs.sandbox.limits import Limits, show_size
+from labs.sandbox.confined_forkserver import IMPORTING_MARKER_FILE
+from labs.sandbox.confined_starter import ConfinedForkServerClient
+from labs.sandbox.consumption import UsageMeter
+from labs.sandbox.gate import ConnectionBroker, is_expected_listener, listener_inode_at, owned_listener_inode
+from labs.sandbox.limits import Limits, format_size
 
-MAX_SOCKET_FILE: Final = 300
+MAX_SOCKET_FILE_BYTES: Final = 300
 """The harness reads at most this many bytes of a socket file."""
-SEARCH_LIMIT: Final = 3.0
+HIDDEN_FILE_SCAN_TIMEOUT: Final = 3.0
 """The time limit for a search for hidden files, in seconds. It takes milliseconds, unless the server delays it."""
 
 
@@ -37,14 +37,14 @@ class ConfinedServer(Server):
         super().__init__(role, arguments)
         self.socket: int | None = None
         """The inode of the socket that listens at `endpoint`. The server must not change it."""
-        self.gate: Gate | None = None
+        self.gate: ConnectionBroker | None = None
         """The gate decides which addresses the server may connect to."""
         self.linked: dict[str, links.Endpoint] = {}
         """The address in each of the server's link files, by the name of the destination."""
         self.taps: set[links.Endpoint] = set()
         """The addresses of the taps on its links."""
         self.has_folder = False
-        self.meter = Meter()
+        self.meter = UsageMeter()
         """The latest measurement of its resources."""
 
     def may_connect(self, address: links.Endpoint) -> bool:
@@ -59,20 +59,20 @@ class ConfinedServer(Server):
 
 
 class ConfinedCluster(ProcessCluster):
-    """A cluster whose keeper is a `ConfinedStarter`."""
+    """A cluster whose keeper is a `ConfinedForkServerClient`."""
 
     _is_trusted = False
     _new_server = ConfinedServer
     _servers: dict[str, ConfinedServer]  # type: ignore[assignment]  # `_new_server` makes all of them
-    _keeper: ConfinedStarter
+    _keeper: ConfinedForkServerClient
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
-        self._greed = consumption.Greed()
+        self._greed = consumption.CpuHogDetector()
 
     def _make_net(self) -> Path:
         # The servers may run as other users, who cannot enter the run's folder.
-        return leftovers.make_net(self._keeper.run, self._keeper.sandbox.disk)
+        return leftovers.make_net_folder(self._keeper.run, self._keeper.sandbox.disk)
 
     def _checks(self) -> list[Callable[[], Awaitable[None]]]:
         return [*super()._checks(), self._guard_and_report]
@@ -88,20 +88,20 @@ class ConfinedCluster(ProcessCluster):
         gate = self._servers[name].gate
         self.traffic = self.traffic.plus(process.traffic)
         if gate is not None:
-            self.traffic = self.traffic.plus(Traffic(read=gate.read, written=0))
+            self.traffic = self.traffic.plus(DiskIO(read=gate.read, written=0))
         if not process.killed:
             self._note_import(name)
         super()._ended(name, process)
 
     def _note_import(self, name: str) -> None:
         """Set `not_loaded` if a server has failed while it imported its package, which is before it listens."""
-        if self._servers[name].endpoint is None and os.path.lexists(self.net / name / IMPORTING):
+        if self._servers[name].endpoint is None and os.path.lexists(self.net / name / IMPORTING_MARKER_FILE):
             self.not_loaded = True
 
     def _describe_death(self, name: str, server: Server) -> str:
         first_line, _, rest = super()._describe_death(name, server).partition("\n")
         if "MemoryError" in rest:
-            limit = show_size(self._keeper.sandbox.limits.memory)
+            limit = format_size(self._keeper.sandbox.limits.memory)
             first_line += f" The sandbox gives all servers together {limit} of memory."
         return f"{first_line}\n{rest}"
 
@@ -123,7 +123,7 @@ class ConfinedCluster(ProcessCluster):
 
     async def _listening(self, name: str, process: ServerProcess) -> links.Endpoint:
         if process.listener is not None:
-            self._servers[name].gate = Gate(process.listener, process.pid, self._servers[name].may_connect)
+            self._servers[name].gate = ConnectionBroker(process.listener, process.pid, self._servers[name].may_connect)
         try:
             return await super()._listening(name, process)
         except NotInTime:
@@ -133,12 +133,12 @@ class ConfinedCluster(ProcessCluster):
     def _read_socket_file(self, name: str) -> links.Endpoint | None:
         file = self.net / name / name
         try:
-            endpoint = links.parse(files.read(file, MAX_SOCKET_FILE).decode(errors="replace"), file)
+            endpoint = links.parse(files.read(file, MAX_SOCKET_FILE_BYTES).decode(errors="replace"), file)
         except FileNotFoundError:
             return None
         server = self._servers[name]
         assert server.process is not None
-        server.socket = own_socket(server.process.pid, endpoint.port)
+        server.socket = owned_listener_inode(server.process.pid, endpoint.port)
         if endpoint.host != "127.0.0.1" or server.socket is None:
             address = f"{endpoint.host}:{endpoint.port}"
             raise ValueError(f"{name} does not listen at {address}, the address in its socket file")
@@ -146,7 +146,7 @@ class ConfinedCluster(ProcessCluster):
 
     def _is_right(self, name: str) -> bool:
         server = self._servers[name]
-        return server.endpoint is None or is_right(server.endpoint.port, server.socket)
+        return server.endpoint is None or is_expected_listener(server.endpoint.port, server.socket)
 
     def _by_tap(self, src: str, dst: str) -> bool:
         return src != dst
@@ -180,7 +180,7 @@ class ConfinedCluster(ProcessCluster):
         """
         for name in names:
             server = self._servers[name]
-            if server.endpoint is not None and socket_at(server.endpoint.port) not in (None, server.socket):
+            if server.endpoint is not None and listener_inode_at(server.endpoint.port) not in (None, server.socket):
                 self._stop(name, "it let another server listen at its port")
 
     # --- limits -------------------------------------------------------------------------------------------------------
@@ -192,8 +192,8 @@ class ConfinedCluster(ProcessCluster):
 
     def _processes_of(self, name: str) -> list[int]:
         processes = self._keeper.sandbox.processes_of(self.pid(name))
-        if any(consumption.is_headless(process) for process in processes):
-            self._stop(name, consumption.HEADLESS)
+        if any(consumption.has_main_thread_exited(process) for process in processes):
+            self._stop(name, consumption.MAIN_THREAD_EXITED_REASON)
             self.check()
         return processes
 
@@ -204,8 +204,8 @@ class ConfinedCluster(ProcessCluster):
     async def _guard(self, thoroughly: bool = False) -> None:
         """Check the resources that the servers in the sandbox use. Stop a server that uses too much.
 
-        A measurement is expensive, and servers are usually idle. So unless `thoroughly` is true, a server's `Meter`
-        decides whether its last measurement is still good enough.
+        A measurement is expensive, and servers are usually idle. So unless `thoroughly` is true, a server's
+        `UsageMeter` decides whether its last measurement is still good enough.
         """
         sandbox = self._keeper.sandbox
         running = self._running_servers()
@@ -222,7 +222,7 @@ class ConfinedCluster(ProcessCluster):
         self.processors.add(all_processes)
         if self._greed.is_lasting(self.processors.seconds()):
             self._lower_priority(running.values())
-        offence = consumption.excess(used, sandbox.limits)
+        offence = consumption.find_limit_violation(used, sandbox.limits)
         if offence is not None:
             self._stop(*offence)
         elif too_slow:
@@ -234,22 +234,22 @@ class ConfinedCluster(ProcessCluster):
         for server in servers:
             if server.process and server.process.has_its_pid():
                 processes += self._keeper.sandbox.processes_of(server.process.pid)
-        consumption.make_way(processes)
+        consumption.lower_priority(processes)
 
     async def _measure(self, trees: dict[str, list[int]], limits: Limits) -> list[str]:
         """Measure the servers in `trees`, which maps their names to their process ids, and search for hidden files.
 
-        Return the names of the servers whose search did not finish within `SEARCH_LIMIT`.
+        Return the names of the servers whose search did not finish within `HIDDEN_FILE_SCAN_TIMEOUT`.
         """
 
         def measured() -> dict[str, consumption.Usage]:
-            return {name: consumption.of_processes(tree, self.net / name, limits) for name, tree in trees.items()}
+            return {name: consumption.measure_usage(tree, self.net / name, limits) for name, tree in trees.items()}
 
         # Use a thread. If this delayed the event loop, the harness would conclude that the machine is too busy.
         used = await asyncio.to_thread(measured)
         # The searches come last, because a server can delay them.
         searches = {name: self._search(self._servers[name], tree) for name, tree in trees.items()}
-        await asyncio.wait(searches.values(), timeout=SEARCH_LIMIT)
+        await asyncio.wait(searches.values(), timeout=HIDDEN_FILE_SCAN_TIMEOUT)
         for name, search in searches.items():
             usage = used[name]
             if not usage.hidden and search.done():
@@ -266,9 +266,9 @@ class ConfinedCluster(ProcessCluster):
         server = self._servers[name]
         usage = server.meter.usage
         log = self._logs.files[name]
-        size = consumption.space_of(log)
+        size = consumption.disk_usage_of(log)
         written = (self._logs.left_out[name] + size) if is_running else 0
-        kept = min(size, logs.MOST_BYTES)
+        kept = min(size, logs.MAX_LOG_BYTES)
         return usage._replace(memory=usage.memory + self._buffered(name), disk=usage.disk + kept, output=written)
 
     def _buffered(self, name: str) -> int:

@@ -28,23 +28,23 @@ import msgspec
 
 from labs.processes import system
 from labs.processes.forkserver import ForkServer, execute, import_lab
-from labs.sandbox.cell import SandboxCell
-from labs.sandbox.confine import SandboxSettings, Unconfined
-from labs.sandbox.limits import UNCHECKED
+from labs.sandbox.cell import Jail
+from labs.sandbox.confine import ConfinementFailed, SandboxSettings
+from labs.sandbox.limits import WATCHDOG_TIMEOUT
 
-IMPORTING: Final = ".importing"
+IMPORTING_MARKER_FILE: Final = ".importing"
 """This file is in a server's folder until the server has imported its package.
 
 So the harness knows that an import has failed, however the process ends and whatever it prints.
 """
-MOST_PAUSES: Final = 8
+MAX_MISSED_CHECKS: Final = 8
 """If this many checks in a row are missing, the servers are killed. Pausing does not free their memory and files."""
 
 
 class ConfinedForkServer(ForkServer):
     """Forks confined servers, and pauses them while nobody checks their resources."""
 
-    def __init__(self, package: str, control: socket.socket, cell: SandboxCell) -> None:
+    def __init__(self, package: str, control: socket.socket, cell: Jail) -> None:
         super().__init__(package, control)
         self._cell = cell
         self._pause_at = 0.0
@@ -66,17 +66,17 @@ class ConfinedForkServer(ForkServer):
         return ready
 
     def _pause(self) -> None:
-        self._pause_at = time.monotonic() + UNCHECKED
+        self._pause_at = time.monotonic() + WATCHDOG_TIMEOUT
         self._pauses += 1
         for pid in self._servers:
-            if self._pauses < MOST_PAUSES:
+            if self._pauses < MAX_MISSED_CHECKS:
                 system.pause(pid)
             else:
                 system.kill(pid)
 
     def _await_check(self) -> None:
-        """Give the harness `UNCHECKED` seconds for its next check."""
-        self._pause_at = time.monotonic() + UNCHECKED
+        """Give the harness `WATCHDOG_TIMEOUT` seconds for its next check."""
+        self._pause_at = time.monotonic() + WATCHDOG_TIMEOUT
         self._pauses = 0
 
     def _handle_command(self, command: dict[str, Any]) -> None:
@@ -87,7 +87,7 @@ class ConfinedForkServer(ForkServer):
             return
         try:
             super()._handle_command(command)
-        except Unconfined as error:
+        except ConfinementFailed as error:
             self.send(id=command["id"], unconfined=str(error))
 
     def _start(self, command: dict[str, Any]) -> tuple[int, int | None]:
@@ -100,7 +100,7 @@ class ConfinedForkServer(ForkServer):
     def _load(self, command: dict[str, Any]) -> None:
         if "argv" in command:
             execute(command["argv"], self._cell.copy_of(command["folder"]))
-        mark = Path(command["net"], command["name"], IMPORTING)
+        mark = Path(command["net"], command["name"], IMPORTING_MARKER_FILE)
         with suppress(OSError):  # other servers may have filled the disk
             mark.touch()
         if failure := import_lab(self._package, self._cell.settings.builds_on):
@@ -109,13 +109,13 @@ class ConfinedForkServer(ForkServer):
             mark.unlink()
 
 
-def main(keeper: Callable[[str, socket.socket, SandboxCell], ForkServer] = ConfinedForkServer) -> None:
+def main(keeper: Callable[[str, socket.socket, Jail], ForkServer] = ConfinedForkServer) -> None:
     """Run the command."""
     settings_json, package, descriptor, _, *folders = sys.argv[1:]
     system.become_subreaper()
     settings = msgspec.json.decode(settings_json, type=SandboxSettings)
     packages = [package, *settings.builds_on] if package else []
-    cell = SandboxCell(settings, folders, packages)
+    cell = Jail(settings, folders, packages)
     with socket.socket(fileno=int(descriptor)) as control:
         keeper(package, control, cell).run()
 

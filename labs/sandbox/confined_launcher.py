@@ -9,22 +9,22 @@ from tempfile import TemporaryDirectory, gettempdir
 
 import msgspec
 
-from labs.building import Announce, Build, NotBuilt, announce_nothing
+from labs.building import Build, NotBuilt, ProgressCallback, ignore_progress
 from labs.course import Course
 from labs.course.submission import SubmissionCommand
 from labs.processes.busyness import wait_for_tcp_memory
 from labs.processes.launcher import Launcher
-from labs.processes.leftovers import cell_prefix
-from labs.processes.servers import Keepers
+from labs.processes.leftovers import jail_prefix
+from labs.processes.servers import ForkServerPool
 from labs.sandbox import confined_build, toolchains
-from labs.sandbox.confined_build import BuildOrder, BuildResult
+from labs.sandbox.confined_build import BuildRequest, BuildResult
 from labs.sandbox.confined_cluster import ConfinedCluster
-from labs.sandbox.confined_starter import ConfinedStarter
-from labs.sandbox.plan import Sandbox, harmless, is_inside, original_paths
+from labs.sandbox.confined_starter import ConfinedForkServerClient
+from labs.sandbox.plan import Sandbox, allowed_environment, is_inside, original_paths
 from labs.support.paths import python_path
-from labs.support.text import printable, shortened
+from labs.support.text import printable, truncate_middle
 
-OFFLINE = {"GOTOOLCHAIN": "local", "GOPROXY": "off", "CARGO_NET_OFFLINE": "true"}
+OFFLINE_ENV = {"GOTOOLCHAIN": "local", "GOPROXY": "off", "CARGO_NET_OFFLINE": "true"}
 """Without these variables, build tools would wait for the network, and then report a network error."""
 
 
@@ -40,7 +40,7 @@ class ConfinedLauncher(Launcher):
     """
 
     def __init__(self, course: Course, run: str, sandbox: Sandbox) -> None:
-        self.keepers = Keepers(run, partial(ConfinedStarter, course=course, sandbox=sandbox))
+        self.keepers = ForkServerPool(run, partial(ConfinedForkServerClient, course=course, sandbox=sandbox))
         self.sandbox = sandbox
         self.shares_ports = not sandbox.has("network")
         self.shares_disk = sandbox.disk is None
@@ -58,7 +58,7 @@ class ConfinedLauncher(Launcher):
         command: SubmissionCommand,
         builds: Path | None = None,
         race: bool = False,
-        announce: Announce = announce_nothing,
+        announce: ProgressCallback = ignore_progress,
     ) -> SubmissionCommand:
         """Build a submission in the sandbox. The built files are deleted when this launcher is closed."""
         build = Build.of(command, race)
@@ -68,7 +68,7 @@ class ConfinedLauncher(Launcher):
         except OSError as error:
             result = BuildResult(problem=str(error))
         if result.problem:
-            raise NotBuilt(f"this machine could not carry out the build: {printable(shortened(result.problem))}")
+            raise NotBuilt(f"this machine could not carry out the build: {printable(truncate_middle(result.problem))}")
         build.check(Path(result.code), result.status, result.output)
         return SubmissionCommand(command.words, Path(result.code), readable=result.readable, path=result.path)
 
@@ -80,7 +80,7 @@ class ConfinedLauncher(Launcher):
         ours = {"PYTHONPATH": python_path(), "TMPDIR": gettempdir(), "PYTHONUTF8": "1"}
         process = subprocess.Popen(
             [sys.executable, "-P", "-m", confined_build.__name__],
-            env={**harmless(), **OFFLINE, **build.environment, **ours},
+            env={**allowed_environment(), **OFFLINE_ENV, **build.environment, **ours},
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             start_new_session=True,  # Ctrl-C must not reach this process, because it has to delete the build's files
@@ -88,11 +88,11 @@ class ConfinedLauncher(Launcher):
         self._builds.enter_context(process)
         assert process.stdin
         assert process.stdout
-        with TemporaryDirectory(prefix=cell_prefix(self.keepers.run, "source")) as scratch:
+        with TemporaryDirectory(prefix=jail_prefix(self.keepers.run, "source")) as scratch:
             source = Path(scratch, "code")
             build.copy.write(source)
             words = toolchains.real_command(build)
-            order = BuildOrder(self.keepers.run, settings, tools, str(source), words, build.uses_kit)
+            order = BuildRequest(self.keepers.run, settings, tools, str(source), words, build.uses_kit)
             process.stdin.write(msgspec.json.encode(order) + b"\n")
             process.stdin.flush()
             line = process.stdout.readline()

@@ -9,12 +9,12 @@ from typing import Any
 import msgspec
 
 from labs.course import Course
-from labs.processes.servers import NotConfined, ServerStarter
-from labs.sandbox.limits import UNCHECKED
-from labs.sandbox.plan import Sandbox, harmless
+from labs.processes.servers import ForkServerClient, NotConfined
+from labs.sandbox.limits import WATCHDOG_TIMEOUT
+from labs.sandbox.plan import Sandbox, allowed_environment
 
 
-class ConfinedStarter(ServerStarter):
+class ConfinedForkServerClient(ForkServerClient):
     """Starts confined servers. They run only as long as `checked` is called regularly."""
 
     # If this keeper is not ready in time, the submission is not to blame, because none of its code has run yet. For
@@ -46,7 +46,7 @@ class ConfinedStarter(ServerStarter):
 
     def _program(self) -> tuple[list[str], dict[str, str]]:
         settings = self.sandbox.plan(self._course, self.package, self._folders, self.command)
-        environment = harmless()
+        environment = allowed_environment()
         if self.command and self.command.path:
             environment["PATH"] = self.command.path
         return ["labs.sandbox.confined_forkserver", msgspec.json.encode(settings).decode()], environment
@@ -72,7 +72,7 @@ class ConfinedStarter(ServerStarter):
         while self._process is keeper:
             checks_before = self._checks
             processes = list(self._processes.values())
-            time.sleep(UNCHECKED)
+            time.sleep(WATCHDOG_TIMEOUT)
             if processes and self._checks == checks_before and self._process is keeper:
                 for process in processes:
                     process.pause()

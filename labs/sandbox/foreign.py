@@ -11,18 +11,18 @@ from typing import Final, Self
 
 from labs.sandbox import kernel
 
-OPTIONS: Final = (
+SOCKET_OPTIONS: Final = (
     (socket.IPPROTO_TCP, socket.TCP_NODELAY),
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE),
     (socket.SOL_SOCKET, socket.SO_RCVTIMEO),
     (socket.SOL_SOCKET, socket.SO_SNDTIMEO),
 )
 """The options that programs set before they connect a socket."""
-MAX_OPTION: Final = 16
-"""At most this many bytes of an option are read. The timeouts in `OPTIONS` have this size."""
+MAX_OPTION_BYTES: Final = 16
+"""At most this many bytes of an option are read. The timeouts in `SOCKET_OPTIONS` have this size."""
 
 
-def take(process: int, descriptor: int) -> int:
+def duplicate_descriptor(process: int, descriptor: int) -> int:
     """Return a duplicate of another process's file descriptor. Raises `OSError`."""
     handle = kernel.syscall(kernel.SYS_pidfd_open, process, 0)  # conda's Pythons have no `os.pidfd_open`
     try:
@@ -35,7 +35,7 @@ class ForeignSocket:
     """A duplicate of a server's TCP socket. If the descriptor is something else, reading options raises `OSError`."""
 
     def __init__(self, process: int, descriptor: int) -> None:
-        self._descriptor = take(process, descriptor)
+        self._descriptor = duplicate_descriptor(process, descriptor)
 
     def __enter__(self) -> Self:
         return self
@@ -57,10 +57,10 @@ class ForeignSocket:
 
     def options(self) -> list[tuple[int, int, bytes]]:
         """Return the options that programs set before they connect a socket, as arguments for `setsockopt`."""
-        return [(level, option, self._option(level, option)) for level, option in OPTIONS]
+        return [(level, option, self._option(level, option)) for level, option in SOCKET_OPTIONS]
 
     def _option(self, level: int, option: int) -> bytes:
-        value = ctypes.create_string_buffer(MAX_OPTION)
-        length = ctypes.c_uint32(MAX_OPTION)
+        value = ctypes.create_string_buffer(MAX_OPTION_BYTES)
+        length = ctypes.c_uint32(MAX_OPTION_BYTES)
         kernel.call("getsockopt", self._descriptor, level, option, value, ctypes.byref(length))
         return value.raw[: length.value]

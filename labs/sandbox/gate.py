@@ -29,15 +29,15 @@ from common.links import Endpoint
 from labs.processes import system, tcp_table
 from labs.processes.tcp_table import LISTENING
 from labs.sandbox import kernel, seccomp
-from labs.sandbox.consumption import BLOCK
+from labs.sandbox.consumption import BLOCK_SIZE
 
-MOST_WAITING: Final = 64
+MAX_PENDING_CONNECTIONS: Final = 64
 """How many connections of a server may be in progress at once."""
-CONNECT_WITHIN: Final = 0.5
+CONNECT_TIMEOUT: Final = 0.5
 """Seconds within which a connection must be established."""
-POLL: Final = 0.001
+POLL_INTERVAL: Final = 0.001
 """Seconds between two checks whether a connection has a socket at its other end."""
-UNFINISHED: Final = (kernel.TCP_SYN_RECV, kernel.TCP_LISTEN, kernel.TCP_NEW_SYN_RECV)
+UNESTABLISHED_STATES: Final = (kernel.TCP_SYN_RECV, kernel.TCP_LISTEN, kernel.TCP_NEW_SYN_RECV)
 """The kernel reports one of these states if a connection has no socket at the other end yet."""
 ANY_ADDRESS: Final = socket.inet_aton("0.0.0.0")
 LOOPBACK: Final = socket.inet_aton("127.0.0.1")
@@ -65,11 +65,11 @@ NLMSG_TYPE_OFFSET: Final = 4
 IDIAG_STATE_OFFSET: Final = NLMSGHDR.size + 1
 IDIAG_UID_OFFSET: Final = NLMSGHDR.size + 64
 """The socket's user. Its inode follows."""
-MAX_ANSWER: Final = 65_536
+NETLINK_BUFFER_BYTES: Final = 65_536
 """The size of the buffer for one part of the kernel's answer, in bytes. No part is longer."""
 
 
-class Gate:
+class ConnectionBroker:
     """Makes the connections of one server. It stops by itself when the server has ended.
 
     The server shares its sockets with us and can change them at any moment. Then even closing a socket could block. So
@@ -84,7 +84,7 @@ class Gate:
         self._listener = listener
         self._process = process
         self._is_allowed = is_allowed
-        self._free_slots = threading.Semaphore(MOST_WAITING)
+        self._free_slots = threading.Semaphore(MAX_PENDING_CONNECTIONS)
         self.epolls: list[select.epoll] = []
         """All epolls that the server has made, even those that it has closed."""
         self.read = 0
@@ -123,7 +123,7 @@ class Gate:
         try:
             seccomp.perform(listener, self._process, pending_call, self._connection, self.epolls)
         finally:
-            self.read += resource.getrusage(resource.RUSAGE_THREAD).ru_inblock * BLOCK
+            self.read += resource.getrusage(resource.RUSAGE_THREAD).ru_inblock * BLOCK_SIZE
             os.close(listener)
             self._free_slots.release()
 
@@ -133,15 +133,15 @@ class Gate:
         refused = ConnectionRefusedError(errno.ECONNREFUSED, "there is no link to this address")
         own_inode = None
         if not self._is_allowed(Endpoint(host, port)):  # then the server may only connect to itself
-            own_inode = own_socket(self._process, port) if host == "127.0.0.1" else None
+            own_inode = owned_listener_inode(self._process, port) if host == "127.0.0.1" else None
             if own_inode is None:
                 raise refused
         with socket.socket() as connection:
-            connection.settimeout(CONNECT_WITHIN)
+            connection.settimeout(CONNECT_TIMEOUT)
             connection.connect((host, port))
             if is_pending(connection):
                 raise TimeoutError("nobody accepts the connection")
-            if not is_right(port, own_inode):  # meanwhile, another server has taken the port
+            if not is_expected_listener(port, own_inode):  # meanwhile, another server has taken the port
                 raise refused
             yield connection
 
@@ -151,11 +151,11 @@ def is_pending(connection: socket.socket) -> bool:
 
     Until then, another server could take the port, and would get the connection.
     """
-    deadline = time.monotonic() + CONNECT_WITHIN
+    deadline = time.monotonic() + CONNECT_TIMEOUT
     while _has_one_end(connection):
         if time.monotonic() > deadline:
             return True
-        time.sleep(POLL)
+        time.sleep(POLL_INTERVAL)
     return False
 
 
@@ -164,7 +164,7 @@ def _has_one_end(connection: socket.socket) -> bool:
     answer = _ask(Endpoint(*connection.getpeername()), Endpoint(*connection.getsockname()))
     if len(answer) <= IDIAG_STATE_OFFSET or answer[NLMSG_TYPE_OFFSET] == NLMSG_ERROR:
         return False
-    return answer[IDIAG_STATE_OFFSET] in UNFINISHED
+    return answer[IDIAG_STATE_OFFSET] in UNESTABLISHED_STATES
 
 
 @cache
@@ -187,7 +187,7 @@ def _ask(own: Endpoint, peer: Endpoint) -> bytes:
         request = INET_DIAG_REQ_V2.pack(socket.AF_INET, socket.IPPROTO_TCP, 0, 0, *ports, *hosts, INET_DIAG_NOCOOKIE)
         header = NLMSGHDR.pack(NLMSGHDR.size + len(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST | NLM_F_ACK, 0, 0)
         netlink.send(header + request)
-        return netlink.recv(MAX_ANSWER)
+        return netlink.recv(NETLINK_BUFFER_BYTES)
     return b""
 
 
@@ -201,7 +201,7 @@ def _has_socket(process: int, inode: int) -> bool:
     return False
 
 
-def own_socket(process: int, port: int) -> int | None:
+def owned_listener_inode(process: int, port: int) -> int | None:
     """Return the inode of the socket that listens at this port.
 
     Return None if it does not belong to this process or one of its descendants.
@@ -221,12 +221,12 @@ def own_socket(process: int, port: int) -> int | None:
     return listener.inode if is_own else None
 
 
-def is_right(port: int, expected: int | None) -> bool:
+def is_expected_listener(port: int, expected: int | None) -> bool:
     """Whether the socket with the inode `expected` listens at this port. If `expected` is None, return True."""
-    return expected is None or socket_at(port) == expected
+    return expected is None or listener_inode_at(port) == expected
 
 
-def socket_at(port: int) -> int | None:
+def listener_inode_at(port: int) -> int | None:
     """Return the inode of the socket that gets the connections to 127.0.0.1 at this port, or None if there is none."""
     listener = _listener(port)
     return None if listener is None else listener.inode

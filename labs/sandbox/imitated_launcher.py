@@ -17,33 +17,33 @@ import msgspec
 from labs.course import Course
 from labs.processes.forkserver import ForkServer, import_lab
 from labs.processes.launcher import Launcher
-from labs.processes.servers import Keepers, ServerStarter
+from labs.processes.servers import ForkServerClient, ForkServerPool
 from labs.sandbox import confined_forkserver
-from labs.sandbox.cell import SandboxCell
-from labs.sandbox.plan import Sandbox, harmless, original_paths
+from labs.sandbox.cell import Jail
+from labs.sandbox.plan import Sandbox, allowed_environment, original_paths
 
 
-class ImitatedLauncher(Launcher):
+class EmulatedLauncher(Launcher):
     """Starts servers in an imitation of `sandbox`, which has no layers."""
 
     def __init__(self, course: Course, run: str, sandbox: Sandbox) -> None:
-        self.keepers = Keepers(run, partial(_ImitatedStarter, course=course, sandbox=sandbox))
+        self.keepers = ForkServerPool(run, partial(_EmulatedForkServerClient, course=course, sandbox=sandbox))
 
     def original_paths(self, text: str) -> str:
         return original_paths(text)
 
 
-class _ImitatedStarter(ServerStarter):
+class _EmulatedForkServerClient(ForkServerClient):
     def __init__(self, *arguments: Any, course: Course, sandbox: Sandbox, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._settings = sandbox.plan(course, self.package, self._folders, self.command)
 
     def _program(self) -> tuple[list[str], dict[str, str]]:
-        return [__name__, msgspec.json.encode(self._settings).decode()], harmless()
+        return [__name__, msgspec.json.encode(self._settings).decode()], allowed_environment()
 
 
-class _ImitatedForkServer(ForkServer):
-    def __init__(self, package: str, control: socket.socket, cell: SandboxCell) -> None:
+class _EmulatedForkServer(ForkServer):
+    def __init__(self, package: str, control: socket.socket, cell: Jail) -> None:
         super().__init__(package, control)
         self._cell = cell
 
@@ -63,4 +63,4 @@ class _ImitatedForkServer(ForkServer):
 
 
 if __name__ == "__main__":
-    confined_forkserver.main(_ImitatedForkServer)
+    confined_forkserver.main(_EmulatedForkServer)

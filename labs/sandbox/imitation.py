@@ -12,19 +12,21 @@ from collections.abc import Collection, Iterable
 from importlib.machinery import PathFinder
 from typing import Any, Final
 
-MARK: Final = "in grading,"
+ERROR_PREFIX: Final = "in grading,"
 """Each `OSError` of this module contains these words."""
-NO_WRITING: Final = f"{MARK} a server can write only in its current folder"
-NO_READING: Final = f"{MARK} a server has none of your files outside of the archive"
-NO_PROCESS: Final = f"{MARK} a server cannot start processes"
-NO_CALL: Final = f"{MARK} a server cannot delete folders, lock or link files, or change their modes and times"
+WRITE_DENIED_MESSAGE: Final = f"{ERROR_PREFIX} a server can write only in its current folder"
+READ_DENIED_MESSAGE: Final = f"{ERROR_PREFIX} a server has none of your files outside of the archive"
+SPAWN_DENIED_MESSAGE: Final = f"{ERROR_PREFIX} a server cannot start processes"
+CALL_DENIED_MESSAGE: Final = (
+    f"{ERROR_PREFIX} a server cannot delete folders, lock or link files, or change their modes and times"
+)
 
 _WRITE_FLAGS: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT
-_SYSTEM: Final = ("/dev", "/proc", "/System")
+_SYSTEM_FOLDERS: Final = ("/dev", "/proc", "/System")
 # These are names of audit events: https://docs.python.org/3/library/audit_events.html
-_WRITES: Final = ("os.mkdir", "os.remove", "os.rename", "sqlite3.connect")
-_READS: Final = ("open", "os.chdir", "os.listdir", "os.scandir")
-_STARTS: Final = ("os.fork", "os.posix_spawn", "subprocess.Popen")
+_WRITE_EVENTS: Final = ("os.mkdir", "os.remove", "os.rename", "sqlite3.connect")
+_READ_EVENTS: Final = ("open", "os.chdir", "os.listdir", "os.scandir")
+_SPAWN_EVENTS: Final = ("os.fork", "os.posix_spawn", "subprocess.Popen")
 REFUSED_CALLS: Final = ("fcntl.flock", "fcntl.lockf", "os.chmod", "os.link", "os.rmdir", "os.symlink", "os.utime")
 
 
@@ -59,21 +61,21 @@ class _AuditHook:
 
     def __init__(self, readable: Iterable[str]) -> None:
         self._writable = (_prefix(os.getcwd()), _prefix(os.devnull))
-        self._readable = (*self._writable, *map(_prefix, (*readable, *_SYSTEM)))
+        self._readable = (*self._writable, *map(_prefix, (*readable, *_SYSTEM_FOLDERS)))
 
     def __call__(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event in _STARTS:
-            raise PermissionError(errno.EPERM, NO_PROCESS)
+        if event in _SPAWN_EVENTS:
+            raise PermissionError(errno.EPERM, SPAWN_DENIED_MESSAGE)
         if event in REFUSED_CALLS:
-            raise OSError(errno.ENOSYS, NO_CALL)
-        if event not in (*_WRITES, *_READS) or not isinstance(arguments[0], str | bytes | os.PathLike):
+            raise OSError(errno.ENOSYS, CALL_DENIED_MESSAGE)
+        if event not in (*_WRITE_EVENTS, *_READ_EVENTS) or not isinstance(arguments[0], str | bytes | os.PathLike):
             return
         path = os.fsdecode(arguments[0])
-        if event in _WRITES or (event == "open" and arguments[2] & _WRITE_FLAGS):
+        if event in _WRITE_EVENTS or (event == "open" and arguments[2] & _WRITE_FLAGS):
             if not _prefix(path).startswith(self._writable):
-                raise PermissionError(errno.EACCES, NO_WRITING, path)
+                raise PermissionError(errno.EACCES, WRITE_DENIED_MESSAGE, path)
         elif not self._is_visible(_prefix(path)) and os.path.exists(path):
-            raise FileNotFoundError(errno.ENOENT, NO_READING, path)
+            raise FileNotFoundError(errno.ENOENT, READ_DENIED_MESSAGE, path)
 
     def _is_visible(self, prefix: str) -> bool:
         """Whether a path is readable, or is a folder above a readable one."""

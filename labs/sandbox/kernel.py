@@ -228,7 +228,7 @@ _CapabilityArray = _Capabilities * _LINUX_CAPABILITY_U32S_3
 """The type of an array with all capabilities of a process, 32 in each element."""
 
 
-def bar_capabilities() -> None:
+def forbid_new_capabilities() -> None:
     """From now on, prevent this process from getting capabilities by running as root or by executing a program."""
     try:
         prctl(PR_SET_SECUREBITS, NO_ROOT_BITS)

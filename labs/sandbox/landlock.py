@@ -36,9 +36,9 @@ LANDLOCK_ACCESS_FS_IOCTL_DEV: Final = 1 << 15
 LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET: Final = 1 << 0
 LANDLOCK_SCOPE_SIGNAL: Final = 1 << 1
 
-TRUNCATE_SINCE: Final = 3
+MIN_ABI_FOR_TRUNCATE: Final = 3
 """The first version that restricts truncation."""
-SCOPED_SINCE: Final = 6
+MIN_ABI_FOR_SCOPES: Final = 6
 """The first version that restricts signals and abstract sockets."""
 HIGHEST_RIGHT: Final = {
     1: LANDLOCK_ACCESS_FS_MAKE_SYM,
@@ -48,8 +48,8 @@ HIGHEST_RIGHT: Final = {
 }
 """For each old version of Landlock, its access right with the highest bit. It also has all rights with lower bits."""
 
-READ: Final = LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_READ_DIR
-RIGHTS_OF_A_FILE: Final = (
+READ_RIGHTS: Final = LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_READ_DIR
+FILE_RIGHTS: Final = (
     LANDLOCK_ACCESS_FS_EXECUTE
     | LANDLOCK_ACCESS_FS_WRITE_FILE
     | LANDLOCK_ACCESS_FS_READ_FILE
@@ -102,7 +102,7 @@ def restrict(
     ruleset = _create_ruleset(rights)
     try:
         for path in readable:
-            _allow(ruleset, path, READ & rights)
+            _allow(ruleset, path, READ_RIGHTS & rights)
         for path in writable:
             _allow(ruleset, path, write_rights)
         for path in devices:
@@ -117,7 +117,7 @@ def restrict(
 def _create_ruleset(rights: int) -> int:
     """Return the descriptor of a new ruleset. It denies these rights wherever no rule allows them."""
     # The fields of `struct landlock_ruleset_attr` are: rights for files, rights for the network, and scopes.
-    if version() >= SCOPED_SINCE:
+    if version() >= MIN_ABI_FOR_SCOPES:
         attributes = struct.pack("=QQQ", rights, 0, LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET | LANDLOCK_SCOPE_SIGNAL)
     else:
         attributes = struct.pack("=Q", rights)
@@ -132,7 +132,7 @@ def _allow(ruleset: int, path: str, rights: int) -> None:
         return
     try:
         if not stat.S_ISDIR(os.fstat(descriptor).st_mode):
-            rights &= RIGHTS_OF_A_FILE
+            rights &= FILE_RIGHTS
         rule = struct.pack("=Qi", rights, descriptor)  # struct landlock_path_beneath_attr
         syscall(SYS_landlock_add_rule, ruleset, LANDLOCK_RULE_PATH_BENEATH, rule, 0)
     finally:

@@ -17,18 +17,18 @@ from common import platforms
 from labs.support.paths import python_path
 from labs.support.usage import BadUsage
 
-Name = Literal["limits", "privileges", "landlock", "calls", "links", "processes", "network", "user"]
+LayerName = Literal["limits", "privileges", "landlock", "calls", "links", "processes", "network", "user"]
 
-FOUND: Final = "LAB_LAYERS"
+PROBE_RESULT_ENV_VAR: Final = "LAB_LAYERS"
 """The environment variable that holds the result of `probe` as JSON, from before any submission ran.
 
 A running submission could use up something that a layer needs, so that a later probe would miss this layer. So the
 layers are probed only once. If one of them fails later, no server is started without it, and the test is repeated.
 """
-PROBE_LIMIT: Final = 60.0
+PROBE_TIMEOUT: Final = 60.0
 """The time limit for testing all layers, in seconds. Normally it takes less than one."""
 
-MEANING: Final[dict[Name, str]] = {
+LAYER_DESCRIPTIONS: Final[dict[LayerName, str]] = {
     "limits": "limits for memory and open files",
     "privileges": "servers without root's rights",
     "landlock": "Landlock, which closes other files to servers",
@@ -39,7 +39,7 @@ MEANING: Final[dict[Name, str]] = {
     "user": "a separate user for each server",
 }
 """A short description of each layer of the sandbox."""
-KEEP_FILES_APART: Final[frozenset[Name]] = frozenset({"landlock", "processes"})
+FILE_ISOLATION_LAYERS: Final[frozenset[LayerName]] = frozenset({"landlock", "processes"})
 """If both of these layers are missing, servers can share files, and so talk to each other when their link is cut."""
 
 
@@ -58,13 +58,13 @@ class NoSandbox(BadUsage):
 class Layer(msgspec.Struct, frozen=True):
     """One layer, and whether it works on this machine."""
 
-    name: Name
+    name: LayerName
     works: bool
     found: str
     """Details of the layer on this machine, or the reason why it does not work."""
 
 
-class Findings(msgspec.Struct, frozen=True):
+class ProbeResult(msgspec.Struct, frozen=True):
     """The layers of the sandbox on one machine."""
 
     layers: list[Layer]
@@ -72,36 +72,36 @@ class Findings(msgspec.Struct, frozen=True):
     """Whether a confined process could still change results."""
 
 
-def consequence(missing: Collection[Name], exposed: bool = False) -> str:
-    """Explain how missing layers of the sandbox affect the grades. `exposed` has the same meaning as in `Findings`."""
+def explain_missing_layers(missing: Collection[LayerName], exposed: bool = False) -> str:
+    """Explain how missing layers of the sandbox affect the grades. `exposed` has the same meaning as in `ProbeResult`."""
     if exposed:
         return "submissions could change their grades. Use another machine to grade, or --no-sandbox if you trust them"
-    if "links" in missing or KEEP_FILES_APART.issubset(missing):
+    if "links" in missing or FILE_ISOLATION_LAYERS.issubset(missing):
         return "submissions can ignore cut links, so tests with partitions may pass although they should fail"
     return "you need not do anything, because other layers protect the grades"
 
 
 @cache
-def probe(results: Path) -> Findings:
+def probe(results: Path) -> ProbeResult:
     """Test all layers, in a separate process. `results` is a folder that servers must not be able to write to.
 
     Raises `NoSandbox`.
     """
     if not platforms.LINUX:
         raise NoSandbox("it needs Linux")
-    if FOUND in os.environ:
-        return msgspec.json.decode(os.environ[FOUND], type=Findings)
+    if PROBE_RESULT_ENV_VAR in os.environ:
+        return msgspec.json.decode(os.environ[PROBE_RESULT_ENV_VAR], type=ProbeResult)
     try:
         done = subprocess.run(
             [sys.executable, "-P", "-m", "labs.sandbox.probing", results],
             capture_output=True,
-            timeout=PROBE_LIMIT,
+            timeout=PROBE_TIMEOUT,
             check=True,
             env=dict(os.environ, PYTHONPATH=python_path()),
         )
     except subprocess.TimeoutExpired:
-        raise NoSandbox(f"its check took more than {PROBE_LIMIT:g} s") from None
+        raise NoSandbox(f"its check took more than {PROBE_TIMEOUT:g} s") from None
     except subprocess.CalledProcessError as error:
         last_line = error.stderr.decode(errors="replace").strip().rpartition("\n")[2]
         raise NoSandbox(f"its check failed ({last_line or error.returncode})") from None
-    return msgspec.json.decode(done.stdout, type=Findings)
+    return msgspec.json.decode(done.stdout, type=ProbeResult)

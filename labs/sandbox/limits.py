@@ -5,12 +5,12 @@ from typing import Final, Self
 
 import msgspec
 
-from labs.processes.logs import MAX_OUTPUT
+from labs.processes.logs import MAX_OUTPUT_BYTES
 from labs.support.usage import BadUsage
 
-UNCHECKED: Final = 1.5
+WATCHDOG_TIMEOUT: Final = 1.5
 """In the sandbox, servers are paused after this many seconds without a check of their resources."""
-NO_CORE: Final = 1
+NO_CORE_DUMP: Final = 1
 """With this limit for the size of core files, Linux writes no core file when a process crashes.
 
 With the limit 0, Linux would still start a crash reporter, such as Ubuntu's apport. That program would keep the machine
@@ -30,7 +30,7 @@ def parse_size(text: str) -> int:
     raise BadUsage(f"{text!r} is not a size. Write a whole number, or a size such as 512MiB or 2GiB.")
 
 
-def show_size(size: int) -> str:
+def format_size(size: int) -> str:
     """Format a number of bytes: 1.5 GiB, 700 MiB, 12 KiB."""
     for unit in reversed(UNITS):
         if unit and size >= UNITS[unit]:
@@ -54,7 +54,7 @@ class Limits(msgspec.Struct, frozen=True):
     """Open files and connections of one process."""
     disk: int = 256 * 2**20
     """Bytes in files."""
-    output: int = MAX_OUTPUT
+    output: int = MAX_OUTPUT_BYTES
     """Bytes that one server may write to its log. Only 4 MiB of it are kept (labs/processes/logs.py)."""
 
     @classmethod

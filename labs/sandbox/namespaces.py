@@ -40,12 +40,12 @@ SERVER_NAMESPACES: Final = CLONE_NEWPID | CLONE_NEWIPC | CLONE_NEWNS | CLONE_NEW
 USER, GROUP = os.geteuid(), os.getegid()
 """The user and the group of the harness. We read them now, because a process in a new user namespace cannot."""
 
-OCTAL: Final = re.compile(rb"\\([0-7]{3})")
+OCTAL_ESCAPE: Final = re.compile(rb"\\([0-7]{3})")
 """In /proc/self/mountinfo, the kernel writes some characters of a path as a backslash and an octal number."""
 MOUNT_POINT_FIELD: Final = 4
 """The index of the mount point in a line of /proc/self/mountinfo."""
 BYTES_PER_INODE: Final = 4096
-"""The file system that `mount_own_disk` makes can hold as many files as its size divided by this number."""
+"""The file system that `mount_private_disk` makes can hold as many files as its size divided by this number."""
 ST_RELATIME: Final = 4096
 
 # The `ioctl` requests that get and set the flags of a network interface, and the flag that turns it on.
@@ -69,17 +69,17 @@ def enter() -> None:
         unshare(CLONE_NEWNET)
     else:
         unshare(CLONE_NEWNET | CLONE_NEWUSER)
-        keep_user()
+        map_current_user()
         _has_user_namespace = True
     _turn_on_loopback()
 
 
-def fork_server() -> int:
-    """Like `os.fork`, but the child has the namespaces of a server. It has to call `keep_user`. Raises `OSError`."""
+def fork_into_namespaces() -> int:
+    """Like `os.fork`, but the child has the namespaces of a server. It has to call `map_current_user`. Raises `OSError`."""
     return fork(SERVER_NAMESPACES if USER == 0 else SERVER_NAMESPACES | CLONE_NEWUSER)
 
 
-def keep_user() -> None:
+def map_current_user() -> None:
     """Keep the same user and group in a new user namespace. Root needs no such namespace."""
     if USER != 0:
         Path("/proc/self/setgroups").write_text("deny")
@@ -87,7 +87,7 @@ def keep_user() -> None:
         Path("/proc/self/gid_map").write_text(f"{GROUP} {GROUP} 1")
 
 
-def mount_own_disk(folder: Path, size: int) -> None:
+def mount_private_disk(folder: Path, size: int) -> None:
     """Mount a file system with room for `size` bytes. Only this process and those that it starts later can see it.
 
     Call `enter` first, because it gives an ordinary user the right to do this.
@@ -102,7 +102,7 @@ def mount_own_disk(folder: Path, size: int) -> None:
 def enter_root(root: str, readable: Iterable[str], writable: Iterable[str], tmp: str = "") -> None:
     """Replace the file system by one with only these files and folders, and a new /proc. All paths are absolute.
 
-    The process must already have its own namespaces, see `fork_server`.
+    The process must already have its own namespaces, see `fork_into_namespaces`.
 
     `root` is an empty folder, in which the new file system is built. Missing files are ignored. If a folder `tmp` is
     given, the file system also gets what scripts expect: this folder as /tmp, and links such as /dev/stderr.
@@ -168,7 +168,7 @@ def _mounts_below(folder: str) -> list[str]:
 
 def _unescape(path: bytes) -> bytes:
     """Replace each octal number in a path of /proc/self/mountinfo by its character."""
-    return OCTAL.sub(lambda match: bytes([int(match[1], base=8)]), path)
+    return OCTAL_ESCAPE.sub(lambda match: bytes([int(match[1], base=8)]), path)
 
 
 def _make_read_only(point: str) -> None:

@@ -17,7 +17,7 @@ from typing import Final
 
 from labs.support.usage import BadUsage
 
-PUBLIC: Final = ("/tmp", "/var/tmp", "/dev/shm", "/dev/mqueue", "/run/lock", "/dev/zero")
+WORLD_WRITABLE_PATHS: Final = ("/tmp", "/var/tmp", "/dev/shm", "/dev/mqueue", "/run/lock", "/dev/zero")
 """Every user may write to these. By mapping /dev/zero, a server could use memory that the harness cannot measure."""
 
 
@@ -27,7 +27,7 @@ def deny_access(secrets: Iterable[Path]) -> None:
     The folders above a secret count as public, too: a student may have made one of them, and allowed everybody to write
     to it. Paths that lead through a link are ignored. Raises `BadUsage` if a secret stays readable.
     """
-    public = {Path(folder).resolve() for folder in (*PUBLIC, tempfile.gettempdir())}
+    public = {Path(folder).resolve() for folder in (*WORLD_WRITABLE_PATHS, tempfile.gettempdir())}
     for path in secrets:
         public.update(path.parents)
         try:

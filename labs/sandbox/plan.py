@@ -14,12 +14,12 @@ from typing import Final, Self
 import msgspec
 
 from labs.course import Course, is_built_in
-from labs.course.submission import SubmissionCommand, lent_labs
+from labs.course.submission import SubmissionCommand, reference_labs
 from labs.processes import system
 from labs.sandbox import layers, namespaces, permissions
-from labs.sandbox.confine import OVERSHOOT, SandboxSettings
-from labs.sandbox.layers import Layer, Name
-from labs.sandbox.limits import NO_CORE, Limits
+from labs.sandbox.confine import KERNEL_LIMIT_FACTOR, SandboxSettings
+from labs.sandbox.layers import Layer, LayerName
+from labs.sandbox.limits import NO_CORE_DUMP, Limits
 from labs.support.environment import for_servers
 from labs.support.paths import is_checkout, packages_folder
 from labs.support.usage import BadUsage
@@ -27,18 +27,18 @@ from labs.support.usage import BadUsage
 FILE: Final = "sandbox.json"
 """The report in the run's folder: which layers were active, and why others were not."""
 VERSION: Final = 1
-DISK: Final = ".servers"
+DISK_MOUNT_FOLDER: Final = ".servers"
 """The folder in the run's folder at which `Sandbox.disk` is mounted."""
-LEAST_DISK: Final = 64 * 2**20
+MIN_DISK_BYTES: Final = 64 * 2**20
 """The minimum size of `Sandbox.disk`, in bytes. Besides the servers' own files, it has to hold their link files."""
-OWN_MEMORY: Final = 2 * 2**30
+MAX_HARNESS_MEMORY_BYTES: Final = 2 * 2**30
 """The most memory that a process of the harness may use while it tests a submission, in bytes."""
 
-SYSTEM: Final = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/nix/store")
+SYSTEM_FOLDERS: Final = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/nix/store")
 """Folders with programs and their libraries."""
-PRIVATE: Final = ("/usr/src", "/usr/tmp")
-"""These folders in `SYSTEM` stay hidden: no program needs them, and people keep their files there. Some are links."""
-SETTINGS: Final = (
+HIDDEN_SYSTEM_FOLDERS: Final = ("/usr/src", "/usr/tmp")
+"""These folders in `SYSTEM_FOLDERS` stay hidden: no program needs them, and people keep their files there. Some are links."""
+ETC_FILES: Final = (
     "ld.so.cache",
     "ld.so.conf",
     "ld.so.conf.d",
@@ -56,15 +56,15 @@ SETTINGS: Final = (
     "locale.alias",
 )
 """Files in /etc that programs read, and that contain no secrets."""
-JAVA_SETTINGS: Final = ("java*", "crypto-policies")
+JAVA_ETC_FOLDERS: Final = ("java*", "crypto-policies")
 """Folders in /etc that Java needs, for example to make a random id. Python servers do not get them, to start faster."""
-LIBRARIES: Final = ("lib", "lib64", "libexec", "conf")
+LIBRARY_FOLDERS: Final = ("lib", "lib64", "libexec", "conf")
 """A program in a folder `bin` may need files from these folders, which are next to `bin`."""
-HARMLESS: Final = ("PATH", "LANG", "LANGUAGE", "TZ", "TERM", "PYTHONIOENCODING", "PYTHONUTF8", "LAB_LOOP")
+ALLOWED_ENV_VARS: Final = ("PATH", "LANG", "LANGUAGE", "TZ", "TERM", "PYTHONIOENCODING", "PYTHONUTF8", "LAB_LOOP")
 """The environment variables that a submission may see, besides those that begin with LC_."""
 
 
-_COPIED: Final = re.compile(r'/[^\s"]{0,300}-cell-[^/\s"]{1,40}/(?:code-\d+|borrowed|build/code)/')
+_COPIED_PATH: Final = re.compile(r'/[^\s"]{0,300}-cell-[^/\s"]{1,40}/(?:code-\d+|borrowed|build/code)/')
 """A path in one of the copies that labs/sandbox/cell.py makes."""
 
 
@@ -126,7 +126,7 @@ class Sandbox(msgspec.Struct, frozen=True):
 
         A server may find a way to hide files from our measurements. But it cannot fill more than this file system.
         """
-        return Path(self.results, DISK) if self.results and self.has_namespaces else None
+        return Path(self.results, DISK_MOUNT_FOLDER) if self.results and self.has_namespaces else None
 
     def enter(self) -> None:
         """Give this process, and those that it starts later, a new network and a new `disk`.
@@ -136,7 +136,7 @@ class Sandbox(msgspec.Struct, frozen=True):
         if self.has("network"):
             namespaces.enter()
         if self.disk is not None:
-            namespaces.mount_own_disk(self.disk, max(LEAST_DISK, int(self.limits.disk * OVERSHOOT)))
+            namespaces.mount_private_disk(self.disk, max(MIN_DISK_BYTES, int(self.limits.disk * KERNEL_LIMIT_FACTOR)))
 
     def limit_own_memory(self) -> None:
         """Limit the memory of this process, in case a server finds messages that make the harness grow.
@@ -144,10 +144,10 @@ class Sandbox(msgspec.Struct, frozen=True):
         The test then fails with a `MemoryError`, and the other submissions are not affected. If the process crashes
         instead, it writes no core file, because these could fill the disk.
         """
-        system.lower_limits({resource.RLIMIT_CORE: NO_CORE})
+        system.lower_limits({resource.RLIMIT_CORE: NO_CORE_DUMP})
         soft, hard = resource.getrlimit(resource.RLIMIT_DATA)
-        if soft == resource.RLIM_INFINITY or soft > OWN_MEMORY:
-            resource.setrlimit(resource.RLIMIT_DATA, (OWN_MEMORY, hard))
+        if soft == resource.RLIM_INFINITY or soft > MAX_HARNESS_MEMORY_BYTES:
+            resource.setrlimit(resource.RLIMIT_DATA, (MAX_HARNESS_MEMORY_BYTES, hard))
 
     def close_files(self, *secret: Path) -> None:
         """Protect our files and those in `secret` from other users, unless another layer already does this.
@@ -163,7 +163,7 @@ class Sandbox(msgspec.Struct, frozen=True):
 
     def _own_files(self) -> list[Path]:
         """Return the files and folders of the harness and of the labs that no server needs."""
-        allowed = list(readable(self.other_labs))
+        allowed = list(readable_paths(self.other_labs))
         ours = []
         for path in packages_folder().iterdir():
             is_needed = is_inside(path, allowed) or _contains_any(path, allowed)
@@ -177,7 +177,7 @@ class Sandbox(msgspec.Struct, frozen=True):
     def check_secret(self, *secret: Path) -> None:
         """Raise `BadUsage` if one of these resolved paths is in a folder that every server may read."""
         if self.has("landlock") or not self.has("user"):  # otherwise, `close_files` protects the secret paths
-            allowed = [folder.resolve() for folder in readable(self.other_labs)]
+            allowed = [folder.resolve() for folder in readable_paths(self.other_labs)]
             for path in secret:
                 for folder in allowed:
                     if path.is_relative_to(folder):
@@ -191,7 +191,7 @@ class Sandbox(msgspec.Struct, frozen=True):
         The keeper looks for packages in `folders` first. If there is a `command`, the keeper starts servers with it.
         """
         labs = course.used_labs(package) if command is None else []
-        lent = lent_labs(course, package, folders, self.lends) if labs else []
+        lent = reference_labs(course, package, folders, self.lends) if labs else []
         lent_packages = [lab.solution / lab.package for lab in lent]
         solutions = [str(folder) for folder in lent_packages if folder.is_dir()]
         message_files = [lab.file(lab.messages) for lab in reversed(labs)]
@@ -210,7 +210,7 @@ class Sandbox(msgspec.Struct, frozen=True):
         return SandboxSettings(self._active, self.limits, paths, solutions=[], builds=True)
 
     @property
-    def _active(self) -> list[Name]:
+    def _active(self) -> list[LayerName]:
         return [layer.name for layer in self.layers if layer.works]
 
     def _readable(self, program: list[Path] | None) -> list[str]:
@@ -218,15 +218,15 @@ class Sandbox(msgspec.Struct, frozen=True):
 
         `program` are the files of its program. It is None for a server in Python.
         """
-        paths = list(readable(self.other_labs))
+        paths = list(readable_paths(self.other_labs))
         if program is not None:
-            java = [folder for pattern in JAVA_SETTINGS for folder in Path("/etc").glob(pattern)]
+            java = [folder for pattern in JAVA_ETC_FOLDERS for folder in Path("/etc").glob(pattern)]
             for path in _without_ours(sorted(program + java), self.other_labs):
                 if not is_inside(path, paths):
                     paths.append(path)
         return [str(path) for path in paths]
 
-    def has(self, name: Name) -> bool:
+    def has(self, name: LayerName) -> bool:
         """Whether a layer is active."""
         return any(layer.works for layer in self.layers if layer.name == name)
 
@@ -244,7 +244,7 @@ class Sandbox(msgspec.Struct, frozen=True):
             draft.replace(file)
 
 
-def missing_layers(run: Path) -> list[Name]:
+def missing_layers(run: Path) -> list[LayerName]:
     """Return the layers that were not active in a run. The list is empty if the run had no sandbox."""
     try:
         report = msgspec.json.decode((run / FILE).read_bytes(), type=SandboxReport)
@@ -258,16 +258,16 @@ def original_paths(text: str) -> str:
 
     The servers run copies of the files, so their tracebacks contain the paths of the copies.
     """
-    return _COPIED.sub("", text)
+    return _COPIED_PATH.sub("", text)
 
 
-def readable(other_labs: Iterable[str] = ()) -> Iterator[Path]:
+def readable_paths(other_labs: Iterable[str] = ()) -> Iterator[Path]:
     """Yield the files and folders that every server may read.
 
     These are Python, other programs, and our package `common`. All our other files are hidden.
     """
-    programs = [Path(path) for path in (*SYSTEM, sys.prefix, sys.base_prefix)]
-    settings = [Path("/etc", name) for name in SETTINGS]
+    programs = [Path(path) for path in (*SYSTEM_FOLDERS, sys.prefix, sys.base_prefix)]
+    settings = [Path("/etc", name) for name in ETC_FILES]
     yield from _without_ours([*programs, *settings, packages_folder() / "common"], other_labs)
 
 
@@ -297,7 +297,7 @@ def _without_ours(paths: Iterable[Path], other_labs: Iterable[str]) -> Iterator[
     checkout of our repository, everything is hidden except `common` and Python.
     """
     hidden = [path for path in packages_folder().resolve().iterdir() if _is_ours(path)]
-    hidden += [Path(folder).resolve() for folder in PRIVATE]
+    hidden += [Path(folder).resolve() for folder in HIDDEN_SYSTEM_FOLDERS]
     hidden += map(Path, other_labs)
     hidden += Path(sys.base_prefix).resolve().glob("envs")  # conda's other environments may have the reference solution
     for path in dict.fromkeys(paths):
@@ -345,9 +345,9 @@ def _program(name: str) -> list[Path]:
     if program.parent.name != "bin":
         return [program]
     prefix = program.parent.parent
-    return [program] + [prefix / folder for folder in LIBRARIES]
+    return [program] + [prefix / folder for folder in LIBRARY_FOLDERS]
 
 
-def harmless() -> dict[str, str]:
+def allowed_environment() -> dict[str, str]:
     """Return the variables of the harness's environment that a submission may see. Others may contain secrets."""
-    return {name: value for name, value in for_servers().items() if name in HARMLESS or name.startswith("LC_")}
+    return {name: value for name, value in for_servers().items() if name in ALLOWED_ENV_VARS or name.startswith("LC_")}

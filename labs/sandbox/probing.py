@@ -1,6 +1,6 @@
 """Find the layers of the sandbox that work on this machine, by confining processes exactly like servers.
 
-    python -m labs.sandbox.probing RESULTS        prints `Findings` as JSON
+    python -m labs.sandbox.probing RESULTS        prints `ProbeResult` as JSON
 
 RESULTS is a folder that servers must not be able to write to. The layers are added one by one. So each layer is tested
 together with the others, as in a real server.
@@ -25,29 +25,29 @@ import msgspec
 
 from labs.processes import files, system
 from labs.sandbox import gate, kernel, landlock, namespaces, seccomp
-from labs.sandbox.cell import SandboxCell
-from labs.sandbox.confine import SandboxSettings, Started, Unconfined
-from labs.sandbox.layers import Findings, Layer, Name
+from labs.sandbox.cell import Jail
+from labs.sandbox.confine import ConfinedProcess, ConfinementFailed, SandboxSettings
+from labs.sandbox.layers import Layer, LayerName, ProbeResult
 from labs.sandbox.limits import Limits
-from labs.sandbox.plan import readable
+from labs.sandbox.plan import readable_paths
 
 LIMITS: Final = Limits(files=64)
-PATIENCE: Final = 10.0
+LAYER_PROBE_TIMEOUT: Final = 10.0
 """The time limit for the test of one layer, in seconds. Normally it takes milliseconds."""
-POLL: Final = 0.005
+POLL_INTERVAL: Final = 0.005
 """Seconds between two checks whether the confined process has printed its answer."""
-MAX_ANSWER: Final = 10_000
+MAX_ANSWER_BYTES: Final = 10_000
 """The maximum length of this answer, in bytes."""
 
 
-class Missing(Exception):
+class LayerUnavailable(Exception):
     """A layer does not work. The message contains the reason."""
 
 
 # --- in the confined process -----------------------------------------------------------------------------------------
 
 
-class Outside(NamedTuple):
+class ProbeTargets(NamedTuple):
     """The files and the port with which a confined process tests its limits."""
 
     readable: list[Path]
@@ -58,33 +58,33 @@ class Outside(NamedTuple):
 
 
 # Each of the following functions checks the layer with its name. It returns details for `Layer.found` if the layer
-# works, and raises `Missing` or `OSError` if not.
+# works, and raises `LayerUnavailable` or `OSError` if not.
 
 
-def _limits(_: Outside) -> str:
+def _limits(_: ProbeTargets) -> str:
     most_files, _hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     if most_files > LIMITS.files:
-        raise Missing("a process may open more files than it should")
+        raise LayerUnavailable("a process may open more files than it should")
     return "of each process"
 
 
-def _privileges(_: Outside) -> str:
+def _privileges(_: ProbeTargets) -> str:
     if kernel.has_capabilities():
-        raise Missing("a process kept some of root's rights")
+        raise LayerUnavailable("a process kept some of root's rights")
     return "no new privileges, no capabilities"
 
 
-def _landlock(outside: Outside) -> str:
+def _landlock(outside: ProbeTargets) -> str:
     with contextlib.suppress(OSError):
         outside.forbidden.read_text()
-        raise Missing("a process could read a file that it may not read")
+        raise LayerUnavailable("a process could read a file that it may not read")
     version = landlock.version()
-    if version >= landlock.SCOPED_SINCE:
+    if version >= landlock.MIN_ABI_FOR_SCOPES:
         return f"version {version}"
     return f"version {version}: files only, signals are not held back"
 
 
-def _user(outside: Outside) -> str:
+def _user(outside: ProbeTargets) -> str:
     for path in outside.readable:
         try:
             if path.is_dir():
@@ -92,29 +92,29 @@ def _user(outside: Outside) -> str:
             else:
                 path.read_bytes()
         except PermissionError:
-            raise Missing(f"other users cannot read {path}") from None
+            raise LayerUnavailable(f"other users cannot read {path}") from None
     return "a user of its own for each server"
 
 
-def _calls(_: Outside) -> str:
+def _calls(_: ProbeTargets) -> str:
     with contextlib.suppress(PermissionError):
         socket.socket(socket.AF_UNIX).close()
-        raise Missing("a process could make a local socket")
+        raise LayerUnavailable("a process could make a local socket")
     return f"a seccomp filter for {os.uname().machine}"
 
 
-def _links(outside: Outside) -> str:
-    socket.create_connection(("127.0.0.1", outside.port), PATIENCE).close()
+def _links(outside: ProbeTargets) -> str:
+    socket.create_connection(("127.0.0.1", outside.port), LAYER_PROBE_TIMEOUT).close()
     return "every connect is done by the harness, if a link allows it"
 
 
-def _processes(_: Outside) -> str:
+def _processes(_: ProbeTargets) -> str:
     if os.readlink("/proc/self") != "1":
-        raise Missing("a process could see others")
+        raise LayerUnavailable("a process could see others")
     return "namespaces for process ids, shared memory and mounts"
 
 
-CHECKS: Final[dict[Name, Callable[[Outside], str]]] = {
+CHECKS: Final[dict[LayerName, Callable[[ProbeTargets], str]]] = {
     "limits": _limits,
     "privileges": _privileges,
     "landlock": _landlock,
@@ -130,7 +130,7 @@ the layer "processes" builds.
 """
 
 
-def _writes(outside: Outside) -> str:
+def _writes(outside: ProbeTargets) -> str:
     """Return "yes" if the process can change or replace the forbidden file, and otherwise "no"."""
     file = outside.forbidden
     aside = file.with_suffix(".aside")
@@ -144,28 +144,28 @@ def _writes(outside: Outside) -> str:
     return "no"
 
 
-def _run_checks(checks: list[Callable[[Outside], str]], outside: Outside) -> NoReturn:
+def _run_checks(checks: list[Callable[[ProbeTargets], str]], outside: ProbeTargets) -> NoReturn:
     """Listen on a port and run the checks, in the confined process. Print the port and the last check's result."""
     try:
         server = socket.create_server(("127.0.0.1", 0))
         details = [check(outside) for check in checks]
         answer = {"port": server.getsockname()[1], "found": details[-1]}
-    except (Missing, OSError) as error:
+    except (LayerUnavailable, OSError) as error:
         answer = {"missing": str(error)}
     print(json.dumps(answer), flush=True)
-    time.sleep(PATIENCE)
+    time.sleep(LAYER_PROBE_TIMEOUT)
     sys.exit()
 
 
 # --- the harness's part ----------------------------------------------------------------------------------------------
 
 
-def _confined(names: list[Name], checks: list[Callable[[Outside], str]], outside: Outside) -> str:
-    """Return the result of the last check in a process with these layers. Raises `Missing` and `OSError`."""
+def _confined(names: list[LayerName], checks: list[Callable[[ProbeTargets], str]], outside: ProbeTargets) -> str:
+    """Return the result of the last check in a process with these layers. Raises `LayerUnavailable` and `OSError`."""
     if "user" in names and os.geteuid() != 0:
-        raise Missing("only root can run servers as other users")
+        raise LayerUnavailable("only root can run servers as other users")
     settings = SandboxSettings(names, LIMITS, [str(path) for path in outside.readable], solutions=[])
-    cell = SandboxCell(settings, folders=[])
+    cell = Jail(settings, folders=[])
     try:
         folder = cell.make_folder(cell.home / "server")
         log = cell.home / "log"
@@ -173,9 +173,9 @@ def _confined(names: list[Name], checks: list[Callable[[Outside], str]], outside
         try:
             answer = _answer(started, log)
             if "missing" in answer:
-                raise Missing(answer["missing"])
-            if gate.own_socket(started.pid, answer["port"]) is None:
-                raise Missing("the harness cannot see where such a process listens")
+                raise LayerUnavailable(answer["missing"])
+            if gate.owned_listener_inode(started.pid, answer["port"]) is None:
+                raise LayerUnavailable("the harness cannot see where such a process listens")
             files.write(folder / "link", "")  # the harness must be able to write a server's links
             return str(answer["found"])
         finally:
@@ -186,25 +186,25 @@ def _confined(names: list[Name], checks: list[Callable[[Outside], str]], outside
         cell.remove()
 
 
-def _answer(started: Started, log: Path) -> dict[str, Any]:
+def _answer(started: ConfinedProcess, log: Path) -> dict[str, Any]:
     """Wait for the answer that the process prints, and return it.
 
     Until then, allow every connection that the process makes.
     """
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + LAYER_PROBE_TIMEOUT
     while time.monotonic() < deadline:
-        output = files.read(log, MAX_ANSWER)
+        output = files.read(log, MAX_ANSWER_BYTES)
         if output.endswith(b"\n"):
             return cast(dict[str, Any], json.loads(output))
         ended, _ = os.waitpid(started.pid, os.WNOHANG)
         if ended:
-            raise Missing("it ended the process")
+            raise LayerUnavailable("it ended the process")
         listeners = [] if started.listener is None else [started.listener]
-        ready, _, _ = select.select(listeners, [], [], POLL)
+        ready, _, _ = select.select(listeners, [], [], POLL_INTERVAL)
         for listener in ready:
             if pending := seccomp.receive(listener):
                 seccomp.perform(listener, started.pid, pending, _connect, epolls=[])
-    raise Missing("it stopped the process")
+    raise LayerUnavailable("it stopped the process")
 
 
 def _connect(host: str, port: int) -> socket.socket:
@@ -230,14 +230,14 @@ def _network() -> str:
         why = pipe.read()
     os.waitpid(child, 0)
     if why:
-        raise Missing(why)
+        raise LayerUnavailable(why)
     namespaces.enter()
     if os.geteuid() != 0:
         kernel.drop_capabilities()  # a keeper has no capabilities either, because it is started as a new program
     return "a namespace with nothing but loopback"
 
 
-def find(results: Path) -> Findings:
+def find(results: Path) -> ProbeResult:
     """Test all layers. Then test whether a process could still change results with all working layers."""
     system.become_subreaper()
     os.environ["LAB_RUN"] = f"probing-{os.getpid()}"
@@ -248,8 +248,8 @@ def find(results: Path) -> Findings:
     ):
         os.chmod(file.name, 0o644)
         _, port = server.getsockname()
-        outside = Outside(list(readable()), Path(file.name), port)
-        working: list[Name] = []
+        outside = ProbeTargets(list(readable_paths()), Path(file.name), port)
+        working: list[LayerName] = []
         for name in CHECKS:
             tried = [*working, name]
             checks = [CHECKS[each] for each in tried]
@@ -257,13 +257,13 @@ def find(results: Path) -> Findings:
             layers.append(layer)
             if layer.works:
                 working = tried
-        return Findings(layers, exposed=_confined(working, [_writes], outside) == "yes")
+        return ProbeResult(layers, exposed=_confined(working, [_writes], outside) == "yes")
 
 
-def _layer(name: Name, attempt: Callable[[], str]) -> Layer:
+def _layer(name: LayerName, attempt: Callable[[], str]) -> Layer:
     try:
         return Layer(name, True, attempt())
-    except (Missing, Unconfined, OSError) as error:
+    except (LayerUnavailable, ConfinementFailed, OSError) as error:
         return Layer(name, False, str(error))
 
 

@@ -128,7 +128,7 @@ NEW_NAMESPACES: Final = (
     | kernel.CLONE_NEWNET
 )
 """The flags of `clone` that create a namespace."""
-NOT_FOR_THREADS: Final = (
+REFUSED_CLONE_FLAGS: Final = (
     NEW_NAMESPACES
     | kernel.CLONE_PIDFD
     | kernel.CLONE_PTRACE
@@ -139,7 +139,7 @@ NOT_FOR_THREADS: Final = (
 )
 """The flags of `clone` that no usual thread needs. With CLONE_VFORK, a thread could wait in the kernel for as long as
 it likes, and hold back a signal that should pause the server."""
-THREAD: Final = kernel.CLONE_THREAD | kernel.CLONE_FILES
+THREAD_CLONE_FLAGS: Final = kernel.CLONE_THREAD | kernel.CLONE_FILES
 """These flags of `clone` create a thread, not a process, and let it share the table of open files. With a table of its
 own, a thread could hide files from us."""
 
@@ -148,9 +148,9 @@ OPEN_MODES: Final = (os.O_RDONLY, os.O_WRONLY, os.O_RDWR, os.O_WRONLY | os.O_TRU
 """The allowed modes of `open`. O_RDONLY with O_TRUNC is left out: before version 3 of Landlock, a server could use this
 mode to empty each file that it may read."""
 O_DIRECT: Final = getattr(os, "O_DIRECT", 0)
-PAST_THE_CACHE: Final = O_DIRECT | os.O_SYNC
+SYNC_IO_FLAGS: Final = O_DIRECT | os.O_SYNC
 """With these flags, each `write` waits for the disk."""
-FILE_COMMANDS: Final = (
+FCNTL_COMMANDS: Final = (
     kernel.F_DUPFD,
     kernel.F_GETFD,
     kernel.F_SETFD,
@@ -160,7 +160,7 @@ FILE_COMMANDS: Final = (
 )
 """The allowed commands of `fcntl`: duplicate a descriptor, and read or change its flags. Others lock files, watch
 folders, or send signals to other processes."""
-DEVICE_REQUESTS: Final = (
+IOCTL_REQUESTS: Final = (
     kernel.TCGETS,  # is this a terminal?
     kernel.TCGETS2,
     kernel.TIOCGWINSZ,  # how large is the terminal?
@@ -170,7 +170,7 @@ DEVICE_REQUESTS: Final = (
     kernel.FIOCLEX,
 )
 """The allowed requests of `ioctl`. Others reserve disk space, or send signals to other processes."""
-PROCESS_OPTIONS: Final = (
+PRCTL_OPTIONS: Final = (
     kernel.PR_GET_PDEATHSIG,
     kernel.PR_GET_DUMPABLE,
     kernel.PR_SET_NAME,
@@ -211,7 +211,7 @@ server could listen at the port. With TCP_USER_TIMEOUT or TCP_LINGER2, a closed 
 after the end of the server.
 """
 
-ADVICE: Final = (
+MADVISE_VALUES: Final = (
     kernel.MADV_NORMAL,
     kernel.MADV_RANDOM,
     kernel.MADV_SEQUENTIAL,
@@ -222,7 +222,7 @@ ADVICE: Final = (
 )
 """The allowed values for `madvise`. With others, a server can keep its memory map locked for seconds. Meanwhile, we can
 neither read the address in a `connect` nor measure the server."""
-SHARED_WITHOUT_FILE: Final = kernel.MAP_SHARED | kernel.MAP_ANONYMOUS
+SHARED_ANONYMOUS_FLAGS: Final = kernel.MAP_SHARED | kernel.MAP_ANONYMOUS
 """`mmap` is refused if it has both of these flags, which let a process share memory with its children.
 
 Servers have no children, so they do not need such memory. And we could not measure it: all of it stays in use even if
@@ -235,12 +235,12 @@ REFUSED_MAP_FLAGS: Final = (
     | kernel.MAP_HUGETLB  # the memory comes from a reserve of the machine, and our measurements would miss it
 )
 
-MOST_POLLED: Final = 128
+MAX_POLLED_DESCRIPTORS: Final = 128
 """How many files `poll` and `select` may wait for. While a thread waits, these files stay open even if the server
 closes their descriptors. So each thread could hide them, with their buffers. `epoll` does not keep files open."""
-MOST_EPOLLS: Final = 50
+MAX_EPOLLS: Final = 50
 """How many epolls a server may make in its life. Most programs make one."""
-ASKED: Final = ("connect", "socketpair", "epoll_create", "epoll_create1")
+BROKERED_SYSCALLS: Final = ("connect", "socketpair", "epoll_create", "epoll_create1")
 """The calls that wait for the harness."""
 
 
@@ -252,52 +252,52 @@ class _FilterProgram(ctypes.Structure):
     _fields_ = [("length", ctypes.c_ushort), ("code", ctypes.c_char_p)]
 
 
-def step(code: int, value: int, if_true: int = 0, if_false: int = 0) -> bytes:
+def instruction(code: int, value: int, if_true: int = 0, if_false: int = 0) -> bytes:
     """Encode one instruction. `if_true` and `if_false` say how many of the next instructions a jump skips."""
     return SOCK_FILTER.pack(code, if_true, if_false, value)
 
 
-def for_call(number: int, *steps: bytes) -> bytes:
+def for_syscall(number: int, *steps: bytes) -> bytes:
     """Run these steps for the system call with this number. Every path through them must return a result."""
-    return step(JUMP_IF_EQUAL, number, if_false=len(steps)) + b"".join(steps)
+    return instruction(JUMP_IF_EQUAL, number, if_false=len(steps)) + b"".join(steps)
 
 
 def refuse(error: int) -> bytes:
     """Let the system call fail with this error."""
-    return step(RETURN, SECCOMP_RET_ERRNO | error)
+    return instruction(RETURN, SECCOMP_RET_ERRNO | error)
 
 
-ALLOWED: Final = step(RETURN, SECCOMP_RET_ALLOW)
-DO_NOTHING: Final = refuse(0)
+ALLOW: Final = instruction(RETURN, SECCOMP_RET_ALLOW)
+FAKE_SUCCESS: Final = refuse(0)
 """The system call does nothing, but seems to succeed."""
 
 
-def first_steps() -> list[bytes]:
+def prologue() -> list[bytes]:
     """Return the first steps of every filter. After them, the number of the system call is loaded."""
     architecture = ARCHITECTURES[platform.machine()]
     return [
-        step(LOAD, ARCH_OFFSET),
-        step(JUMP_IF_EQUAL, architecture, if_true=1),
-        step(RETURN, SECCOMP_RET_KILL_PROCESS),
-        step(LOAD, NR_OFFSET),
+        instruction(LOAD, ARCH_OFFSET),
+        instruction(JUMP_IF_EQUAL, architecture, if_true=1),
+        instruction(RETURN, SECCOMP_RET_KILL_PROCESS),
+        instruction(LOAD, NR_OFFSET),
     ]
 
 
 def _load_argument(index: int) -> bytes:
     """Load the low 32 bits of an argument of the system call. The first argument has the index 0."""
-    return step(LOAD, ARGS_OFFSET + ARGUMENT_SIZE * index)
+    return instruction(LOAD, ARGS_OFFSET + ARGUMENT_SIZE * index)
 
 
 def refuse_unless(index: int, values: Sequence[int], error: int = errno.EPERM, mask: int = ALL_BITS) -> list[bytes]:
     """Refuse the call unless the bits in `mask` of argument `index` have one of these values."""
     # A match skips the remaining comparisons and the refusal.
-    jumps = [step(JUMP_IF_EQUAL, value, if_true=len(values) - position) for position, value in enumerate(values)]
-    return [_load_argument(index), step(AND, mask), *jumps, refuse(error)]
+    jumps = [instruction(JUMP_IF_EQUAL, value, if_true=len(values) - position) for position, value in enumerate(values)]
+    return [_load_argument(index), instruction(AND, mask), *jumps, refuse(error)]
 
 
 def _refuse_if(index: int, comparison: int, value: int, error: int = errno.EPERM) -> list[bytes]:
     """Refuse the call if the comparison of argument `index` with `value` is true. `comparison` is one of the jumps."""
-    return [_load_argument(index), step(comparison, value, if_false=1), refuse(error)]
+    return [_load_argument(index), instruction(comparison, value, if_false=1), refuse(error)]
 
 
 def if_equal(index: int, value: int, steps: Sequence[bytes]) -> list[bytes]:
@@ -306,7 +306,12 @@ def if_equal(index: int, value: int, steps: Sequence[bytes]) -> list[bytes]:
     Use this to check an argument that only some commands of a call have, such as the third one of `fcntl`. For the
     other commands, the filter sees a random value in its place.
     """
-    return [_load_argument(index), step(AND, ALL_BITS), step(JUMP_IF_EQUAL, value, if_false=len(steps)), *steps]
+    return [
+        _load_argument(index),
+        instruction(AND, ALL_BITS),
+        instruction(JUMP_IF_EQUAL, value, if_false=len(steps)),
+        *steps,
+    ]
 
 
 def refuse_flags(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
@@ -325,20 +330,20 @@ def _ignore_options() -> list[bytes]:
     """
     check_option = [
         _load_argument(2),
-        step(JUMP_IF_EQUAL, socket.SO_LINGER, if_true=2),  # each match leads to `DO_NOTHING`
-        step(JUMP_IF_EQUAL, socket.SO_REUSEADDR, if_true=1),
-        step(JUMP_IF_EQUAL, socket.SO_REUSEPORT, if_false=1),
-        DO_NOTHING,
+        instruction(JUMP_IF_EQUAL, socket.SO_LINGER, if_true=2),  # each match leads to `FAKE_SUCCESS`
+        instruction(JUMP_IF_EQUAL, socket.SO_REUSEADDR, if_true=1),
+        instruction(JUMP_IF_EQUAL, socket.SO_REUSEPORT, if_false=1),
+        FAKE_SUCCESS,
     ]
-    return [_load_argument(1), step(JUMP_IF_EQUAL, socket.SOL_SOCKET, if_false=len(check_option)), *check_option]
+    return [_load_argument(1), instruction(JUMP_IF_EQUAL, socket.SOL_SOCKET, if_false=len(check_option)), *check_option]
 
 
 def _check_open_flags(index: int) -> list[bytes]:
     """Check the flags with which a file is opened. They are in argument `index`."""
-    return [*refuse_unless(index, OPEN_MODES, mask=OPEN_MODE_MASK), *refuse_flags(index, PAST_THE_CACHE, errno.EINVAL)]
+    return [*refuse_unless(index, OPEN_MODES, mask=OPEN_MODE_MASK), *refuse_flags(index, SYNC_IO_FLAGS, errno.EINVAL)]
 
 
-def conditions(process: int) -> dict[str, list[bytes]]:
+def argument_checks(process: int) -> dict[str, list[bytes]]:
     """Return the steps that check the arguments of some system calls. `process` is the id of the server.
 
     In each check, the first number is the index of the argument, from 0. The manual page of the call lists them.
@@ -347,32 +352,35 @@ def conditions(process: int) -> dict[str, list[bytes]]:
     return {
         "fork": [refuse(errno.EPERM)],  # "not permitted" is clearer than "not implemented"
         "vfork": [refuse(errno.EPERM)],
-        "clone": [*refuse_flags(0, NOT_FOR_THREADS), *refuse_unless(0, (THREAD,), mask=THREAD)],
+        "clone": [
+            *refuse_flags(0, REFUSED_CLONE_FLAGS),
+            *refuse_unless(0, (THREAD_CLONE_FLAGS,), mask=THREAD_CLONE_FLAGS),
+        ],
         "open": _check_open_flags(1),
         "openat": _check_open_flags(2),
-        "fsync": [DO_NOTHING],
-        "fdatasync": [DO_NOTHING],
-        "msync": [DO_NOTHING],
+        "fsync": [FAKE_SUCCESS],
+        "fdatasync": [FAKE_SUCCESS],
+        "msync": [FAKE_SUCCESS],
         "close_range": refuse_flags(2, kernel.CLOSE_RANGE_UNSHARE),  # it gives a thread its own table of open files
         "fallocate": [refuse(errno.EOPNOTSUPP)],  # programs then write the data, so that we can measure it
         "fcntl": [
-            *refuse_unless(1, FILE_COMMANDS),
+            *refuse_unless(1, FCNTL_COMMANDS),
             *if_equal(1, kernel.F_SETFL, refuse_flags(2, O_DIRECT, errno.EINVAL)),
         ],
-        "ioctl": refuse_unless(1, DEVICE_REQUESTS, errno.ENOTTY),
+        "ioctl": refuse_unless(1, IOCTL_REQUESTS, errno.ENOTTY),
         "mmap": [
-            *refuse_unless(3, (0, kernel.MAP_SHARED, kernel.MAP_ANONYMOUS), mask=SHARED_WITHOUT_FILE),  # not both
+            *refuse_unless(3, (0, kernel.MAP_SHARED, kernel.MAP_ANONYMOUS), mask=SHARED_ANONYMOUS_FLAGS),  # not both
             *refuse_flags(3, REFUSED_MAP_FLAGS),
         ],
-        "madvise": refuse_unless(2, ADVICE, errno.EINVAL),
-        "poll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
-        "ppoll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
-        "select": _refuse_if(0, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
-        "pselect6": _refuse_if(0, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
-        "prctl": refuse_unless(0, PROCESS_OPTIONS, errno.EINVAL),
+        "madvise": refuse_unless(2, MADVISE_VALUES, errno.EINVAL),
+        "poll": _refuse_if(1, JUMP_IF_GREATER, MAX_POLLED_DESCRIPTORS, errno.EINVAL),
+        "ppoll": _refuse_if(1, JUMP_IF_GREATER, MAX_POLLED_DESCRIPTORS, errno.EINVAL),
+        "select": _refuse_if(0, JUMP_IF_GREATER, MAX_POLLED_DESCRIPTORS, errno.EINVAL),
+        "pselect6": _refuse_if(0, JUMP_IF_GREATER, MAX_POLLED_DESCRIPTORS, errno.EINVAL),
+        "prctl": refuse_unless(0, PRCTL_OPTIONS, errno.EINVAL),
         "kill": [*only_itself, *_refuse_if(1, JUMP_IF_EQUAL, signal.SIGCONT)],
         "tgkill": [*only_itself, *_refuse_if(2, JUMP_IF_EQUAL, signal.SIGCONT)],
-        "prlimit64": [*only_itself, *_refuse_if(1, JUMP_IF_EQUAL, resource.RLIMIT_CORE)],  # see `limits.NO_CORE`
+        "prlimit64": [*only_itself, *_refuse_if(1, JUMP_IF_EQUAL, resource.RLIMIT_CORE)],  # see `limits.NO_CORE_DUMP`
         "setrlimit": _refuse_if(0, JUMP_IF_EQUAL, resource.RLIMIT_CORE),
         "socket": [
             *refuse_unless(0, (socket.AF_INET, socket.AF_INET6), errno.EACCES),
@@ -401,11 +409,11 @@ def conditions(process: int) -> dict[str, list[bytes]]:
 def program(ask: bool, process: int) -> bytes:
     """Return the filter for a server with this process id, as instructions for the kernel."""
     calls = system_calls.allowed()
-    checks = conditions(process)
-    steps = first_steps()
+    checks = argument_checks(process)
+    steps = prologue()
     for name, number in calls.items():
-        result = step(RETURN, SECCOMP_RET_USER_NOTIF) if ask and name in ASKED else ALLOWED
-        steps.append(for_call(number, *checks.get(name, ()), result))
+        result = instruction(RETURN, SECCOMP_RET_USER_NOTIF) if ask and name in BROKERED_SYSCALLS else ALLOW
+        steps.append(for_syscall(number, *checks.get(name, ()), result))
     return b"".join([*steps, refuse(errno.ENOSYS)])
 
 
@@ -421,7 +429,7 @@ def load(code: bytes, flags: int = 0) -> int:
 def install(ask: bool = False) -> int | None:
     """Apply our filter to this process and its descendants. The process must have `PR_SET_NO_NEW_PRIVS`.
 
-    If `ask` is true, return a file descriptor. Another process must use it to answer the calls in `ASKED`.
+    If `ask` is true, return a file descriptor. Another process must use it to answer the calls in `BROKERED_SYSCALLS`.
     Raises `OSError`.
     """
     code = program(ask, os.getpid())
@@ -511,7 +519,7 @@ def _make_pair(listener: int, pending: PendingSystemCall) -> None:
 
 def _make_epoll(listener: int, pending: PendingSystemCall, epolls: "list[select.epoll]") -> int:
     """Give the server a new epoll, and add it to `epolls`. Return its descriptor in the server."""
-    if len(epolls) >= MOST_EPOLLS:
+    if len(epolls) >= MAX_EPOLLS:
         raise OSError(errno.EMFILE, "too many epolls")
     epoll = select.epoll()
     epolls.append(epoll)

@@ -18,7 +18,7 @@ from typing import Final
 
 # Each entry of this table is the name of a call, its number on x86_64, and its number on aarch64. A "-" means that the
 # call does not exist there. The lines that end with a colon are only headings.
-ALLOWED: Final = """
+ALLOWED_SYSCALLS: Final = """
 only with some arguments, see `conditions` in seccomp.py:
     fork 57 -, vfork 58 -, open 2 -, openat 257 56, socket 41 198, socketpair 53 199, connect 42 203,
     sendto 44 206, sendmsg 46 211, sendmmsg 307 269, setsockopt 54 208, clone 56 220, fcntl 72 25, ioctl 16 29,
@@ -57,28 +57,28 @@ the process itself:
     uname 63 160, getrandom 318 278
 """
 """The calls that servers may make."""
-ONLY_OURS: Final = "capset 126 91, seccomp 317 277"
+HARNESS_ONLY_SYSCALLS: Final = "capset 126 91, seccomp 317 277"
 """The harness needs these calls to confine a server. The server itself may not make them."""
-MACHINES: Final = ("x86_64", "aarch64")
+ARCHITECTURES: Final = ("x86_64", "aarch64")
 
 
 def allowed() -> dict[str, int]:
     """Return the number of each allowed call on this machine. Raises `OSError` if we do not know its architecture."""
-    return parse(ALLOWED)
+    return parse(ALLOWED_SYSCALLS)
 
 
 def number_of(name: str) -> int:
     """Return the number of a call on this machine. Raises `OSError` if we do not know its architecture."""
-    return (allowed() | parse(ONLY_OURS))[name]
+    return (allowed() | parse(HARNESS_ONLY_SYSCALLS))[name]
 
 
 @cache
 def parse(table: str) -> dict[str, int]:
-    """Parse a table like `ALLOWED`. Return the number that each call has on this machine, by its name."""
+    """Parse a table like `ALLOWED_SYSCALLS`. Return the number that each call has on this machine, by its name."""
     machine = platform.machine()
-    if machine not in MACHINES:
-        raise OSError(f"this works only on {' and '.join(MACHINES)}, not on {machine}")
-    column = MACHINES.index(machine)
+    if machine not in ARCHITECTURES:
+        raise OSError(f"this works only on {' and '.join(ARCHITECTURES)}, not on {machine}")
+    column = ARCHITECTURES.index(machine)
     numbers = {}
     for name, *columns in re.findall(r"(\w+) (\d+) (\d+|-)", table):
         if columns[column] != "-":

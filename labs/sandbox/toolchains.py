@@ -21,15 +21,15 @@ import msgspec
 
 from labs.building import Build, sources
 from labs.go import go_build, installation
-from labs.sandbox.plan import LIBRARIES, SYSTEM, harmless, is_inside
+from labs.sandbox.plan import LIBRARY_FOLDERS, SYSTEM_FOLDERS, allowed_environment, is_inside
 
-VARIABLE: Final = "LAB_TOOLCHAINS"
+TOOLCHAINS_ENV_VAR: Final = "LAB_TOOLCHAINS"
 """In this environment variable, staff can name more files and folders that builds may read, separated as in PATH."""
-IMPLIED: Final = ("cc", "c++", "gcc", "g++", "as", "ld", "ar", "make", "ninja")
+IMPLICIT_TOOLS: Final = ("cc", "c++", "gcc", "g++", "as", "ld", "ar", "make", "ninja")
 """Build tools start these programs without being told to."""
-PARTS: Final = ("bin", *LIBRARIES, "include", "share", "jmods", "boot", "release", "*-linux-*")
+INSTALLATION_PARTS: Final = ("bin", *LIBRARY_FOLDERS, "include", "share", "jmods", "boot", "release", "*-linux-*")
 """The parts of an installation that a build may read."""
-SETTINGS: Final = ("os-release", "debian_version", "maven/m2.conf", "maven/logging")
+BUILD_ETC_FILES: Final = ("os-release", "debian_version", "maven/m2.conf", "maven/logging")
 """Files in /etc that build tools read, and that contain no secrets."""
 GO_LIBRARY: Final = (
     "context",
@@ -60,13 +60,13 @@ class Toolchains(msgspec.Struct):
 
 def find(build: Build) -> Toolchains:
     """Return the toolchains that this build or its servers may use."""
-    named = {"go"} if build.command.kit else {*IMPLIED, build.words[0], build.command.words[0]}
+    named = {"go"} if build.command.kit else {*IMPLICIT_TOOLS, build.words[0], build.command.words[0]}
     scripts = [script.decode("latin-1") for script in build.copy.scripts(build.words).values()]
     mentioned = set(named)
     for text in [*build.words, *scripts]:
         mentioned.update(re.findall(r"\w[\w.+-]*", text))
-    tools = Toolchains(readable=[f"/etc/{name}" for name in SETTINGS])
-    staff_paths = os.environ.get(VARIABLE, "").split(os.pathsep)
+    tools = Toolchains(readable=[f"/etc/{name}" for name in BUILD_ETC_FILES])
+    staff_paths = os.environ.get(TOOLCHAINS_ENV_VAR, "").split(os.pathsep)
     tools.readable += [os.path.realpath(path) for path in staff_paths if path]
     for name in sorted(mentioned & _names_in_path()):
         if file := shutil.which(name):
@@ -87,10 +87,10 @@ def real_command(build: Build) -> tuple[str, ...]:
     return build.all_words
 
 
-def is_of_system(path: Path) -> bool:
+def is_system_path(path: Path) -> bool:
     """Whether every confined process can use this path."""
     resolved = path.resolve()
-    return is_inside(path, SYSTEM) and is_inside(resolved, SYSTEM)
+    return is_inside(path, SYSTEM_FOLDERS) and is_inside(resolved, SYSTEM_FOLDERS)
 
 
 def _names_in_path() -> set[str]:
@@ -108,7 +108,7 @@ def _add(tools: Toolchains, name: str, file: Path, is_named: bool, build: Build)
     if parts:
         bin_folder = parts[0]
         tools.programs |= {program.name: str(program.resolve()) for program in bin_folder.iterdir()}
-    elif is_of_system(file):
+    elif is_system_path(file):
         tools.programs[name] = str(file)
     else:
         parts = _installation(file)
@@ -136,10 +136,10 @@ def _installation(program: Path) -> list[Path]:
     # A folder such as ~ or ~/.local also holds the data of other programs. Take only the parts named after this one.
     if home.is_relative_to(prefix) or prefix.name.startswith("."):
         own: list[Path] = []
-        for part in (*LIBRARIES, "share"):
+        for part in (*LIBRARY_FOLDERS, "share"):
             own += prefix.glob(f"{part}/{program.name}*")
         return [program, *own] if own else []
-    return [path for part in PARTS for path in prefix.glob(part)]
+    return [path for part in INSTALLATION_PARTS for path in prefix.glob(part)]
 
 
 def _managed(name: str, build: Build) -> list[Path]:
@@ -157,7 +157,7 @@ def _managed(name: str, build: Build) -> list[Path]:
 def _go_installation() -> list[Path]:
     try:
         root = installation.find().root
-    except installation.NoGo:
+    except installation.GoUnavailable:
         return []
     return [(root / "bin").resolve(), root.resolve()]
 
@@ -201,18 +201,18 @@ def go_cache(words: Sequence[str], environment: Mapping[str, str]) -> str:
     """
     try:
         installed = installation.find()
-    except installation.NoGo:
+    except installation.GoUnavailable:
         return ""
     if not os.path.isabs(installed.cache):
         return ""
-    tags = [word for word in words if word == go_build.TAGS]
+    tags = [word for word in words if word == go_build.BUILD_TAGS]
     # The kit's build tags change the compiled library, so they get a folder of their own.
     folder = Path(f"{installed.cache}-labs", f"{installed.name}-kit" if tags else installed.name)
-    ours = {**harmless(), **environment, **installed.environment(), "GOCACHE": str(folder / "go-build")}
+    ours = {**allowed_environment(), **environment, **installed.environment(), "GOCACHE": str(folder / "go-build")}
     subprocess.run(["go", "build", *tags, *GO_LIBRARY], cwd="/", env=ours, capture_output=True, check=False)
     return str(folder)
 
 
 if __name__ == "__main__":
-    made = go_cache(go_build.build_words(race=False), go_build.BUILD_ENVIRONMENT)
+    made = go_cache(go_build.build_command(race=False), go_build.BUILD_ENVIRONMENT)
     print(made or "Go does not work here, or has no cache.")

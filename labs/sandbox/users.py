@@ -7,7 +7,7 @@ import os
 import secrets
 from typing import NamedTuple
 
-from labs.processes.leftovers import free_ids, group_of
+from labs.processes.leftovers import group_of, sandbox_id_range
 
 
 class User(NamedTuple):
@@ -20,7 +20,7 @@ class User(NamedTuple):
 
 def new_user(run: str) -> User:
     """Return a new user for a server of this run."""
-    first, count = free_ids()
+    first, count = sandbox_id_range()
     return User(first + secrets.randbelow(count), group_of(run))
 
 

@@ -23,18 +23,18 @@ With "weighted", each run that passes gives a share of the points.
 POLICIES: Final[Sequence[Policy]] = get_args(Policy)
 Decision = Literal["", "reliable", "unreliable"]
 
-RELIABLE: Final = 0.99
+RELIABLE_PASS_RATE: Final = 0.99
 """The pass rate of a reliable test."""
-UNRELIABLE: Final = 0.90
+UNRELIABLE_PASS_RATE: Final = 0.90
 """The pass rate of an unreliable test."""
-ERROR: Final = 0.05
+ERROR_PROBABILITY: Final = 0.05
 """The accepted probability of a wrong decision."""
-MOST_RUNS: Final = 150
+MAX_RUNS: Final = 150
 """A test runs at most this many times, even if there is no decision yet.
 
 If the pass rate is between 90 % and 99 %, a decision could need very many runs.
 """
-DEVIATIONS: Final = 1.959964
+Z_SCORE_95: Final = 1.959964
 """95 % of a normal distribution are within this many standard deviations of the mean."""
 
 
@@ -71,9 +71,9 @@ def interval(counts: RunCounts) -> tuple[float, float] | None:
 def _wilson(passed: int, failed: int) -> tuple[float, float]:
     """Return the lower and the upper end of Wilson's interval."""
     runs = passed + failed
-    square = DEVIATIONS**2
+    square = Z_SCORE_95**2
     middle = (passed + square / 2) / (runs + square)
-    half_width = DEVIATIONS / (runs + square) * sqrt(passed * failed / runs + square / 4)
+    half_width = Z_SCORE_95 / (runs + square) * sqrt(passed * failed / runs + square / 4)
     low = 0.0 if passed == 0 else middle - half_width
     high = 1.0 if failed == 0 else middle + half_width
     return low, high
@@ -86,7 +86,9 @@ def decide(counts: RunCounts) -> Decision:
     enough even when these runs count as failures. It is called unreliable only if it fails too often even when these
     runs are ignored.
     """
-    enough = log((1 - ERROR) / ERROR)  # the evidence at which one hypothesis is 19 times as likely as the other
+    enough = log(
+        (1 - ERROR_PROBABILITY) / ERROR_PROBABILITY
+    )  # the evidence at which one hypothesis is 19 times as likely as the other
     if _evidence(counts.passed, counts.failed + counts.starved) >= enough:
         return "reliable"
     return "unreliable" if _evidence(counts.passed, counts.failed) <= -enough else ""
@@ -94,7 +96,9 @@ def decide(counts: RunCounts) -> Decision:
 
 def _evidence(passed: int, failed: int) -> float:
     """Return the logarithm of how much more likely these runs are for a reliable test than for an unreliable one."""
-    return passed * log(RELIABLE / UNRELIABLE) + failed * log((1 - RELIABLE) / (1 - UNRELIABLE))
+    return passed * log(RELIABLE_PASS_RATE / UNRELIABLE_PASS_RATE) + failed * log(
+        (1 - RELIABLE_PASS_RATE) / (1 - UNRELIABLE_PASS_RATE)
+    )
 
 
 def judge(policy: Policy, counts: RunCounts) -> tuple[Literal["passed", "failed", "inconclusive"], float]:

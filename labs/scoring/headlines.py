@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from labs.support.paths import short
+from labs.support.paths import display_path
 from labs.traces.findings import UnwrittenCode
 
 _TRACEBACK: Final = "Traceback (most recent call last):"
@@ -12,7 +12,7 @@ _PANIC: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
 _QUOTED: Final = re.compile(r'"([^"]*)"')
 _MAX_ITEMS: Final = 3
 """A first line that ends in a colon is followed by this many of the lines that it announces."""
-_VALUE_ENDS: Final = 20
+_VALUE_END_LENGTH: Final = 20
 """A long value keeps this many characters at each end."""
 
 
@@ -31,7 +31,11 @@ def headline(message: str) -> str:
 
 def _short_value(quoted: re.Match[str]) -> str:
     value = quoted[1]
-    return f'"{value[:_VALUE_ENDS]}…{value[-_VALUE_ENDS:]}"' if len(value) > 3 * _VALUE_ENDS else quoted[0]
+    return (
+        f'"{value[:_VALUE_END_LENGTH]}…{value[-_VALUE_END_LENGTH:]}"'
+        if len(value) > 3 * _VALUE_END_LENGTH
+        else quoted[0]
+    )
 
 
 def without_traceback(message: str) -> str:
@@ -39,6 +43,6 @@ def without_traceback(message: str) -> str:
     return message.partition(f"\n\n{_TRACEBACK}")[0]
 
 
-def unwritten(code: UnwrittenCode | None, submission: str | Path | None = None) -> str:
+def unimplemented_headline(code: UnwrittenCode | None, submission: str | Path | None = None) -> str:
     """If a test has reached code that is not written yet, return a line with the file to open. Otherwise return ""."""
-    return f"Write {code.name} in {short(Path(submission or '', code.file))}" if code else ""
+    return f"Write {code.name} in {display_path(Path(submission or '', code.file))}" if code else ""

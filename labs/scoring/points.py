@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from labs.scoring.results import Points, TestResult, rounded
+from labs.scoring.results import Points, TestResult, round_points
 
 ESSENTIAL_RULE: Final = "If an essential test fails twice in a row, its suite gives at most half of its points."
 
@@ -38,12 +38,12 @@ class SuiteScore:
     @property
     def earned(self) -> Points:
         """The plain sum of the tests' points."""
-        return rounded(sum(test.points for test in self.tests))
+        return round_points(sum(test.points for test in self.tests))
 
     @property
     def points(self) -> Points:
         """The points that count: `earned`, but at most half of `max_points` if an essential test has failed."""
-        return min(self.earned, rounded(self.max_points / 2)) if self.failed_essential else self.earned
+        return min(self.earned, round_points(self.max_points / 2)) if self.failed_essential else self.earned
 
 
 def by_suite(tests: Iterable[TestResult]) -> list[SuiteScore]:
@@ -56,12 +56,12 @@ def by_suite(tests: Iterable[TestResult]) -> list[SuiteScore]:
 
 def total(tests: Iterable[TestResult]) -> Points:
     """Return the points that count. `tests` must include the selected tests that have not run."""
-    return rounded(sum(score.points for score in by_suite(tests)))
+    return round_points(sum(score.points for score in by_suite(tests)))
 
 
 def max_points(tests: Iterable[TestResult]) -> Points:
     """Return the points of a solution that passes all these tests."""
-    return rounded(sum(test.max_points for test in tests))
+    return round_points(sum(test.max_points for test in tests))
 
 
 def percent(points: Points, maximum: Points) -> float:
@@ -69,7 +69,7 @@ def percent(points: Points, maximum: Points) -> float:
     return round(100 * points / maximum, 1) if maximum else 0.0
 
 
-def limits(tests: Iterable[TestResult]) -> list[str]:
+def cap_explanations(tests: Iterable[TestResult]) -> list[str]:
     """Explain why the total is less than the sum of the tests' points, with one text for each limited suite."""
     texts = []
     for score in by_suite(tests):

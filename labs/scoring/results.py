@@ -9,30 +9,30 @@ import msgspec
 
 from labs.scoring.confidence import Decision, Policy, RunCounts, interval, judge
 from labs.support import jsonlines
-from labs.support.text import LONGEST, printable, shortened
+from labs.support.text import MAX_TEXT_LENGTH, printable, truncate_middle
 from labs.traces.findings import Cause as Cause
 from labs.traces.findings import Finding
 
 Status = Literal["passed", "failed", "error", "skipped", "inconclusive"]
-Repeat = Literal["", "passed", "failed", "inconclusive"]
+RepeatStatus = Literal["", "passed", "failed", "inconclusive"]
 """The result of repeating an essential test after a failure. It is empty if there was no repeat, as in old results."""
 Points = int | float
 """Whole numbers stay `int` when they are written and read, so that the same grades always give the same files."""
 
-RESULT: Final = "result.json"
+RESULT_FILE: Final = "result.json"
 """The file in a run's folder with the `RunResult`. `--json` writes the same content."""
-ATTEMPTS: Final = "attempts.jsonl"
+ATTEMPTS_FILE: Final = "attempts.jsonl"
 """The file in a run's folder with one `Attempt` per line. The line is added as soon as a pytest item finishes."""
-REMARK: Final = "remark.txt"
+REMARK_FILE: Final = "remark.txt"
 """The file in a test's folder with `Attempt.remark`, if there is one."""
-VERSION: Final = 1
+FORMAT_VERSION: Final = 1
 """The version of the format of `RunResult`. Increase it when a field changes its meaning or is removed."""
-WORST_FIRST: Final[tuple[Status, ...]] = ("error", "failed", "inconclusive", "skipped", "passed")
-_WORST_REPEAT_FIRST: Final[tuple[Repeat, ...]] = ("failed", "inconclusive", "passed", "")
+STATUSES_WORST_FIRST: Final[tuple[Status, ...]] = ("error", "failed", "inconclusive", "skipped", "passed")
+_WORST_REPEAT_FIRST: Final[tuple[RepeatStatus, ...]] = ("failed", "inconclusive", "passed", "")
 
-SEARCH: Final = "Real processes do not repeat exactly. To look for a seed that fails every time:"
-CATCHES: Final = "This test catches:"
-ALL_LOGS: Final = 30_000
+SEED_SEARCH_HINT: Final = "Real processes do not repeat exactly. To look for a seed that fails every time:"
+CATCHES_PREFIX: Final = "This test catches:"
+MAX_TOTAL_LOG_LENGTH: Final = 30_000
 """A failure keeps at most this many characters of all servers' logs together.
 
 There is a limit because the grader has the failures of a whole class in memory.
@@ -85,19 +85,24 @@ class Failure(msgspec.Struct):
     def tidy(self) -> None:
         """Shorten long texts, and make control characters visible, because servers may have written them."""
 
-        def tidied(text: str, most: int = LONGEST) -> str:
-            escaped = printable(shortened(text, most))
-            return shortened(escaped, most)  # shorten again, because escaping makes a text up to six times as long
+        def tidied(text: str, most: int = MAX_TEXT_LENGTH) -> str:
+            escaped = printable(truncate_middle(text, most))
+            return truncate_middle(
+                escaped, most
+            )  # shorten again, because escaping makes a text up to six times as long
 
         self.message = tidied(self.message)
         self.stuck = tidied(self.stuck)
-        self.logs = {name: tidied(log, min(LONGEST, ALL_LOGS // len(self.logs))) for name, log in self.logs.items()}
+        self.logs = {
+            name: tidied(log, min(MAX_TEXT_LENGTH, MAX_TOTAL_LOG_LENGTH // len(self.logs)))
+            for name, log in self.logs.items()
+        }
 
     def text(self) -> str:
         """Return the whole failure as plain text."""
         logs = [f"--- {name}\n{tail}" for name, tail in self.logs.items()]
-        catches = f"{CATCHES} {self.catches}" if self.catches else ""
-        search = f"{SEARCH} {self.search}" if self.search else ""
+        catches = f"{CATCHES_PREFIX} {self.catches}" if self.catches else ""
+        search = f"{SEED_SEARCH_HINT} {self.search}" if self.search else ""
         parts = [self.message, self.where, catches, self.stuck, *logs]
         parts += [self.again, f"files:  {self.folder}", f"replay: {self.replay}", search]
         return "\n".join(part for part in parts if part)
@@ -138,7 +143,7 @@ class Attempt(msgspec.Struct):
     """Names what the test left out: a measurement that the system cannot make, or episodes that did not arise."""
     essential: bool = False
     """Whether a failure limits the points of the suite, see `labs.scoring.points`."""
-    repeat: Repeat = ""
+    repeat: RepeatStatus = ""
     """If the test is essential and has failed: the result of its second run."""
     episodes: tuple[int, int] = 0, 0
     """If the test is a sweep: how many episodes were played, and how many there are."""
@@ -180,7 +185,7 @@ class TestResult(msgspec.Struct):
     replay: str
     essential: bool = False
     cause: Cause = ""
-    repeat: Repeat = ""
+    repeat: RepeatStatus = ""
     stage: int = 0
     rank: int = 0
 
@@ -233,13 +238,13 @@ def failures_in_order(results: Iterable[R]) -> list[R]:
 
 def worst(statuses: Iterable[Status]) -> Status:
     """Return the worst of these statuses."""
-    return min(statuses, key=WORST_FIRST.index)
+    return min(statuses, key=STATUSES_WORST_FIRST.index)
 
 
 def summarise(attempts: list[Attempt]) -> TestResult:
     """Combine all attempts at a test into its result. There must be at least one attempt."""
     first = attempts[0]
-    tally = tally_of(attempts)
+    tally = count_runs(attempts)
     bounds = interval(tally)
     status, share = _verdict(attempts, tally)
     failures = [attempt.failure for attempt in attempts if attempt.status == status and attempt.failure]
@@ -249,7 +254,7 @@ def summarise(attempts: list[Attempt]) -> TestResult:
         id=first.test,
         title=first.title,
         suite=first.suite,
-        points=rounded(first.points * share),
+        points=round_points(first.points * share),
         max_points=first.points,
         status=status,
         runs=sum(attempt.runs for attempt in attempts),
@@ -274,12 +279,12 @@ def _message_of(failure: Failure) -> str:
     return "\n".join(part for part in (failure.message, failure.stuck) if part)
 
 
-def assume(blank: Attempt, status: Status) -> TestResult:
+def result_with_status(blank: Attempt, status: Status) -> TestResult:
     """Return the result that the test of the empty attempt `blank` would have with this status, such as "skipped"."""
     return summarise([msgspec.structs.replace(blank, status=status, policy="all")])
 
 
-def tally_of(attempts: Iterable[Attempt]) -> RunCounts:
+def count_runs(attempts: Iterable[Attempt]) -> RunCounts:
     """Count the runs of these attempts by outcome."""
     passed = failed = undecided = starved = 0
     for attempt in attempts:
@@ -292,7 +297,7 @@ def tally_of(attempts: Iterable[Attempt]) -> RunCounts:
     return RunCounts(passed, failed, undecided, starved)
 
 
-def rounded(points: float) -> Points:
+def round_points(points: float) -> Points:
     """Round points to two decimal places. Return an `int` if the result is a whole number."""
     points = round(points, 2)
     return int(points) if points == int(points) else points

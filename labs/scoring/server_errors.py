@@ -18,18 +18,18 @@ _OTHER_STUB: Final = re.compile(
 )
 
 
-def classified(finding: Finding, message: str) -> Finding:
+def with_server_error(finding: Finding, message: str) -> Finding:
     """Return the finding with its `server_error`. A finding that has one is returned as it is."""
     if finding.server_error is not None:
         return finding
-    if code := unwritten_in(message):
+    if code := find_unimplemented(message):
         return replace(finding, server_error="unwritten", unwritten=code)
     if NO_PROMPT in message or "bdb.BdbQuit" in message:
         return replace(finding, server_error="breakpoint")
     return replace(finding, server_error="data race" if "WARNING: DATA RACE" in message else "")
 
 
-def unwritten_in(message: str) -> UnwrittenCode | None:
+def find_unimplemented(message: str) -> UnwrittenCode | None:
     """Return the unwritten code that a test has reached. Saved results need this, because they have no `Finding`."""
     stub = _STUB.search(message) or _OTHER_STUB.search(message)
     return UnwrittenCode(stub["what"], stub["file"]) if stub else None

@@ -22,16 +22,16 @@ import msgspec
 
 T = TypeVar("T")
 
-DELAY: Final = "delay of "
+DELAY_PREFIX: Final = "delay of "
 """The beginning of `Choice.of` for the delay of a message."""
-FATE: Final = "fate of "
+FATE_PREFIX: Final = "fate of "
 """The beginning of `Choice.of` for the fate of a request: whether it or its reply is lost, duplicated or late."""
-DISK: Final = "disk of "
+DISK_PREFIX: Final = "disk of "
 """The beginning of `Choice.of` for a disk: how long a sync takes, which data is lost, or which bit flips."""
-LOCK: Final = "lock of "
+LOCK_PREFIX: Final = "lock of "
 """The beginning of `Choice.of` for a call of `Lock` in a Go server: how long the goroutine is delayed before it."""
 
-NEVER: Final = 1e6
+INFINITE_DELAY: Final = 1e6
 """The delay of a message that never arrives, in seconds."""
 
 Leg = Literal["request", "reply", "failure"]

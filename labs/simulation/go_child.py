@@ -18,15 +18,15 @@ import psutil
 
 from labs.simulation import guard
 
-MOST_BUSY: Final = 5.0
+MAX_BUSY_CPU_SECONDS: Final = 5.0
 """A server may use this many seconds of processor time without becoming idle. After that, it counts as hanging."""
-MOST_SEARCHING: Final = 15.0
+MAX_LOOP_SEARCH_CPU_SECONDS: Final = 15.0
 """The same limit while the kit looks for the loop, which slows the loop down."""
-LOOK_EVERY: Final = 0.25
+WATCHDOG_INTERVAL: Final = 0.25
 """Real seconds between two looks of the watchdog, which checks whether the process hangs."""
-LOOKS_ASLEEP: Final = 8
+MAX_POLLS_ASLEEP: Final = 8
 """If the watchdog finds a process asleep this many times in a row, the process is blocked in a system call."""
-LAST_WORDS_WITHIN: Final = 10.0
+STACK_DUMP_TIMEOUT: Final = 10.0
 """Real seconds to wait for each piece of output while a hanging server prints its stacks."""
 READ_SIZE: Final = 1 << 16
 """The most bytes that are read from the process at once."""
@@ -35,14 +35,14 @@ _HEADER: Final = struct.Struct(">2sccqI")
 """The header of a frame: two zero bytes, the source, the kind, a number, and the length of the body."""
 _LOCKSTEP: Final = b"L"
 """The value of the header's field "source" in the kit's frames. Go's runtime uses another value, for printed text."""
-_PRINTED_BEGINS: Final = b"\0\0PB"
+_OUTPUT_HEADER_PREFIX: Final = b"\0\0PB"
 """The first bytes of the header that Go's runtime writes before printed text."""
 
 Frame = tuple[str, int, bytes]
-"""The `Kind`, the number and the body of a frame."""
+"""The `FrameKind`, the number and the body of a frame."""
 
 
-class Kind(StrEnum):
+class FrameKind(StrEnum):
     """The kinds of frames, with the names that the kit has for them."""
 
     # To the process.
@@ -69,11 +69,11 @@ class Kind(StrEnum):
     ANSWER = "A"
 
 
-class Ended(Exception):
+class ChildExited(Exception):
     """The process has ended."""
 
 
-class Hangs(Exception):
+class ChildHung(Exception):
     """The process does not become idle."""
 
     def __init__(self, is_asleep: bool) -> None:
@@ -81,7 +81,7 @@ class Hangs(Exception):
         """Whether the process is blocked in a system call. Otherwise it keeps computing."""
 
 
-def frame(kind: Kind, number: int = 0, body: bytes = b"") -> bytes:
+def encode_frame(kind: FrameKind, number: int = 0, body: bytes = b"") -> bytes:
     """Return a frame for the process."""
     return _HEADER.pack(b"\0\0", _LOCKSTEP, kind.encode(), number, len(body)) + body
 
@@ -116,16 +116,16 @@ class GoChild:
         self.note_idle()
 
     def send(self, frames: bytes) -> None:
-        """Write to the process. If it has ended, do nothing: the next `receive` raises `Ended`."""
+        """Write to the process. If it has ended, do nothing: the next `receive` raises `ChildExited`."""
         unsent = memoryview(frames)
         with suppress(BrokenPipeError):
             while unsent:
                 unsent = unsent[self._input.write(unsent) :]
 
     def receive(self) -> Frame:
-        """Wait for the next frame. Raises `Ended` and `Hangs`."""
+        """Wait for the next frame. Raises `ChildExited` and `ChildHung`."""
         while (received := self._take_frame()) is None:
-            if self._poll.poll(1000 * LOOK_EVERY):
+            if self._poll.poll(1000 * WATCHDOG_INTERVAL):
                 self._read()
             if perf_counter() >= self._next_look:
                 self._look()
@@ -133,7 +133,7 @@ class GoChild:
 
     def note_idle(self) -> None:
         """Tell the watchdog that all goroutines wait for something."""
-        self._next_look = perf_counter() + LOOK_EVERY
+        self._next_look = perf_counter() + WATCHDOG_INTERVAL
         self._used_at_first_look = None
 
     def _take_frame(self) -> Frame | None:
@@ -148,19 +148,19 @@ class GoChild:
         body = bytes(memoryview(unread)[_HEADER.size : end])
         del unread[:end]
         if source != _LOCKSTEP:
-            return Kind.PRINTED, number, body
+            return FrameKind.PRINTED, number, body
         return kind.decode(), number, body
 
     def _read(self) -> None:
         piece = os.read(self._output.fileno(), READ_SIZE)
         if not piece:
-            raise Ended
+            raise ChildExited
         self._unread += piece
         self._looks_asleep = -1  # the next look does not count, because the process may be waiting for the harness
 
     def _look(self) -> None:
-        """Raise `Hangs` if the process has slept or computed for too long."""
-        self._next_look = perf_counter() + LOOK_EVERY
+        """Raise `ChildHung` if the process has slept or computed for too long."""
+        self._next_look = perf_counter() + WATCHDOG_INTERVAL
         with suppress(psutil.Error):  # if the process has ended, `_read` will notice the end of its output
             process = psutil.Process(self._process.pid)
             times = process.cpu_times()
@@ -172,21 +172,23 @@ class GoChild:
             self._used_at_last_look = used
             if self._used_at_first_look is None:
                 self._used_at_first_look = used
-            if self._looks_asleep >= LOOKS_ASLEEP:
-                raise Hangs(is_asleep=True)
-            if used - self._used_at_first_look > (MOST_SEARCHING if self.is_searching else MOST_BUSY):
-                raise Hangs(is_asleep=False)
+            if self._looks_asleep >= MAX_POLLS_ASLEEP:
+                raise ChildHung(is_asleep=True)
+            if used - self._used_at_first_look > (
+                MAX_LOOP_SEARCH_CPU_SECONDS if self.is_searching else MAX_BUSY_CPU_SECONDS
+            ):
+                raise ChildHung(is_asleep=False)
 
     def last_stacks(self) -> str:
         """End a hanging process with SIGQUIT, and return the stacks of its goroutines, which Go then prints."""
-        with suppress(Ended):
+        with suppress(ChildExited):
             self._process.send_signal(signal.SIGQUIT)
-            while self._poll.poll(1000 * LAST_WORDS_WITHIN):
+            while self._poll.poll(1000 * STACK_DUMP_TIMEOUT):
                 self._read()
         # The signal may have come between a header and its body, so the frames cannot be trusted any more.
         _, _, text = bytes(self._unread).rpartition(b"SIGQUIT")
-        pieces = text.split(_PRINTED_BEGINS)[1:]
-        rest_of_header = _HEADER.size - len(_PRINTED_BEGINS)
+        pieces = text.split(_OUTPUT_HEADER_PREFIX)[1:]
+        rest_of_header = _HEADER.size - len(_OUTPUT_HEADER_PREFIX)
         return b"".join(piece[rest_of_header:] for piece in pieces).decode(errors="replace")
 
     def stop(self) -> int:

@@ -12,7 +12,7 @@ from labs.simulation.network import SimProcess
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.shapes import loaded_shapes
 
-LONG_BUSY: Final = 1.0
+BUSY_LOOP_SECONDS: Final = 1.0
 """If a test runs out of time, a loop is reported that has kept a server busy for this many virtual seconds."""
 
 
@@ -57,7 +57,7 @@ class GoCluster(SimCluster):
             if since is not None and process.alive and name not in self._paused:
                 found.append(BusySince(since, name))
         first = min(found, default=None)
-        return first if first and (stopped or now - first.time >= LONG_BUSY) else None
+        return first if first and (stopped or now - first.time >= BUSY_LOOP_SECONDS) else None
 
     async def _run_role(self, process: SimProcess, role: str, arguments: dict[str, Any]) -> None:
         assert isinstance(process, GoProcess)

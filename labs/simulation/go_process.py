@@ -19,37 +19,37 @@ import msgspec
 from common.snapshot import Task
 from common.wire import LOST, Request, ResponseFrame, request_frame, response_frame
 from labs.go import go_build, stacks
-from labs.go.simulated import EPOCH, GoProgram, environment
+from labs.go.simulated import START_TIME_NS, GoProgram, environment
 from labs.simulation import guard
-from labs.simulation.choices import LOCK
+from labs.simulation.choices import LOCK_PREFIX
 from labs.simulation.errors import NotSimulated, SimulationError
 from labs.simulation.event_loop import SimHandle
-from labs.simulation.go_child import Ended, GoChild, Hangs, Kind, frame
-from labs.simulation.network import NOTHING, USUAL_DELAY, Network, SimCall, SimProcess
-from labs.simulation.runaway import WAIT_IN_GO, runaway
+from labs.simulation.go_child import ChildExited, ChildHung, FrameKind, GoChild, encode_frame
+from labs.simulation.network import ENCODED_NONE, NORMAL_DELAY_RANGE, Network, SimCall, SimProcess
+from labs.simulation.runaway import GO_LOOP_HINT, runaway
 from labs.traces.events import EventData
 
-SHORTEST_SLEEP: Final = 1_000_000
+MIN_SLEEP_NS: Final = 1_000_000
 """An idle process sleeps for at least this many nanoseconds, as on Linux.
 
 Otherwise, a loop with `time.Sleep(10)` would need a hundred million steps for each second.
 """
-OVERSLEEP: Final = 10_000
+TIMER_SLACK_NS: Final = 10_000
 """A timer fires this many nanoseconds late. Code may assume that a sleep takes a little longer than it asked for."""
-LATE: Final = (0.001, 0.003)
-VERY_LATE: Final = (0.003, 0.020)
+LOCK_DELAY_RANGE: Final = (0.001, 0.003)
+LONG_LOCK_DELAY_RANGE: Final = (0.003, 0.020)
 """Some goroutines are delayed before a Lock, to provoke races. These are the ranges of the delay, in seconds."""
-ODDS_OF_VERY_LATE: Final = 0.1
-MOST_LAST_LINES: Final = 10
+LONG_LOCK_DELAY_PROBABILITY: Final = 0.1
+MAX_TAIL_LINES: Final = 10
 """If a server ends without a panic, the failure shows at most this many lines of the output of its last step."""
 
-_INSTEAD: Final = {
+_NONDETERMINISM_HINTS: Final = {
     "file": ("used the file {}", "keep the data in memory, and print with the package log"),
     "socket": ("opened a real socket", "talk to other servers only with kit.Call or net/rpc"),
     "program": ("started the program {}", "use goroutines"),
 }
 """For each thing that no seed can repeat: what the server did, and what it should do."""
-_LAST_WORDS: Final = (b"panic: ", b"fatal error: ")
+_CRASH_PREFIXES: Final = (b"panic: ", b"fatal error: ")
 """The beginnings of Go's crash reports. Each arrives as a frame of its own, and starts a new line in the log."""
 _ERROR: Final = re.compile(r"^(panic|fatal error): .*?(?=\n\n|\n\[signal |\Z)", re.MULTILINE | re.DOTALL)
 _read_call = msgspec.msgpack.Decoder(tuple[Any, Any, msgspec.Raw]).decode
@@ -93,7 +93,7 @@ class GoProcess(SimProcess):
 
     def start(self, role: str, arguments: dict[str, Any]) -> None:
         """Start the program, and run its first step."""
-        words = [*go_build.COMMAND, role, self.name, "", json.dumps(arguments)]
+        words = [*go_build.SERVER_COMMAND, role, self.name, "", json.dumps(arguments)]
         settings = environment(self.host.random.getrandbits(64), self._now(), self.host.lives)
         try:
             self._child = GoChild(words, self._program.folder, settings)
@@ -116,7 +116,7 @@ class GoProcess(SimProcess):
     def take_request(self, call: SimCall[Any]) -> None:
         self._last_request += 1
         self._requests[self._last_request] = call
-        self._step(Kind.MESSAGE, request_frame(self._last_request, call.request.__name__, call.params))
+        self._step(FrameKind.MESSAGE, request_frame(self._last_request, call.request.__name__, call.params))
 
     def take_reply(self, call: SimCall[Any], result: bytes, error: str | None) -> None:
         call.future.set_result((error, result))
@@ -124,12 +124,12 @@ class GoProcess(SimProcess):
     def _call_ended(self, number: int, future: "asyncio.Future[tuple[str | None, bytes]]") -> None:
         error: str | None
         if future.exception():
-            error, result = LOST, NOTHING
+            error, result = LOST, ENCODED_NONE
         else:
             error, result = future.result()
         if call := self._calls.pop(number, None):  # otherwise the caller has given up
             del self.waiting[call]
-            self._step(Kind.MESSAGE, response_frame(number, error, result))
+            self._step(FrameKind.MESSAGE, response_frame(number, error, result))
 
     def _wake(self, when: float) -> None:
         """Run the timers that are due."""
@@ -139,22 +139,22 @@ class GoProcess(SimProcess):
             self._timer = loop.call_at(loop.now, self._wake, loop.now, context=self.context)
             return
         self._due = 0
-        self._step(Kind.TIMER)
+        self._step(FrameKind.TIMER)
 
-    def _step(self, kind: Kind, message: bytes = b"") -> None:
+    def _step(self, kind: FrameKind, message: bytes = b"") -> None:
         """Give the process one event, and let it run until all its goroutines are blocked."""
-        self._exchange(self._find_loop() + self._links() + frame(kind, self._now(), message))
+        self._exchange(self._find_loop() + self._links() + encode_frame(kind, self._now(), message))
 
     def _find_loop(self) -> bytes:
         """Return the frame that asks for the place of a busy loop, or b"" if it is not time for that."""
         if self.world.loop.now < self.find_loop_from or self._child is None:
             return b""
         self._child.is_searching = True
-        return frame(Kind.FIND_LOOP)
+        return encode_frame(FrameKind.FIND_LOOP)
 
     def _now(self) -> int:
         """Return the virtual time as the clock of the process shows it, in nanoseconds."""
-        return EPOCH + round(self.world.loop.now * 1e9)
+        return START_TIME_NS + round(self.world.loop.now * 1e9)
 
     def _links(self) -> bytes:
         """Return a frame with the servers that the process can dial now. Return b"" if it knows them already."""
@@ -169,7 +169,7 @@ class GoProcess(SimProcess):
             is_serving = other.alive and other.handlers is not None
             if is_serving or link.tap is not None:  # as in real processes, a tap also listens for a dead server
                 names.append(name)
-        return frame(Kind.LINKS, body=msgspec.msgpack.encode(names))
+        return encode_frame(FrameKind.LINKS, body=msgspec.msgpack.encode(names))
 
     def _mark_links_as_changed(self) -> None:
         for process in self.world.processes.values():
@@ -180,16 +180,16 @@ class GoProcess(SimProcess):
 
     def goroutines(self) -> list[Task]:
         """Return where the goroutines wait. This has no effect on the run."""
-        _, text = self._exchange(frame(Kind.GOROUTINES))
+        _, text = self._exchange(encode_frame(FrameKind.GOROUTINES))
         return self._goroutines_in(text.decode(errors="replace"))
 
     def heap(self) -> int:
         """Return the total size of all objects that are in use, in bytes."""
-        size, _ = self._exchange(frame(Kind.HEAP))
+        size, _ = self._exchange(encode_frame(FrameKind.HEAP))
         return size
 
     def _goroutines_in(self, text: str) -> list[Task]:
-        return stacks.with_lines(stacks.goroutines(text), Path(self._program.folder))
+        return stacks.with_source_lines(stacks.goroutines(text), Path(self._program.folder))
 
     # --- what the process does ---------------------------------------------------------------------------------------
 
@@ -206,9 +206,9 @@ class GoProcess(SimProcess):
             try:
                 child.send(frames)
                 return self._follow(child)
-            except Ended:
+            except ChildExited:
                 self._report_crash()
-            except Hangs as hangs:
+            except ChildHung as hangs:
                 self._report_hang(child.last_stacks(), hangs.is_asleep)
         return 0, b""
 
@@ -216,22 +216,22 @@ class GoProcess(SimProcess):
         """Act on the frames of the process until it waits again. The result is that of `_exchange`."""
         while self.alive:
             kind, number, body = child.receive()
-            if kind == Kind.PRINTED:
-                if body in _LAST_WORDS and self._printed and not self._printed.endswith(b"\n"):
+            if kind == FrameKind.PRINTED:
+                if body in _CRASH_PREFIXES and self._printed and not self._printed.endswith(b"\n"):
                     self._printed += b"\n"
                 self._printed += body
                 continue
             if self._printed:
                 self._log(self._take_printed())
-            if kind == Kind.ANSWER:
+            if kind == FrameKind.ANSWER:
                 return number, body
-            if kind == Kind.IDLE:
+            if kind == FrameKind.IDLE:
                 child.note_idle()
                 if self.world.loop.now >= self._late_until:  # a loop that comes late to a Lock is still busy
                     self.busy_since = None
-            elif kind == Kind.BUSY and self.busy_since is None:
+            elif kind == FrameKind.BUSY and self.busy_since is None:
                 self.busy_since = self.world.loop.now
-            if kind in (Kind.IDLE, Kind.BUSY):
+            if kind in (FrameKind.IDLE, FrameKind.BUSY):
                 self._set_timer(number)
                 break
             self._act(kind, number, body)
@@ -240,32 +240,32 @@ class GoProcess(SimProcess):
     def _act(self, kind: str, number: int, body: bytes) -> None:
         """Carry out what a frame from the process asks for, such as a call or a reply."""
         match kind:
-            case Kind.REPLIES:
+            case FrameKind.REPLIES:
                 reply = _read_response(body)
                 self.world.reply(self._requests.pop(reply.msgid), bytes(reply.result), reply.error)
-            case Kind.CALLS:
+            case FrameKind.CALLS:
                 self._call(number, *_read_call(body))
-            case Kind.GIVES_UP if call := self._calls.pop(number, None):
+            case FrameKind.GIVES_UP if call := self._calls.pop(number, None):
                 began = self.waiting.pop(call)
                 call.time_out(round(self.world.loop.now - began, 3))
-            case Kind.LOCKS:
+            case FrameKind.LOCKS:
                 self._choose_lateness(*_read_lock(body))
-            case Kind.SERVES:
+            case FrameKind.SERVES:
                 self.serve({})
                 self._mark_links_as_changed()
-            case Kind.EXITS:
+            case FrameKind.EXITS:
                 self._report_exit(number, body.decode(errors="replace"))
-            case Kind.LOOPS:
+            case FrameKind.LOOPS:
                 self._report_runaway(stacks.LOOPING, self._goroutines_in(body.decode(errors="replace")))
-            case Kind.REFUSES:
+            case FrameKind.REFUSES:
                 self._refuse(*body.decode(errors="replace").split("\0", maxsplit=2))
 
     def _call(self, number: int, server: str | bytes, method: str | bytes, params: msgspec.Raw) -> None:
         """Send a request of this process through the simulated network."""
         loop = self.world.loop
         if not isinstance(server, str) or server not in self.world.processes:  # such as "", for no backup
-            lost = response_frame(number, LOST, NOTHING)
-            loop.call_later(USUAL_DELAY[0], self._step, Kind.MESSAGE, lost, context=self.context)
+            lost = response_frame(number, LOST, ENCODED_NONE)
+            loop.call_later(NORMAL_DELAY_RANGE[0], self._step, FrameKind.MESSAGE, lost, context=self.context)
             return
         call = self.world.call_encoded(self, server, _request_type(str(method)), bytes(params), None, control=False)
         self._calls[number] = call
@@ -280,23 +280,25 @@ class GoProcess(SimProcess):
             self._timer.cancel()
         self._due = due
         if due:
-            wake_at_ns = max(due + OVERSLEEP, self._now() + SHORTEST_SLEEP)
-            when = (wake_at_ns - EPOCH) / 1e9
+            wake_at_ns = max(due + TIMER_SLACK_NS, self._now() + MIN_SLEEP_NS)
+            when = (wake_at_ns - START_TIME_NS) / 1e9
             self._timer = self.world.loop.call_at(when, self._wake, when, context=self.context)
 
     def _choose_lateness(self, site: str, place: str) -> None:
         """Tell the process how long to delay a goroutine before a Lock. The process asks only at some Locks."""
         assert self._child
-        shortest, longest = VERY_LATE if self._lateness.random() < ODDS_OF_VERY_LATE else LATE
+        shortest, longest = (
+            LONG_LOCK_DELAY_RANGE if self._lateness.random() < LONG_LOCK_DELAY_PROBABILITY else LOCK_DELAY_RANGE
+        )
         drawn = self._lateness.uniform(shortest, longest)
         seconds = drawn
         if self.world.choices is not None:
-            seconds = self.world.choices.choose(f"{LOCK}{self.name} in {site}", lambda: drawn, 0.0, place)
+            seconds = self.world.choices.choose(f"{LOCK_PREFIX}{self.name} in {site}", lambda: drawn, 0.0, place)
         if seconds and self.world.recorder is not None:
             text = f"{self.name} comes {1000 * seconds:.1f} ms late to the Lock at {place}"
             self.world.record("note", self.name, text, "late lock", EventData(seconds=seconds, place=place))
         self._late_until = max(self._late_until, self.world.loop.now + seconds)
-        self._child.send(frame(Kind.ANSWER, round(seconds * 1e9)))
+        self._child.send(encode_frame(FrameKind.ANSWER, round(seconds * 1e9)))
 
     def _take_printed(self) -> str:
         printed, self._printed = self._printed, bytearray()
@@ -327,18 +329,20 @@ class GoProcess(SimProcess):
         self._report_end(f"it called {how}", self._goroutines_in(stack))
 
     def _report_end(self, reason: str, goroutines: list[Task] | None = None) -> None:
-        last_lines = self._last_lines.splitlines()[-MOST_LAST_LINES:]
-        report = f"{reason}{stacks.where(goroutines or [])}\n"
+        last_lines = self._last_lines.splitlines()[-MAX_TAIL_LINES:]
+        report = f"{reason}{stacks.format_top_frames(goroutines or [])}\n"
         self.write(report)
         self.end_by_itself(reason.partition("\n")[0], "\n".join([*last_lines, report]))
 
     def _refuse(self, kind: str, name: str, stack: str) -> None:
-        """End the run because the server has used a file, a socket or another program. See `_INSTEAD` for `kind`."""
-        action, instead = _INSTEAD[kind]
+        """End the run because the server has used a file, a socket or another program. See `_NONDETERMINISM_HINTS` for `kind`."""
+        action, instead = _NONDETERMINISM_HINTS[kind]
         self._forbid(action.format(name), instead, self._goroutines_in(stack))
 
     def _forbid(self, action: str, instead: str, goroutines: list[Task]) -> NoReturn:
-        message = f"{self.name} {action}{stacks.where(goroutines)}\nA simulation cannot repeat that: {instead}."
+        message = (
+            f"{self.name} {action}{stacks.format_top_frames(goroutines)}\nA simulation cannot repeat that: {instead}."
+        )
         self._halt(NotSimulated(message, goroutines[0].places[-1] if goroutines else None))
 
     def _report_hang(self, text: str, is_asleep: bool) -> None:
@@ -352,7 +356,7 @@ class GoProcess(SimProcess):
     def _report_runaway(self, problem: str, goroutines: list[Task]) -> NoReturn:
         """End the run because the first of these goroutines never waits."""
         first = goroutines[0] if goroutines else Task("", [])
-        self._halt(runaway(self.name, problem, first.name if first.is_handler else "", first.places, WAIT_IN_GO))
+        self._halt(runaway(self.name, problem, first.name if first.is_handler else "", first.places, GO_LOOP_HINT))
 
     def _halt(self, error: SimulationError) -> NoReturn:
         self.stop_child()

@@ -28,7 +28,7 @@ from typing import Any, Final
 
 from common.mistakes import BLOCKED, watched
 from common.snapshot import CodeLine
-from labs.course.tracebacks import is_own_code, own_frame
+from labs.course.tracebacks import is_user_code, user_frame
 from labs.simulation import lock_holders, uniform
 from labs.simulation.errors import (
     USE_CALL,
@@ -47,7 +47,7 @@ from labs.simulation.output import Output
 from labs.simulation.runaway import runaway
 
 
-class _Active:
+class _ActiveRun:
     """The run that is in progress in this thread."""
 
     def __init__(self, loop: SimLoop, test_output: Callable[[str], object]) -> None:
@@ -56,16 +56,16 @@ class _Active:
         self.thread = threading.get_ident()
 
 
-_active: _Active | None = None
+_active: _ActiveRun | None = None
 _installed = 0
 """The number of nested `with installed()` blocks that have begun and not ended."""
 
 
 def _in_run() -> bool:
-    return _active is not None and _active.thread == threading.get_ident() and not in_editor()
+    return _active is not None and _active.thread == threading.get_ident() and not is_debugger_attached()
 
 
-def in_editor() -> bool:
+def is_debugger_attached() -> bool:
     """Whether an editor's debugger controls this process.
 
     Such a debugger needs clocks, threads and sockets, so the guard then allows them.
@@ -103,7 +103,7 @@ def forbid(what: str, instead: str) -> None:
 
 # --- audit events ----------------------------------------------------------------------------------------------------
 
-_EVENTS: Final = {
+_FORBIDDEN_AUDIT_EVENTS: Final = {
     "subprocess.Popen": USE_CLUSTER,
     "os.fork": USE_CLUSTER,
     "os.forkpty": USE_CLUSTER,
@@ -117,7 +117,7 @@ _EVENTS: Final = {
 
 def _audit(event: str, _arguments: tuple[Any, ...]) -> None:
     if _active is not None:
-        instead = _EVENTS.get(event)
+        instead = _FORBIDDEN_AUDIT_EVENTS.get(event)
         if instead is not None:
             forbid(event, instead)
         elif event.startswith("socket."):
@@ -332,7 +332,7 @@ def active(loop: SimLoop, test_output: Callable[[str], object], note_origins: bo
     with installed():
         sys.stdout = sys.stderr = _output(old_errors)
         sys.set_coroutine_origin_tracking_depth(1 if note_origins else 0)
-        _active = _Active(loop, test_output)
+        _active = _ActiveRun(loop, test_output)
         try:
             with _alarm(loop):
                 yield
@@ -346,7 +346,7 @@ def _blocked_at(frame: types.FrameType) -> Runaway:
     """Return the error for code that blocks the event loop in this frame."""
     stack = (each for each, _ in traceback.walk_stack(frame))
     frames = list(takewhile(lambda each: each.f_code is not SimLoop._run_all.__code__, stack))
-    places = [CodeLine.of(each) for each in reversed(frames) if is_own_code(each.f_code.co_filename)]
+    places = [CodeLine.of(each) for each in reversed(frames) if is_user_code(each.f_code.co_filename)]
     owner = OWNER.get()
     return runaway(owner.name if owner else "", "does not go on", request_in(frames), places, BLOCKED)
 
@@ -356,7 +356,7 @@ def _alarm(loop: SimLoop) -> Iterator[None]:
     """End the run if some code blocks the event loop for too long."""
 
     def blocked(frame: types.FrameType) -> None:
-        if own_frame(frame) is None or _active is None:
+        if user_frame(frame) is None or _active is None:
             return  # the harness itself waits, for example for the user of a debugger or for a Go server
         if loop.is_halted:
             # The code has caught the `Runaway` from an earlier call of this function, and still blocks the loop.
@@ -366,7 +366,7 @@ def _alarm(loop: SimLoop) -> Iterator[None]:
         loop.halt(error)
         raise error
 
-    if threading.current_thread() is threading.main_thread() and not in_editor():
+    if threading.current_thread() is threading.main_thread() and not is_debugger_attached():
         with watched(lambda: loop.steps, blocked):
             yield
     else:

@@ -8,7 +8,7 @@ from labs.go.simulated import GoProgram
 from labs.simulation.choices import Choice
 from labs.traces.events import Header
 
-LIMIT: Final = 1000.0
+VIRTUAL_TIMEOUT: Final = 1000.0
 """The default limit for the virtual time of a run, in seconds."""
 
 
@@ -35,7 +35,7 @@ class SimJob(msgspec.Struct):
     """
     patience: float = 1.0
     """The time limits of the test are multiplied by this."""
-    limit: float = LIMIT
+    limit: float = VIRTUAL_TIMEOUT
     """The limit for the virtual time of each run, in seconds."""
     max_steps: int | None = None
     """A run with more steps of the event loop is stopped, and has the status `error`. None means no limit."""

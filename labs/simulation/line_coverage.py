@@ -9,8 +9,8 @@ from pathlib import Path
 from coverage import Coverage
 from coverage.exceptions import CoverageException
 
-from labs.support.files import matching
-from labs.support.paths import short
+from labs.support.files import glob_files
+from labs.support.paths import display_path
 
 
 def _coverage(run: Path, suffix: bool | None = None, include: list[str] | None = None) -> Coverage:
@@ -31,7 +31,7 @@ def measuring(run: str, *folders: str) -> Coverage:
 def report(run: Path, packages: Sequence[Path]) -> str:
     """Combine the data of all workers, and write a page. Return a table of the lines that were not reached."""
     coverage, table = _coverage(run), StringIO()
-    files = [str(file.resolve()) for package in packages for file in matching(package, ["**/*.py"]).values()]
+    files = [str(file.resolve()) for package in packages for file in glob_files(package, ["**/*.py"]).values()]
     try:
         coverage.combine()
         coverage.save()
@@ -39,4 +39,6 @@ def report(run: Path, packages: Sequence[Path]) -> str:
         coverage.html_report(files, directory=str(run / "coverage"))
     except (CoverageException, OSError) as error:
         return f"There is no coverage: {error}"
-    return f"Lines that no simulated test reached:\n{table.getvalue()}coverage {short(run / 'coverage/index.html')}"
+    return (
+        f"Lines that no simulated test reached:\n{table.getvalue()}coverage {display_path(run / 'coverage/index.html')}"
+    )

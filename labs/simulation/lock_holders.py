@@ -5,7 +5,7 @@ import sys
 from typing import Any
 
 from common.snapshot import CodeLine, awaiting_frames
-from labs.course.tracebacks import own_frame
+from labs.course.tracebacks import user_frame
 
 _python_acquire = asyncio.Lock.acquire
 
@@ -13,7 +13,7 @@ _python_acquire = asyncio.Lock.acquire
 async def acquire(lock: Any) -> bool:
     """The replacement for `asyncio.Lock.acquire`."""
     await _python_acquire(lock)
-    frame = own_frame(sys._getframe())
+    frame = user_frame(sys._getframe())
     lock.lab_taken_at = (frame.f_code, frame.f_lineno) if frame else None
     return True
 

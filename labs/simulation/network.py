@@ -37,9 +37,9 @@ from common.wire import (
     response_frame,
 )
 from labs.cluster import Link, MessageCounts
-from labs.cluster.faults import NONE, WATCHING, Fate, Faults, Slowdown, as_json
-from labs.cluster.traps import Catcher, Message, is_caught
-from labs.course.tracebacks import own_traceback
+from labs.cluster.faults import NONE, OBSERVE_ONLY, Faults, MessageFate, Slowdown, as_json
+from labs.cluster.traps import Interceptor, Message, is_caught
+from labs.course.tracebacks import user_traceback
 from labs.simulation.choices import Choices, Leg
 from labs.simulation.digest import Digest
 from labs.simulation.errors import SimulationError
@@ -52,19 +52,19 @@ from labs.traces.recorder import Recorder
 
 R = TypeVar("R")
 
-USUAL_DELAY: Final = (0.0002, 0.002)
+NORMAL_DELAY_RANGE: Final = (0.0002, 0.002)
 """The shortest and longest delay of a usual message, in seconds."""
-LONG_DELAY: Final = (0.002, 0.020)
+LONG_DELAY_RANGE: Final = (0.002, 0.020)
 """The shortest and longest delay of a slow message, in seconds."""
-ODDS_OF_LONG_DELAY: Final = 0.02
+LONG_DELAY_PROBABILITY: Final = 0.02
 CONTROL_DELAY: Final = 0.0001
 """The delay of a message between the harness and a server, in seconds."""
 
-LARGE: Final = MAX_FRAME // 2
+LARGE_PAYLOAD_BYTES: Final = MAX_FRAME // 2
 """Only parameters or results with more bytes than this are checked against `MAX_FRAME`, the limit for a message."""
-NOTHING: Final = encode(None)
+ENCODED_NONE: Final = encode(None)
 """The encoded result of a response that reports an error."""
-MOST_WRITES: Final = 20_000
+MAX_LOG_WRITES_PER_STEP: Final = 20_000
 """A log takes this many writes in one step. So an endless loop leaves the same log, whenever it is stopped."""
 
 
@@ -133,7 +133,7 @@ class SimProcess:
         """End the process because of an exception in its own code."""
         if not self.alive or isinstance(error, SimulationError):  # a `SimulationError` ends the whole run
             return
-        text = own_traceback(error)
+        text = user_traceback(error)
         self.write(text)
         self.end_by_itself(encodable("".join(traceback.format_exception_only(error)).strip()), text)
 
@@ -161,9 +161,9 @@ class SimProcess:
         if self._step_of_writes != self.world.loop.steps:
             self._step_of_writes, self._writes = self.world.loop.steps, 0
         self._writes += 1
-        if self._writes > MOST_WRITES:
+        if self._writes > MAX_LOG_WRITES_PER_STEP:
             return
-        if self._writes == MOST_WRITES:
+        if self._writes == MAX_LOG_WRITES_PER_STEP:
             text = "… further output is left out, until this server waits\n"
         for piece in text.splitlines(keepends=True):
             self._write(piece)
@@ -204,7 +204,7 @@ class SimProcess:
         try:
             request = self.methods.decode(call.request.__name__, call.params)
         except ValueError as error:
-            self.world.reply(call, NOTHING, error_text(error))
+            self.world.reply(call, ENCODED_NONE, error_text(error))
             return
         try:
             outcome = self.handlers[type(request)](request)
@@ -250,7 +250,7 @@ class SimProcess:
     def _fail_to_reply(self, call: "SimCall[Any]", error: Exception) -> None:
         """Handle an exception of a handler. Two kinds refuse the request, and all others end the process."""
         if isinstance(error, BadRequest | UnreadableReply):
-            self.world.reply(call, NOTHING, error_text(error))
+            self.world.reply(call, ENCODED_NONE, error_text(error))
         else:
             self.crash(error)
 
@@ -258,7 +258,7 @@ class SimProcess:
         """Encode the result of a handler, and check that it fits into one message."""
         assert self.methods is not None
         result = self.methods.encode_reply(call.request, outcome)
-        if len(result) > LARGE:
+        if len(result) > LARGE_PAYLOAD_BYTES:
             _check_length(response_frame(call.number, None, result))
         return result
 
@@ -356,7 +356,7 @@ class Network:
         """Called for each reply that does not go to the harness."""
         self._randoms: dict[tuple[str, str], Random] = {}
         self.slowdowns: dict[tuple[str, str], Slowdown] = {}
-        self.catchers: list[Catcher] = []
+        self.catchers: list[Interceptor] = []
         self._lost_replies: dict[SimProcess, tuple[int, type[Request[Any]]]] = {}
         """The processes, such as clerks, that may repeat a request because its reply was lost.
 
@@ -413,13 +413,15 @@ class Network:
         """Choose the delay of the next message from src to dst, in seconds."""
         random = self._randoms.get((src, dst)) or self.random(src, dst)  # this usually saves a function call
         draw = random.random()  # one number decides both whether the delay is long, and how long it is
-        if draw < ODDS_OF_LONG_DELAY:
-            delay = LONG_DELAY[0] + (LONG_DELAY[1] - LONG_DELAY[0]) * (draw / ODDS_OF_LONG_DELAY)
+        if draw < LONG_DELAY_PROBABILITY:
+            delay = LONG_DELAY_RANGE[0] + (LONG_DELAY_RANGE[1] - LONG_DELAY_RANGE[0]) * (draw / LONG_DELAY_PROBABILITY)
         else:
-            delay = USUAL_DELAY[0] + (USUAL_DELAY[1] - USUAL_DELAY[0]) * draw
+            delay = NORMAL_DELAY_RANGE[0] + (NORMAL_DELAY_RANGE[1] - NORMAL_DELAY_RANGE[0]) * draw
         if self.choices is None:
             return delay
-        return self.choices.choose_for_message(f"delay of {src} > {dst}", delay, USUAL_DELAY[0], method, leg, call_id)
+        return self.choices.choose_for_message(
+            f"delay of {src} > {dst}", delay, NORMAL_DELAY_RANGE[0], method, leg, call_id
+        )
 
     def _delay_of(self, call: SimCall[Any], leg: Leg) -> float:
         """Choose the delay of a part of this call, in seconds."""
@@ -448,7 +450,7 @@ class Network:
         self._calls += 1
         self.size += len(params)
         number = self._calls
-        if len(params) > LARGE:
+        if len(params) > LARGE_PAYLOAD_BYTES:
             _check_length(request_frame(number, method.__name__, params))
         call: SimCall[R] = SimCall(number, src, dst, method, params, asyncio.Future(loop=loop), control)
         if timeout is not None and timeout != math.inf:
@@ -508,7 +510,7 @@ class Network:
 
     def _send_through_tap(self, call: SimCall[Any], faults: Faults) -> None:
         """Send a request over a link with faults, which may lose, delay or duplicate it."""
-        if faults is WATCHING:
+        if faults is OBSERVE_ONLY:
             self._send(call, self._delay_of(call, "request"))
             return
         fate = self._fate(call, faults)
@@ -522,7 +524,7 @@ class Network:
         for extra_delay in fate.copies:
             self._send(call, extra_delay + self._delay_of(call, "request"))
 
-    def _fate(self, call: SimCall[Any], faults: Faults) -> Fate:
+    def _fate(self, call: SimCall[Any], faults: Faults) -> MessageFate:
         src, dst = call.src.name, call.dst_name
         random = self.random(src, dst)
         if self.choices is None:
@@ -530,7 +532,7 @@ class Network:
         drawn, simplest = as_json(faults.draw(random)), as_json(faults.simplest)
         method = call.request.__name__
         value = self.choices.choose_for_message(f"fate of {src} > {dst}", drawn, simplest, method, "request", call.id)
-        return msgspec.convert(value, Fate)
+        return msgspec.convert(value, MessageFate)
 
     def _lose(self, call: SimCall[Any]) -> None:
         if not call.silent:

@@ -6,11 +6,11 @@ from typing import Final
 from common.snapshot import CodeLine, stack_text
 from labs.simulation.errors import Runaway
 
-CHECK_CONDITION: Final = "If this is a loop that should end by itself, check why its condition stays true."
-WAIT_IN_PYTHON: Final = (
-    f"{CHECK_CONDITION}\nIf it waits for something, let time pass in each turn, as with `await host.sleep(0.01)`."
+LOOP_CONDITION_HINT: Final = "If this is a loop that should end by itself, check why its condition stays true."
+PYTHON_LOOP_HINT: Final = (
+    f"{LOOP_CONDITION_HINT}\nIf it waits for something, let time pass in each turn, as with `await host.sleep(0.01)`."
 )
-WAIT_IN_GO: Final = f"{CHECK_CONDITION}\nIf it waits for something, use time.Sleep, a channel or a sync.Cond."
+GO_LOOP_HINT: Final = f"{LOOP_CONDITION_HINT}\nIf it waits for something, use time.Sleep, a channel or a sync.Cond."
 
 
 def runaway(server: str, problem: str, request: str, places: Sequence[CodeLine], advice: str) -> Runaway:

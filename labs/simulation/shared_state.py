@@ -47,16 +47,16 @@ class VariableValues(msgspec.Struct):
     contents: dict[str, Any]
 
 
-_known: dict[str, tuple[int, list[_Namespace]]] = {}
+_namespace_cache: dict[str, tuple[int, list[_Namespace]]] = {}
 """The cache of `snapshot`: for each package, the length of `sys.modules` at the last search, and its namespaces."""
 
 
 def snapshot(package: str) -> VariableValues:
     """Return the variables of a package: those of its modules, their classes, and objects in the modules."""
-    module_count, spaces = _known.get(package, (0, []))
+    module_count, spaces = _namespace_cache.get(package, (0, []))
     if module_count != len(sys.modules) or not all(space.is_unchanged() for space in spaces):
         spaces = list(_spaces(package))
-        _known[package] = len(sys.modules), spaces
+        _namespace_cache[package] = len(sys.modules), spaces
     contents = {}
     for space in spaces:
         contents.update({name: _content(value) for name, value in space.containers.items()})

@@ -22,7 +22,7 @@ from labs.cluster import Cluster, ServerStopped
 from labs.cluster.disks import MemoryDisk
 from labs.cluster.faults import Slowdown
 from labs.cluster.subjects import attach
-from labs.course.slips import error_first
+from labs.course.slips import with_error_summary
 from labs.simulation import lock_holders
 from labs.simulation.choices import Choices
 from labs.simulation.digest import Digest
@@ -37,9 +37,9 @@ R = TypeVar("R")
 
 START_SECONDS: Final = 0.002
 """Seconds until a new process runs."""
-DISK_ACCESS: Final = 0.0001
+DISK_ACCESS_SECONDS: Final = 0.0001
 """Seconds that an access to a disk takes. A sync takes longer."""
-AFTERWARDS: Final = 10.0
+FINAL_QUERY_TIMEOUT: Final = 10.0
 """After a run, the harness may ask the servers for their state. This is the time limit in virtual seconds."""
 
 _signature = lru_cache(inspect.signature)
@@ -106,11 +106,11 @@ class SimCluster(Cluster):
     def afterwards(self, coroutine: Coroutine[Any, Any, R]) -> R:
         """Run a coroutine after the end of the run, to ask the servers for their state. The test does not continue.
 
-        The coroutine may take `AFTERWARDS` seconds. This method raises the coroutine's exception, or a
+        The coroutine may take `FINAL_QUERY_TIMEOUT` seconds. This method raises the coroutine's exception, or a
         `SimulationError`.
         """
         self._loop.stop_owner(None)  # the owner None is the test
-        self._loop.limit = self._loop.now + AFTERWARDS
+        self._loop.limit = self._loop.now + FINAL_QUERY_TIMEOUT
         self._harness = SimProcess("the harness", 0, self.network, [])  # the old process was stopped with the test
         return self._harness.context.copy().run(self._loop.run_until_complete, coroutine)
 
@@ -166,7 +166,7 @@ class SimCluster(Cluster):
         process = self._new_process(name, incarnation)
         self.network.processes[name] = process
         if name in self.disks:
-            process.host.disk = self.disks[name].attach(process.host.sleep, DISK_ACCESS)
+            process.host.disk = self.disks[name].attach(process.host.sleep, DISK_ACCESS_SECONDS)
         self._mark(name, "start", role)
         await asyncio.sleep(START_SECONDS)
         self.network.set_link(name, name, self.link(name, name))  # a server can call itself
@@ -239,9 +239,7 @@ class SimCluster(Cluster):
         if self._crash_message is None:
             role, _, _ = self._started[process.name]
             self._crashed_server = process.name
-            self._crash_message = (
-                f"{process.name} ({role}) ended by itself. A server runs until it is killed.\n{error_first(traceback)}"
-            )
+            self._crash_message = f"{process.name} ({role}) ended by itself. A server runs until it is killed.\n{with_error_summary(traceback)}"
         for future in self._waiting:
             if not future.done():
                 future.set_exception(self._stopped())
@@ -321,7 +319,7 @@ def _sum_over_links(counts: Mapping[tuple[str, str], int], src: str, dst: str) -
     return sum(count for (caller, callee), count in counts.items() if callee == dst and src in ("", caller))
 
 
-_NOT_COUNTED: Final = (
+_UNCOUNTED_TYPES: Final = (
     ModuleType,
     CodeType,
     type,
@@ -348,7 +346,7 @@ def deep_size(roots: list[Any]) -> int:
     pending: list[Any] = list(roots)
     while pending:
         thing = pending.pop()
-        if id(thing) in seen or isinstance(thing, _NOT_COUNTED):
+        if id(thing) in seen or isinstance(thing, _UNCOUNTED_TYPES):
             continue
         seen.add(id(thing))
         size += sys.getsizeof(thing)

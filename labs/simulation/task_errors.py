@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from common.snapshot import read_trace
-from labs.course.tracebacks import is_own_code, own_lines
+from labs.course.tracebacks import filter_traceback, is_user_code
 
 
 def describe(errors: Iterable[tuple[str, str]]) -> str:
@@ -19,7 +19,7 @@ def describe(errors: Iterable[tuple[str, str]]) -> str:
 
     for name, text in sorted(errors, key=is_failed_call):
         places = read_trace(text.replace(", in ", " in "))  # `read_trace` expects the format of `faulthandler`
-        if any(is_own_code(place.file) for place in places):
-            lines = "".join(f"{line}\n" for line in own_lines(text).splitlines() if line)
+        if any(is_user_code(place.file) for place in places):
+            lines = "".join(f"{line}\n" for line in filter_traceback(text).splitlines() if line)
             return f"A task of {name} ended with this exception, and nothing has awaited the task:\n{lines}"
     return ""

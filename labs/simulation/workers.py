@@ -17,25 +17,25 @@ from typing import IO, Final, NamedTuple
 import msgspec
 
 from common.mistakes import BLOCKED
-from labs.course.tracebacks import own_lines
+from labs.course.tracebacks import filter_traceback
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
 from labs.support.environment import for_servers
 from labs.support.paths import python_path
 
-ENDS_IN_A_ROW: Final = 3
+MAX_CONSECUTIVE_CRASHES: Final = 3
 """If this many seeds in a row end the worker process, the other seeds are skipped: they would probably end it, too."""
-REAL_LIMIT: Final = 120.0
+WALL_CLOCK_TIMEOUT: Final = 120.0
 """The limit for the real time of one seed, in seconds."""
-MANY_SEEDS: Final = 10
+MIN_SEEDS_FOR_REPEAT_CHECK: Final = 10
 """If a test runs with at least this many seeds, the first seed runs twice, to check that both runs are the same."""
-SHARE: Final = 16
+MAX_BATCH_SEEDS: Final = 16
 """Several processes divide the seeds of a job into shares. A share has at most this many seeds."""
-SHARES_PER_PROCESS: Final = 4
+MIN_BATCHES_PER_PROCESS: Final = 4
 """If a job has enough seeds, it is divided into at least this many shares for each process."""
 READ_SIZE: Final = 1 << 20
 """The most bytes that are read from a child process at once."""
-LONGEST_LAST_WORDS: Final = 4000
+MAX_STDERR_LENGTH: Final = 4000
 """The message about the end of a child process has at most this many characters of its error output."""
 
 
@@ -46,14 +46,14 @@ class _Result(NamedTuple):
     """Whether this seed ended its process."""
 
 
-_early: list["_WorkerProcess"] = []
-"""The processes that `start_early` has started, and that no `SimWorker` has taken yet."""
+_prestarted: list["_WorkerProcess"] = []
+"""The processes that `prestart_worker` has started, and that no `SimWorker` has taken yet."""
 
 
-def start_early() -> None:
+def prestart_worker() -> None:
     """Start a process for the next `SimWorker`, so that it can load the simulation while the harness loads pytest."""
-    _early.append(_WorkerProcess())
-    _early[-1].start()
+    _prestarted.append(_WorkerProcess())
+    _prestarted[-1].start()
 
 
 class SimWorker:
@@ -63,9 +63,9 @@ class SimWorker:
     Use this as a context manager, or call `stop`.
     """
 
-    def __init__(self, processes: int = 1, real_limit: float = REAL_LIMIT) -> None:
+    def __init__(self, processes: int = 1, real_limit: float = WALL_CLOCK_TIMEOUT) -> None:
         self.real_limit = real_limit
-        self._processes = [_early.pop() if _early else _WorkerProcess() for _ in range(processes)]
+        self._processes = [_prestarted.pop() if _prestarted else _WorkerProcess() for _ in range(processes)]
         self._path: list[str] | None = None
         """The `SimJob.path` of the latest jobs."""
         self.deadline = math.inf
@@ -99,7 +99,7 @@ class SimWorker:
                     if fatal.in_a_row:
                         break
         if fatal.in_a_row:
-            message = f"not tried: {ENDS_IN_A_ROW} seeds in a row ended the simulation's process"
+            message = f"not tried: {MAX_CONSECUTIVE_CRASHES} seeds in a row ended the simulation's process"
             for seed in unfinished:
                 yield Outcome(seed, "error", message)
 
@@ -107,7 +107,7 @@ class SimWorker:
         """Divide a job into smaller ones, each with some of its seeds."""
         size = len(job.seeds)
         if len(self._processes) > 1:
-            size = min(SHARE, size // (SHARES_PER_PROCESS * len(self._processes)))
+            size = min(MAX_BATCH_SEEDS, size // (MIN_BATCHES_PER_PROCESS * len(self._processes)))
         size = max(1, size)
         for start in range(0, len(job.seeds), size):
             seeds = job.seeds[start : start + size]
@@ -182,7 +182,7 @@ class _FatalSeeds:
 
     def __init__(self, seeds: list[int]) -> None:
         self.in_a_row = False
-        """Whether a worker died at `ENDS_IN_A_ROW` seeds in a row. If so, the remaining seeds are not tried."""
+        """Whether a worker died at `MAX_CONSECUTIVE_CRASHES` seeds in a row. If so, the remaining seeds are not tried."""
         self._index_of = {seed: index for index, seed in enumerate(seeds)}
         self._fatal_indices: set[int] = set()
 
@@ -190,12 +190,12 @@ class _FatalSeeds:
         """Note that a worker process died at this seed."""
         index = self._index_of[seed]
         self._fatal_indices.add(index)
-        for first in range(index - ENDS_IN_A_ROW + 1, index + 1):  # each row of seeds that contains this one
-            if self._fatal_indices.issuperset(range(first, first + ENDS_IN_A_ROW)):
+        for first in range(index - MAX_CONSECUTIVE_CRASHES + 1, index + 1):  # each row of seeds that contains this one
+            if self._fatal_indices.issuperset(range(first, first + MAX_CONSECUTIVE_CRASHES)):
                 self.in_a_row = True
 
 
-class Child:
+class ChildProcess:
     """A child process that reads and writes lines. It is started when it is first needed."""
 
     def __init__(self, module: str) -> None:
@@ -239,9 +239,9 @@ class Child:
         assert self._errors is not None
         status = self._process.wait()
         self._errors.seek(0)
-        printed = self._errors.read().decode(errors="replace")[-LONGEST_LAST_WORDS:]
+        printed = self._errors.read().decode(errors="replace")[-MAX_STDERR_LENGTH:]
         if status == -signal.SIGVTALRM:  # the guard ends the process with this signal if code blocks the event loop
-            return f"{BLOCKED}\n{own_lines(printed)}"
+            return f"{BLOCKED}\n{filter_traceback(printed)}"
         return f"the simulation's process ended (exit status {status})\n{printed}"
 
     def stop(self) -> None:
@@ -275,7 +275,7 @@ class Child:
         )
 
 
-class _WorkerProcess(Child):
+class _WorkerProcess(ChildProcess):
     """One worker process, and the seeds that it is working on."""
 
     def __init__(self) -> None:

@@ -12,17 +12,17 @@ from pathlib import Path
 from typing import Final, Literal
 
 from labs.course import Course, editions
-from labs.course.given import own_files
-from labs.course.manifest import MANIFEST, Lab
+from labs.course.given import submission_files
+from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.course.submission import commands
 from labs.go import go_submission
 from labs.starter import pages
-from labs.support.files import matching, remove_if_empty
+from labs.support.files import glob_files, remove_if_empty
 from labs.support.paths import command
 from labs.support.usage import BadUsage
 
 Language = Literal["python", "go"]
-_OTHER: Final[dict[Language, Language]] = {"python": "go", "go": "python"}
+_OTHER_LANGUAGE: Final[dict[Language, Language]] = {"python": "go", "go": "python"}
 
 
 def new(course: Course, lab: str, folder: Path, language: Language | None = None) -> Path:
@@ -38,8 +38,8 @@ def new(course: Course, lab: str, folder: Path, language: Language | None = None
     if chosen.package in course.given:
         return _new_given(course, chosen, folder)
     if not language:
-        language = usual_language(course, folder) if has_go(chosen) else "python"
-    old_language = _OTHER[language]
+        language = default_language(course, folder) if has_go(chosen) else "python"
+    old_language = _OTHER_LANGUAGE[language]
     files = files_for(course, chosen, language)
     _check_not_begun(course, chosen, folder, language)
     replaced = _replaced_with(course, chosen, folder, old_language)
@@ -82,7 +82,7 @@ def _check_not_begun(course: Course, lab: Lab, folder: Path, language: Language)
     # this folder exists, `lab new` may add it, even if the student has changed the code.
     is_complete = (folder / lab.package).exists() and _is_begun(course, lab, folder, language)
     is_elsewhere = lab.package in commands(course, folder) and not _code(lab, folder, "go")  # in lab.toml or src/
-    if is_complete or is_elsewhere or _is_begun(course, lab, folder, _OTHER[language]):
+    if is_complete or is_elsewhere or _is_begun(course, lab, folder, _OTHER_LANGUAGE[language]):
         raise BadUsage(
             f"there is already a {lab.package} in {folder}, and its code differs from the skeleton. "
             "Remove that code, or choose another folder"
@@ -119,8 +119,8 @@ def _replaced_with(course: Course, lab: Lab, folder: Path, old: Language) -> lis
 def _code(lab: Lab, folder: Path, language: Language) -> dict[Path, Path]:
     """Return a lab's source files in a submission, by their paths in it."""
     if language == "python":
-        return matching(folder, [f"{lab.package}/**/*.py"])
-    return matching(folder, [f"{package.name}/**/*.go" for package in lab.folder.glob("go/start/*")])
+        return glob_files(folder, [f"{lab.package}/**/*.py"])
+    return glob_files(folder, [f"{package.name}/**/*.go" for package in lab.folder.glob("go/start/*")])
 
 
 def _is_begun(course: Course, lab: Lab, folder: Path, language: Language) -> bool:
@@ -134,12 +134,12 @@ def is_skeleton(course: Course, package: str, folder: Path) -> bool:
     if (lab := course.lab_of(package)) is None:
         return False
     if staff_skeleton := course.given.get(package):
-        own = own_files(course.given, folder).get(package, {})
+        own = submission_files(course.given, folder).get(package, {})
         editable = {name: file for name, file in own.items() if staff_skeleton.is_editable(name)}
         return _are_copies(editable, staff_skeleton.files)
     language: Language = "python" if (folder / package / "roles.py").is_file() else "go"
     if language == "python":
-        in_package = given(lab) | matching(lab.skeleton / package)
+        in_package = given(lab) | glob_files(lab.skeleton / package)
         start = {package / name: file for name, file in in_package.items()}
     else:
         start = go_submission.skeleton([lab])
@@ -153,7 +153,7 @@ def _are_copies(files: dict[Path, Path], sources: dict[Path, Path]) -> bool:
 
 def _remove_unused_kit(folder: Path) -> None:
     """Remove the kit and its `go.mod` if no other Go is left. Otherwise the next skeleton would be in Go, too."""
-    left = matching(folder, ["go.mod", "**/*.go"])
+    left = glob_files(folder, ["go.mod", "**/*.go"])
     if _are_copies(left, go_submission.skeleton([])):
         _remove(left, folder)
 
@@ -194,7 +194,7 @@ def _texts(course: Course, lab: Lab) -> dict[Path, Path]:
     return {lab.package / name: file for name, file in starting_files(course, lab).items() if name.suffix != ".py"}
 
 
-def usual_language(course: Course, folder: Path) -> Language:
+def default_language(course: Course, folder: Path) -> Language:
     """Return the language for a new skeleton in a submission, which need not exist yet."""
     skeletons = [each.skeleton for each in course.given.values()]
     if go_submission.is_root(folder) or any(go_submission.is_root(skeleton) for skeleton in skeletons):
@@ -220,8 +220,8 @@ def has_go(lab: Lab) -> bool:
 def starting_files(course: Course, lab: Lab) -> dict[Path, Path]:
     """Return the source of each file of a student's new package. Raises `BadUsage` rather than reveal a solution."""
     start = lab.skeleton / lab.package
-    manifest = lab.folder / MANIFEST
-    skeleton = matching(start)
+    manifest = lab.folder / MANIFEST_FILE
+    skeleton = glob_files(start)
     is_solution = start.resolve() == (lab.solution / lab.package).resolve()
     if is_solution or not any(has_code(file) for file in skeleton.values()):
         raise BadUsage(
@@ -246,7 +246,7 @@ def starting_files(course: Course, lab: Lab) -> dict[Path, Path]:
 
 def given(lab: Lab) -> dict[Path, Path]:
     """Return the files of the solution that students get, too."""
-    return matching(lab.solution / lab.package, lab.given)
+    return glob_files(lab.solution / lab.package, lab.given)
 
 
 def assignment(course: Course, lab: Lab) -> dict[Path, Path]:
@@ -254,16 +254,16 @@ def assignment(course: Course, lab: Lab) -> dict[Path, Path]:
     texts = {}
     parts = [part for part in course.labs if part.package == lab.package and part != lab]
     for part in parts:
-        for name, file in matching(part.folder, part.assignment).items():
+        for name, file in glob_files(part.folder, part.assignment).items():
             target = Path(f"{part.name.upper()}.md") if name == Path("README.md") else name
             texts[target] = file
-    return editions.texts(lab) | texts | matching(lab.folder, lab.assignment)
+    return editions.texts(lab) | texts | glob_files(lab.folder, lab.assignment)
 
 
 def _check_no_solution(lab: Lab, files: Iterable[Path]) -> None:
     """Raise `BadUsage` if one of these files is a secret file of the solution, or a copy of such a file's code."""
     solution = lab.solution / lab.package
-    not_given = set(matching(solution).values()) - set(given(lab).values())
+    not_given = set(glob_files(solution).values()) - set(given(lab).values())
     secret = {file.resolve() for file in not_given}
     by_content = {file.read_bytes(): file for file in secret if file.suffix == ".py"}
     for file in files:
@@ -271,7 +271,7 @@ def _check_no_solution(lab: Lab, files: Iterable[Path]) -> None:
         if file.resolve() in secret or (original and has_code(original)):
             raise BadUsage(
                 f"{file} is the same as in the solution, so nothing was written. Remove the solution from it. If "
-                f"students should get it, name it under `given` in {lab.folder / MANIFEST}"
+                f"students should get it, name it under `given` in {lab.folder / MANIFEST_FILE}"
             )
 
 

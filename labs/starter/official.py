@@ -7,12 +7,12 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
-from labs.starter.update import listed_files
+from labs.starter.update import read_checksums
 from labs.support.files import all_files
 
-ORIGINALS: Final = "labs/handout.originals"
+ORIGINALS_ARCHIVE: Final = "labs/handout.originals"
 """A zip archive of the official files outside of `labs`. It has another ending, because many let git ignore *.zip."""
-MAX_SHOWN: Final = 3
+MAX_FILES_SHOWN: Final = 3
 
 
 def _official(names: Collection[str]) -> list[str]:
@@ -27,9 +27,9 @@ def _official(names: Collection[str]) -> list[str]:
 
 
 def save_originals(handout: Path) -> None:
-    """Write `ORIGINALS` into a new handout. The archive has no times, so it changes only if one of its files does."""
+    """Write `ORIGINALS_ARCHIVE` into a new handout. The archive has no times, so it changes only if one of its files does."""
     names = {str(file.relative_to(handout)) for file in all_files(handout)}
-    with zipfile.ZipFile(handout / ORIGINALS, "w") as archive:
+    with zipfile.ZipFile(handout / ORIGINALS_ARCHIVE, "w") as archive:
         for name in sorted(_official(names)):
             if not name.startswith("labs/"):
                 archive.writestr(zipfile.ZipInfo(name), (handout / name).read_bytes(), zipfile.ZIP_DEFLATED)
@@ -37,7 +37,7 @@ def save_originals(handout: Path) -> None:
 
 def changed_files(repository: Path) -> list[str]:
     """Return the official files that a student has changed, and the modules that the student has added to `common`."""
-    digests = listed_files(repository)
+    digests = read_checksums(repository)
     if not digests:
         return []
     changed = [name for name in _official(digests) if _differs(repository / name, digests[name])]
@@ -61,21 +61,21 @@ def describe_changes(repository: Path) -> str:
     changed = changed_files(repository)
     if not changed:
         return ""
-    names = ", ".join(changed[:MAX_SHOWN])
-    if len(changed) > MAX_SHOWN:
-        names += f" and {len(changed) - MAX_SHOWN} more files"
+    names = ", ".join(changed[:MAX_FILES_SHOWN])
+    if len(changed) > MAX_FILES_SHOWN:
+        names += f" and {len(changed) - MAX_FILES_SHOWN} more files"
     return f"the grader will not see your changes to {names}. Undo them, and keep your code in mine/."
 
 
-def restored(repository: Path, copy: Path) -> Path:
+def pristine_folder(repository: Path, copy: Path) -> Path:
     """Return a folder with the official files: the repository if these are unchanged, or else the new folder `copy`."""
-    if not changed_files(repository) or not zipfile.is_zipfile(repository / ORIGINALS):
+    if not changed_files(repository) or not zipfile.is_zipfile(repository / ORIGINALS_ARCHIVE):
         return repository
     shutil.copytree(repository / "labs", copy / "labs")  # with its compiled modules, so that it starts as quickly
-    for name in listed_files(repository):
+    for name in read_checksums(repository):
         if (repository / name).is_file() and not name.startswith(("labs/", "mine/", "docs/")):
             (copy / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(repository / name, copy / name)
-    with zipfile.ZipFile(repository / ORIGINALS) as archive:
+    with zipfile.ZipFile(repository / ORIGINALS_ARCHIVE) as archive:
         archive.extractall(copy)
     return copy

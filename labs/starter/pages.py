@@ -11,13 +11,13 @@ from labs.course import Course, editions
 from labs.course.conditions import holds
 from labs.course.manifest import Lab, read_toml
 from labs.runner.course_tests import course_tests
-from labs.runner.discovery import graded_items, remark
+from labs.runner.discovery import graded_items, warn_once
 from labs.starter import passages
-from labs.support.files import copy, matching
-from labs.support.paths import short
+from labs.support.files import copy, glob_files
+from labs.support.paths import display_path
 from labs.support.usage import BadUsage
 
-PASSAGES: Final = "passages.toml"
+PASSAGES_FILE: Final = "passages.toml"
 README: Final = Path("README.md")
 
 
@@ -49,7 +49,7 @@ class _PassagesFile(msgspec.Struct, frozen=True):
 
 def has_passages(lab: Lab) -> bool:
     """Whether the lab's author has said which passages of the assignment depend on the course."""
-    return (lab.folder / PASSAGES).is_file()
+    return (lab.folder / PASSAGES_FILE).is_file()
 
 
 def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str = "./lab") -> None:
@@ -73,7 +73,7 @@ def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str
         except BadUsage:
             raise
         except ValueError as error:  # from a condition or a new text
-            raise BadUsage(f"{short(lab.folder / PASSAGES)}: {error}") from None
+            raise BadUsage(f"{display_path(lab.folder / PASSAGES_FILE)}: {error}") from None
 
 
 def _adapted_labs(course: Course) -> list[Lab]:
@@ -85,13 +85,13 @@ def _adapted_labs(course: Course) -> list[Lab]:
 
 def _texts(lab: Lab) -> dict[Path, Path]:
     """Return the pages and pictures of a lab, by their names in its package."""
-    files = matching(lab.solution / lab.package, lab.given) | editions.texts(lab)
-    files |= matching(lab.folder, lab.assignment) | matching(lab.skeleton / lab.package)
+    files = glob_files(lab.solution / lab.package, lab.given) | editions.texts(lab)
+    files |= glob_files(lab.folder, lab.assignment) | glob_files(lab.skeleton / lab.package)
     return {name: file for name, file in files.items() if name.suffix != ".py"}
 
 
 def _read(lab: Lab) -> _PassagesFile:
-    return read_toml(lab.folder / PASSAGES, _PassagesFile) if has_passages(lab) else _PassagesFile()
+    return read_toml(lab.folder / PASSAGES_FILE, _PassagesFile) if has_passages(lab) else _PassagesFile()
 
 
 def _holds(condition: str, course: Course, lab: Lab) -> bool:
@@ -129,7 +129,7 @@ def _adapt(course: Course, lab: Lab, name: Path, page: Path, command: str) -> No
         page.write_text(text, encoding="utf-8", errors="surrogateescape")
     for rule in dropped:
         if re.search(rf"\b{rule}\b", text):
-            remark(f"The assignment of {lab.name} still mentions rule {rule}, which your course does not have.")
+            warn_once(f"The assignment of {lab.name} still mentions rule {rule}, which your course does not have.")
 
 
 def _changes(
@@ -149,8 +149,8 @@ def _changes(
         elif place:
             changes.append(passages.Replacement(place.end, place.end, new))
         else:  # staff may have edited the assignment, and must still be able to hand it out
-            remark(
-                f"The assignment of {lab.name} may not fit your course: {short(lab.folder / PASSAGES)} expects these"
+            warn_once(
+                f"The assignment of {lab.name} may not fit your course: {display_path(lab.folder / PASSAGES_FILE)} expects these"
                 f" words exactly once: {words!r}"
             )
     for rule in dropped:

@@ -9,13 +9,13 @@ import textwrap
 from collections.abc import Collection, Iterable
 from typing import Final, NamedTuple
 
-WIDTH: Final = 130
-_CHANGED: Final = "\0"
+WRAP_WIDTH: Final = 130
+_CHANGE_MARKER: Final = "\0"
 """Marks the place of a change until its paragraph is wrapped."""
 _BULLET: Final = r" *(?:[-*]|\d+\.) "
 _PARAGRAPH: Final = re.compile(rf"^({_BULLET}| *)(\S.*(?:\n(?!{_BULLET}| *[|#]) *\S.*)*)", re.MULTILINE)
 """A paragraph, an item of a list or a row of a table: its bullet or indentation, and its text."""
-_CODE: Final = re.compile(r"(^ *```.*?^ *```)", re.MULTILINE | re.DOTALL)
+_CODE_BLOCK: Final = re.compile(r"(^ *```.*?^ *```)", re.MULTILINE | re.DOTALL)
 
 
 class Replacement(NamedTuple):
@@ -75,29 +75,36 @@ def apply(text: str, changes: Iterable[Replacement]) -> str:
         return text
     changed = "".join(parts) + text[position:]
     # Remove the lines that a change has emptied.
-    changed = re.sub(rf"^[ {_CHANGED}]*{_CHANGED}[ {_CHANGED}]*(\n|\Z)", "", changed, flags=re.MULTILINE)
-    pieces = _CODE.split(changed)  # text and code in turn
+    changed = re.sub(
+        rf"^[ {_CHANGE_MARKER}]*{_CHANGE_MARKER}[ {_CHANGE_MARKER}]*(\n|\Z)", "", changed, flags=re.MULTILINE
+    )
+    pieces = _CODE_BLOCK.split(changed)  # text and code in turn
     for number in range(0, len(pieces), 2):
         wrapped = _PARAGRAPH.sub(_wrapped, pieces[number])
         pieces[number] = re.sub(r"\n{3,}(?=\S|\Z)", "\n\n", wrapped)  # at most one empty line in a row
-    return "".join(pieces).replace(_CHANGED, "")
+    return "".join(pieces).replace(_CHANGE_MARKER, "")
 
 
 def _marked(new: str) -> str:
-    """Add `_CHANGED` to each line of a new text. It goes at the end, so that a bullet at the start is still found."""
+    """Add `_CHANGE_MARKER` to each line of a new text. It goes at the end, so that a bullet at the start is still found."""
     if not new:
-        return _CHANGED
-    return "\n".join(line + _CHANGED if line else line for line in new.split("\n"))
+        return _CHANGE_MARKER
+    return "\n".join(line + _CHANGE_MARKER if line else line for line in new.split("\n"))
 
 
 def _wrapped(paragraph: re.Match[str]) -> str:
-    if _CHANGED not in paragraph[0]:
+    if _CHANGE_MARKER not in paragraph[0]:
         return paragraph[0]
     bullet = paragraph[1]
-    words = " ".join(paragraph[2].replace(_CHANGED, "").split())
+    words = " ".join(paragraph[2].replace(_CHANGE_MARKER, "").split())
     if words.startswith(("|", "#")):
         return bullet + words
     indent = " " * len(bullet)
     return textwrap.fill(
-        words, WIDTH, initial_indent=bullet, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
+        words,
+        WRAP_WIDTH,
+        initial_indent=bullet,
+        subsequent_indent=indent,
+        break_long_words=False,
+        break_on_hyphens=False,
     )

@@ -14,24 +14,24 @@ from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 from labs.support.files import all_files, copy, remove_if_empty
-from labs.support.paths import HANDOUT_LIST, command, root, short
-from labs.support.usage import PASSED, BadUsage
+from labs.support.paths import HANDOUT_CHECKSUMS, command, display_path, root
+from labs.support.usage import EXIT_PASSED, BadUsage
 
-LIST: Final = HANDOUT_LIST
+CHECKSUM_FILE: Final = HANDOUT_CHECKSUMS
 """The list of a handout's files, in the format of `sha256sum`."""
-HARNESS: Final = (
+HARNESS_PATHS: Final = (
     "common", "labs", "tests", "lab", "requirements.txt", "setup.cfg", "setup.py", "pyproject.toml", "course.toml",
 )  # fmt: skip
 """Files and folders that are always replaced. All other files are replaced only if the student has not changed them."""
-BEFORE: Final = "runs/before-update"
+BACKUP_FOLDER: Final = "runs/before-update"
 """The folder with the files from before the last update. To undo the update, pass this folder to `lab update`."""
-CODE: Final = (".py", ".go")
-MOST_SHOWN: Final = 12
-CLONE: Final = ("git", "clone", "--quiet", "--config", "core.autocrlf=false")
+SOURCE_SUFFIXES: Final = (".py", ".go")
+MAX_FILES_SHOWN: Final = 12
+CLONE_COMMAND: Final = ("git", "clone", "--quiet", "--config", "core.autocrlf=false")
 """Clones a handout without changing its line ends, even if it has no `.gitattributes`."""
 
 
-class Changes(NamedTuple):
+class UpdateResult(NamedTuple):
     """The result of an update."""
 
     changed: list[str]
@@ -46,23 +46,23 @@ class Changes(NamedTuple):
 
 
 def _print_names(title: str, names: list[str]) -> None:
-    for name in names[:MOST_SHOWN]:
+    for name in names[:MAX_FILES_SHOWN]:
         print(f"  {title}: {name}")
-    if len(names) > MOST_SHOWN:
-        print(f"  {title}: {len(names) - MOST_SHOWN} more")
+    if len(names) > MAX_FILES_SHOWN:
+        print(f"  {title}: {len(names) - MAX_FILES_SHOWN} more")
 
 
 def update(source: str) -> int:
     """Update this repository from a folder, an archive or a git repository. Raises `BadUsage`."""
     repository = root()
-    if not (repository / LIST).is_file():
+    if not (repository / CHECKSUM_FILE).is_file():
         raise BadUsage(
             "this repository was not made by lab handout. If you installed a package, install its newer version"
         )
     if Path(source).resolve() == repository.resolve():
         raise BadUsage(f"{source} is this repository. Name the newer handout that your course has published")
     before = version_of(repository)
-    saved = repository / f"{BEFORE}.new"  # renamed at the end, because `source` may be the folder BEFORE
+    saved = repository / f"{BACKUP_FOLDER}.new"  # renamed at the end, because `source` may be the folder BEFORE
     with TemporaryDirectory() as scratch:
         handout = _fetched(source, Path(scratch))
         _save(repository, files_in(repository) | files_in(handout), saved)
@@ -75,18 +75,18 @@ def update(source: str) -> int:
     else:
         print(f"This repository has version {now} (before: {before})")
     if changes.changed:
-        shutil.rmtree(repository / BEFORE, ignore_errors=True)
-        saved.rename(repository / BEFORE)
-        print(f"To undo this: {command()} update {short(repository / BEFORE)}")
+        shutil.rmtree(repository / BACKUP_FOLDER, ignore_errors=True)
+        saved.rename(repository / BACKUP_FOLDER)
+        print(f"To undo this: {command()} update {display_path(repository / BACKUP_FOLDER)}")
     else:
         shutil.rmtree(saved, ignore_errors=True)
-    return PASSED
+    return EXIT_PASSED
 
 
-def apply(handout: Path, repository: Path) -> Changes:
+def apply(handout: Path, repository: Path) -> UpdateResult:
     """Replace the files in `repository` by those of a newer handout. Keep the files that the student has changed."""
     old, new = files_in(repository), files_in(handout)
-    listed = listed_files(repository)
+    listed = read_checksums(repository)
     own = {name for name in old | new if _is_own(name, repository, listed)}  # the student's files, which stay
     changed: list[str] = []
     for name in sorted((old | new).keys() - own):
@@ -102,12 +102,12 @@ def apply(handout: Path, repository: Path) -> Changes:
         else:
             continue
         changed.append(name)
-    copy(handout / LIST, repository / LIST)
+    copy(handout / CHECKSUM_FILE, repository / CHECKSUM_FILE)
     # Report only those of the student's files that the newer handout would have changed.
     kept = {_reported_path(name) for name in own if listed.get(name) != new.get(name)}
     if not old:  # the folder had no handout before, so the files are a first copy, and not changes
-        return Changes([], sorted(kept))
-    return Changes(changed, sorted(kept))
+        return UpdateResult([], sorted(kept))
+    return UpdateResult(changed, sorted(kept))
 
 
 def warn_of_outdated_assignments(repository: Path) -> None:
@@ -121,29 +121,29 @@ def warn_of_outdated_assignments(repository: Path) -> None:
         page = repository / "mine" / current.parent.name / current.name
         if page.is_file() and b"](RULES.md)" in page.read_bytes() and not page.with_name("RULES.md").exists():
             print(
-                f"Warning: {short(page)} was changed, so the update kept it, but it lacks the rules of your course. "
-                f"Save your changes, and replace it with {short(current)}",
+                f"Warning: {display_path(page)} was changed, so the update kept it, but it lacks the rules of your course. "
+                f"Save your changes, and replace it with {display_path(current)}",
                 file=sys.stderr,
             )
 
 
-def write_list(folder: Path) -> None:
+def write_checksums(folder: Path) -> None:
     """Write the list of all files in a new handout."""
     names = (str(file.relative_to(folder)) for file in all_files(folder))
-    (folder / LIST).write_text("".join(f"{_digest(folder / name)}  {name}\n" for name in names))
+    (folder / CHECKSUM_FILE).write_text("".join(f"{_digest(folder / name)}  {name}\n" for name in names))
 
 
 def files_in(folder: Path) -> dict[str, str]:
     """Return the files that were handed out and still exist, with their hashes. If this is no handout, return {}."""
-    return {name: digest for name, digest in listed_files(folder).items() if (folder / name).is_file()}
+    return {name: digest for name, digest in read_checksums(folder).items() if (folder / name).is_file()}
 
 
-def listed_files(folder: Path) -> dict[str, str]:
+def read_checksums(folder: Path) -> dict[str, str]:
     """Return the hash of each file in a handout's list, by its name. If there is no list, return {}."""
-    if not (folder / LIST).is_file():
+    if not (folder / CHECKSUM_FILE).is_file():
         return {}
     digests = {}
-    for line in (folder / LIST).read_text().splitlines():
+    for line in (folder / CHECKSUM_FILE).read_text().splitlines():
         digest, _, name = line.partition("  ")
         digests[name] = digest
     return digests
@@ -164,7 +164,7 @@ def _is_own(name: str, repository: Path, handed_out: dict[str, str]) -> bool:
     """
     top = name.partition("/")[0]
     is_official_package = f"{top}/__init__.py" in handed_out  # such as the solution of a lab that later labs import
-    if top in HARNESS or is_official_package:
+    if top in HARNESS_PATHS or is_official_package:
         return False
     lab = _lab_folder(name)
     if top == "mine" and _has_deleted_code(lab, repository, handed_out):
@@ -173,7 +173,7 @@ def _is_own(name: str, repository: Path, handed_out: dict[str, str]) -> bool:
         if _is_lab_code(name) or is_lab_deleted or replaces_lab_folder:
             return True
     if _is_lab_code(name):
-        code = [file for file in all_files(repository / lab) if file.suffix in CODE]
+        code = [file for file in all_files(repository / lab) if file.suffix in SOURCE_SUFFIXES]
         return any(_is_changed(file, repository, handed_out) for file in code)
     return _is_changed(repository / name, repository, handed_out)
 
@@ -197,7 +197,7 @@ def _reported_path(name: str) -> str:
 def _is_lab_code(name: str) -> bool:
     """Whether this is a source file inside a lab's folder, such as "mine/LAB/server.py"."""
     is_directly_in_mine = name == _lab_folder(name)
-    return name.startswith("mine/") and name.endswith(CODE) and not is_directly_in_mine
+    return name.startswith("mine/") and name.endswith(SOURCE_SUFFIXES) and not is_directly_in_mine
 
 
 def _lab_folder(name: str) -> str:
@@ -207,7 +207,7 @@ def _lab_folder(name: str) -> str:
 
 def _save(repository: Path, names: Iterable[str], saved: Path) -> None:
     shutil.rmtree(saved, ignore_errors=True)
-    for name in (*names, LIST):
+    for name in (*names, CHECKSUM_FILE):
         if (repository / name).is_file():
             copy(repository / name, saved / name)
 
@@ -219,17 +219,17 @@ def _digest(file: Path) -> str:
 def _fetched(source: str, scratch: Path) -> Path:
     """Return a folder with the handout that `source` names. Raises `BadUsage`."""
     place = Path(source)
-    if (place / LIST).is_file():
+    if (place / CHECKSUM_FILE).is_file():
         return place
     if place.is_file():
         try:
             shutil.unpack_archive(place, scratch)
         except (shutil.ReadError, OSError, ValueError) as error:
             raise BadUsage(f"cannot unpack {source}: {error}") from None
-    elif subprocess.run([*CLONE, "--", source, scratch], check=False).returncode:
+    elif subprocess.run([*CLONE_COMMAND, "--", source, scratch], check=False).returncode:
         raise BadUsage(f"cannot read {source}. Name a handout: a folder, an archive or a git repository")
-    lists = list(scratch.glob(f"**/{LIST}"))
+    lists = list(scratch.glob(f"**/{CHECKSUM_FILE}"))
     if not lists:
-        raise BadUsage(f"there is no handout in {source}: it has no {LIST}")
+        raise BadUsage(f"there is no handout in {source}: it has no {CHECKSUM_FILE}")
     topmost = min(lists, key=lambda file: len(file.parts))
     return topmost.parent.parent  # the list is in the handout's folder `labs`

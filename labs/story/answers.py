@@ -6,17 +6,17 @@ from typing import Final
 from labs.story.calls import Call, attempts, request_ids
 from labs.story.lines import Line
 from labs.story.shortening import shortened
-from labs.story.slicing import Slice
+from labs.story.slicing import TraceIndex
 from labs.story.topics import wanted_texts
 from labs.traces.events import HARNESS, Event
 from labs.traces.wording import NamedMessage, content, format_value
 
-LONGEST_RESULT: Final = 100
-LONGEST_REPLY: Final = 200
+MAX_RESULT_LENGTH: Final = 100
+MAX_REPLY_LENGTH: Final = 200
 """The result of an operation, and a reply to the test, are shortened to about this many characters."""
 
 
-def compared_calls(run: Slice) -> Iterator[Call]:
+def compared_calls(run: TraceIndex) -> Iterator[Call]:
     """Yield the calls that have brought the compared answers, and earlier tries that may have been executed, too."""
     for began in run.focus.compared:
         event = run.events[began]
@@ -31,7 +31,7 @@ def compared_calls(run: Slice) -> Iterator[Call]:
             yield from tries
 
 
-def _tries(run: Slice, began: int) -> list[Call]:
+def _tries(run: TraceIndex, began: int) -> list[Call]:
     """Return the tries that may have executed an operation or a request of the test."""
     event, tries = run.events[began], run.tries(began)
     chosen = attempts(tries)
@@ -42,7 +42,7 @@ def _tries(run: Slice, began: int) -> list[Call]:
     return chosen if is_notable or event.kind == "call" else []
 
 
-def _refused(run: Slice, tries: Sequence[Call]) -> list[Call]:
+def _refused(run: TraceIndex, tries: Sequence[Call]) -> list[Call]:
     """Return a try that a server may have executed although it has refused it.
 
     Either the server has passed this try on, or it has answered the last try without passing that on, as if it knew it.
@@ -53,7 +53,7 @@ def _refused(run: Slice, tries: Sequence[Call]) -> list[Call]:
     return passed_on[:1] or at_same_server[-1:]
 
 
-def _same_id(run: Slice, tries: Sequence[Call]) -> list[Call]:
+def _same_id(run: TraceIndex, tries: Sequence[Call]) -> list[Call]:
     """Return the last request of an earlier operation that a server could take for the same one, because of its ids."""
     if not tries or not (ids := request_ids(tries[-1])):
         return []
@@ -61,14 +61,14 @@ def _same_id(run: Slice, tries: Sequence[Call]) -> list[Call]:
     return [call for call in earlier if call.reply and call.src != HARNESS and request_ids(call) == ids][-1:]
 
 
-def _was_passed_on(run: Slice, call: Call) -> bool:
+def _was_passed_on(run: TraceIndex, call: Call) -> bool:
     """Whether the server has sent a disputed value of this request to another one before it replied."""
     during = run.events[call.sent_at : call.replied_at]
     sent = [run.by_id[event.id] for event in during if (event.kind, event.src) == ("request", call.dst)]
     return any(run.values_in(other) & run.values_in(call) for other in sent)
 
 
-def compared_operations(run: Slice) -> Iterator[Line]:
+def compared_operations(run: TraceIndex) -> Iterator[Line]:
     """Yield a line for each compared operation whose messages are not in the trace."""
     for began in run.focus.compared:
         event = run.events[began]
@@ -82,7 +82,7 @@ def compared_operations(run: Slice) -> Iterator[Line]:
         yield Line(event.t, text, kind="operation", event=began, dst=(event.src,))
 
 
-def last_line(run: Slice) -> Line:
+def last_line(run: TraceIndex) -> Line:
     """Describe the event that shows the failure."""
     events, focus = run.events, run.focus
     server = run.wrong_call.dst if run.wrong_call else ""
@@ -109,7 +109,7 @@ def last_line(run: Slice) -> Line:
     return line._replace(text=text, calls=(asked.id,), src=client, dst=(HARNESS,), label=f"{operation} gives {result}")
 
 
-def _waiting(run: Slice, index: int, operation: str, wanted: Sequence[str]) -> str:
+def _waiting(run: TraceIndex, index: int, operation: str, wanted: Sequence[str]) -> str:
     """Return the last line's text if the verdict ends the story. The failing operation begins at `index`."""
     asked = run.events[index]
     if asked.kind == "call":
@@ -126,22 +126,24 @@ def _result(events: Sequence[Event], asked: int, end: int, wanted: Sequence[str]
     """Describe the answer to the operation or request at index `asked`. Look no further than index `end`."""
     if events[end].kind == "answer":
         result = events[end].body
-        return "an answer" if result is None else shortened(result, LONGEST_RESULT, wanted)
+        return "an answer" if result is None else shortened(result, MAX_RESULT_LENGTH, wanted)
     replies = (each for each in events[asked : end + 1] if (each.kind, each.id) == ("reply", events[asked].id))
     reply = next(replies, None)
     if reply is None:
         return "a reply"
-    return f"a refusal: {reply.text}" if reply.text else shortened(content(reply), LONGEST_REPLY, wanted)
+    return f"a refusal: {reply.text}" if reply.text else shortened(content(reply), MAX_REPLY_LENGTH, wanted)
 
 
 def operation_text(asked: Event) -> str:
     """Write an operation of a clerk, or a request of the test."""
     if asked.kind == "call" and asked.method == "txn":
-        parts = [f"{name} {shortened(value, LONGEST_RESULT)}" for name, value in asked.body.items() if name != "key"]
+        parts = [f"{name} {shortened(value, MAX_RESULT_LENGTH)}" for name, value in asked.body.items() if name != "key"]
         return f"Txn({', '.join(parts)})"
     if asked.kind == "call":
         return f"{asked.method.capitalize()}({', '.join(shortened(each, 0) for each in asked.body.values())})"
     request = content(asked)
     return (
-        shortened(request, LONGEST_RESULT) if isinstance(request, NamedMessage) else format_value(request, asked.method)
+        shortened(request, MAX_RESULT_LENGTH)
+        if isinstance(request, NamedMessage)
+        else format_value(request, asked.method)
     )

@@ -9,14 +9,14 @@ from typing import Final, Literal
 from common.protocol import Done
 from labs.story.shortening import is_status, parts_of
 from labs.story.topics import enclosed_name
-from labs.traces.bodies import is_cut
+from labs.traces.bodies import is_truncated
 from labs.traces.events import HARNESS, Event
 from labs.traces.states import StateSpan
 from labs.traces.wording import NamedMessage, content, scalars
 
-LATE: Final = 0.05
+LATE_THRESHOLD_SECONDS: Final = 0.05
 """A request or a reply that takes more seconds than this is late."""
-TOGETHER: Final = 0.003
+SIMULTANEOUS_SECONDS: Final = 0.003
 """Events within this many seconds count as simultaneous, such as the requests of a broadcast."""
 
 Period = tuple[float, float | None]
@@ -86,7 +86,7 @@ class Call:
     def identity(self) -> Hashable:
         """A value that is the same for equal requests of one caller. Requests that the trace has cut may differ."""
         body = self.request.body
-        return self.src, self.lives[0], self.method, repr(body), self.request.t if is_cut(body) else None
+        return self.src, self.lives[0], self.method, repr(body), self.request.t if is_truncated(body) else None
 
     @cached_property
     def outcome(self) -> Hashable:
@@ -165,7 +165,7 @@ def _add_event(call: Call, event: Event, index: int) -> None:
             call.failure = call.failure or event
 
 
-def grouped(calls: Iterable[Call], key: Callable[[Call], Hashable]) -> dict[Hashable, list[Call]]:
+def group_calls(calls: Iterable[Call], key: Callable[[Call], Hashable]) -> dict[Hashable, list[Call]]:
     """Return the calls for each key, in their given order."""
     groups: dict[Hashable, list[Call]] = {}
     for call in calls:
@@ -175,7 +175,7 @@ def grouped(calls: Iterable[Call], key: Callable[[Call], Hashable]) -> dict[Hash
 
 def last_of_each(calls: Iterable[Call], key: Callable[[Call], Hashable]) -> list[Call]:
     """Return the last call for each key, in the order in which these were sent."""
-    return sorted((group[-1] for group in grouped(calls, key).values()), key=lambda call: call.sent_at)
+    return sorted((group[-1] for group in group_calls(calls, key).values()), key=lambda call: call.sent_at)
 
 
 def attempts(calls: Sequence[Call]) -> list[Call]:

@@ -20,10 +20,10 @@ def explain(failure: Failure, course: Course | None, width: int) -> Failure:
     """
     try:
         header, trace = events.read(Path(failure.folder) / events.FILE)
-    except (OSError, events.Unreadable):
+    except (OSError, events.UnreadableTrace):
         return failure
     trace = named_run(trace, course)
     story = story_of(header, trace, course)
-    table = table_text.at_the_failure(header, trace, story.end, course, width, story.subject, story.servers)
+    table = table_text.table_at_failure(header, trace, story.end, course, width, story.subject, story.servers)
     rows = [f"{story.heading}:", *rows_of(story.lines, width)] if story.lines else []
     return replace(failure, story=rows, table=table)

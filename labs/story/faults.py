@@ -7,10 +7,10 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
 from labs.story.answers import operation_text
-from labs.story.calls import LATE, TOGETHER, Call
-from labs.story.groups import listed, listed_links
+from labs.story.calls import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call
+from labs.story.groups import format_links, format_names
 from labs.story.lines import Line
-from labs.story.slicing import Slice
+from labs.story.slicing import TraceIndex
 from labs.traces.events import RandomFault
 from labs.traces.states import StateSpan, spans
 from labs.traces.wording import verb
@@ -23,7 +23,7 @@ MAX_STEPS: Final = 3
 # --- by experiment ---------------------------------------------------------------------------------------------------
 
 
-def retries(run: Slice, hit: Sequence[Call]) -> Iterator[Call]:
+def retries(run: TraceIndex, hit: Sequence[Call]) -> Iterator[Call]:
     """If a fault has hit a clerk's call about the key, or for a change such as a Join, yield the clerk's last try."""
     for call in hit:
         for began in reversed(range(call.sent_at)):
@@ -35,7 +35,7 @@ def retries(run: Slice, hit: Sequence[Call]) -> Iterator[Call]:
                 break
 
 
-def marked(run: Slice, lines: Sequence[Line], needed: Sequence[RandomFault]) -> list[Line]:
+def mark_needed_faults(run: TraceIndex, lines: Sequence[Line], needed: Sequence[RandomFault]) -> list[Line]:
     """Mark the line of each needed fault. If a fault has no line yet, add one."""
     result = list(lines)
     for fault in needed:
@@ -56,7 +56,7 @@ def _shows(line: Line, fault: RandomFault) -> bool:
 # --- in a sweep ------------------------------------------------------------------------------------------------------
 
 
-def meanwhile(run: Slice) -> Iterator[Line]:
+def meanwhile_lines(run: TraceIndex) -> Iterator[Line]:
     """Yield one line for the changes that the test has asked for during the episode, unless they have their own."""
     steps = [at for at in run.episode if run.is_a_change(at) and at not in (run.focus.asked, *run.focus.compared)]
     if steps:
@@ -68,7 +68,7 @@ def meanwhile(run: Slice) -> Iterator[Line]:
 # --- faults of servers and links -------------------------------------------------------------------------------------
 
 
-def server_faults(run: Slice, servers: Collection[str], calls: Collection[Call]) -> list[StateSpan]:
+def server_faults(run: TraceIndex, servers: Collection[str], calls: Collection[Call]) -> list[StateSpan]:
     """Return the faults that have hit the story's `servers` or `calls`, and those of an episode.
 
     A fault that leaves a server's memory and disk alone, such as a pause, counts only if it has delayed one of the
@@ -94,7 +94,7 @@ def _hits(span: StateSpan, call: Call) -> bool:
     return span.target[0] in (call.src, call.dst) and span.begin < call.delivered_at and call.sent_at < (span.end or 0)
 
 
-def first_calls(run: Slice, faults: Sequence[StateSpan], calls: Collection[Call]) -> list[Call]:
+def first_calls(run: TraceIndex, faults: Sequence[StateSpan], calls: Collection[Call]) -> list[Call]:
     """Return the call with which each restarted server has asked a coordinator, such as a view service, for its role.
 
     After a long death, the coordinator has noticed anyway. Then the call counts only if the server takes part again.
@@ -103,38 +103,42 @@ def first_calls(run: Slice, faults: Sequence[StateSpan], calls: Collection[Call]
     for span in faults:
         if span.state != "dead" or span.end is None:
             continue
-        is_quick = run.events[span.end].t <= run.events[span.begin].t + LATE
+        is_quick = run.events[span.end].t <= run.events[span.begin].t + LATE_THRESHOLD_SECONDS
         if is_quick or any(call.sent_at > span.end and span.target[0] in (call.src, call.dst) for call in calls):
             own = [call for call in run.between_servers if call.src in span.target and call.sent_at > span.end]
             first += [call for call in own if call.reply and len(run.groups.group(call.dst)) == 1][:1]
     return first
 
 
-def server_lines(run: Slice, faults: Sequence[StateSpan], calls: Collection[Call]) -> list[Line]:
+def server_lines(run: TraceIndex, faults: Sequence[StateSpan], calls: Collection[Call]) -> list[Line]:
     """Return a line for each fault. Equal faults at the same time share a line, unless one of `calls` is between."""
     lines: list[Line] = []
     for span in faults:
         event = run.events[span.begin]
         label = verb(event).removeprefix("is ").removeprefix("has a ") + _end_of(run, span)
-        same = [line for line in lines if line.label == label and event.t <= line.time + TOGETHER]
+        same = [line for line in lines if line.label == label and event.t <= line.time + SIMULTANEOUS_SECONDS]
         same = [line for line in same if not any(line.event < call.sent_at < span.begin for call in calls)]
         names = tuple(sorted({event.src, *(name for line in same for name in line.dst)}))
-        line = Line(event.t, f"{listed(names)}: {label}", kind="fault", event=span.begin, dst=names, label=label)
+        line = Line(event.t, f"{format_names(names)}: {label}", kind="fault", event=span.begin, dst=names, label=label)
         lines = [other for other in lines if other not in same]
         lines.append(line._replace(kind="death") if span.state == "dead" else line)
     return lines
 
 
-def _end_of(run: Slice, span: StateSpan) -> str:
+def _end_of(run: TraceIndex, span: StateSpan) -> str:
     if span.end is None or span.end == span.begin:
         return ""
     ended = run.events[span.end].t
     if span.state != "dead":
         return f" until {ended:.4f} s"
-    return " and restarted" if ended <= run.events[span.begin].t + TOGETHER else f", restarted at {ended:.4f} s"
+    return (
+        " and restarted"
+        if ended <= run.events[span.begin].t + SIMULTANEOUS_SECONDS
+        else f", restarted at {ended:.4f} s"
+    )
 
 
-def cut_lines(run: Slice, lines: Sequence[Line]) -> Iterator[Line]:
+def cut_lines(run: TraceIndex, lines: Sequence[Line]) -> Iterator[Line]:
     """Yield the cuts of an episode. In real processes, also yield those that isolate a server at one of its `lines`.
 
     A real call on a cut link leaves no event, so no line of a message can show the cut.
@@ -143,7 +147,7 @@ def cut_lines(run: Slice, lines: Sequence[Line]) -> Iterator[Line]:
     for span in run.spans:
         if span.state != "cut" or span.target[1] not in run.servers:
             continue
-        if span.end is not None and run.events[span.end].t <= run.events[span.begin].t + TOGETHER:
+        if span.end is not None and run.events[span.end].t <= run.events[span.begin].t + SIMULTANEOUS_SECONDS:
             continue
         is_of_episode = span.begin in run.episode and span.target[0] in run.servers
         if is_of_episode or (run.header.world == "process" and any(_cuts_off(run, span, line) for line in lines)):
@@ -155,17 +159,17 @@ def cut_lines(run: Slice, lines: Sequence[Line]) -> Iterator[Line]:
     for cuts in together[-MAX_CUTS:]:
         links = [(span.target[0], span.target[1]) for span in cuts]
         last = cuts[-1]
-        text = f"cut{_end_of(run, last)}: {listed_links(links)}"
+        text = f"cut{_end_of(run, last)}: {format_links(links)}"
         yield Line(run.events[last.begin].t, text, kind="fault", event=last.begin)
 
 
-def _cuts_off(run: Slice, cut: StateSpan, line: Line) -> bool:
+def _cuts_off(run: TraceIndex, cut: StateSpan, line: Line) -> bool:
     return cut.lasts_at(line.event) and cut.target[0] in (*run.servers, line.src, *line.dst)
 
 
-def _are_together(run: Slice, one: StateSpan, other: StateSpan) -> bool:
+def _are_together(run: TraceIndex, one: StateSpan, other: StateSpan) -> bool:
     """Whether two spans begin and end at nearly the same times. Real links change one after the other."""
     if (one.end is None) != (other.end is None):
         return False
     moments = (one.begin, other.begin), (one.end or 0, other.end or 0)
-    return all(abs(run.events[a].t - run.events[b].t) <= TOGETHER for a, b in moments)
+    return all(abs(run.events[a].t - run.events[b].t) <= SIMULTANEOUS_SECONDS for a, b in moments)

@@ -7,12 +7,12 @@ import msgspec
 from msgspec.structs import replace
 
 from common.protocol import shard_of
-from labs.story.calls import LATE
-from labs.story.guessing import subject_in
+from labs.story.calls import LATE_THRESHOLD_SECONDS
+from labs.story.guessing import guess_subject
 from labs.story.shortening import parts_of
-from labs.story.topics import carried, configurations, numbers_named
+from labs.story.topics import configurations, disputed_values_in, numbers_named
 from labs.support.text import first_difference
-from labs.traces.events import HARNESS, ROUNDING, Event, RunVerdict, Subject, Symptom
+from labs.traces.events import HARNESS, TIME_RESOLUTION, Event, RunVerdict, Subject, Symptom
 from labs.traces.wording import content
 
 
@@ -39,7 +39,7 @@ def focus_of(events: Sequence[Event]) -> Focus:
     verdict = verdict_in(events[last])
     subject = replace(verdict.subject, rules=())
     if subject == Subject(values=subject.values):  # the test has stated nothing, or only values
-        subject = subject_in(events[last], events)
+        subject = guess_subject(events[last], events)
         subject = replace(subject, values=verdict.subject.values or subject.values)
     crash = _crash(events, subject) if verdict.symptom in ("stop", "") else None
     if crash is not None:
@@ -142,13 +142,13 @@ def _asked(events: Sequence[Event], subject: Subject, symptom: Symptom) -> int |
     """
     candidates = [at for at, event in enumerate(events) if _is_asked(event, subject)]
     if subject.sent is not None:
-        since_sent = [at for at in candidates if events[at].t >= subject.sent - ROUNDING]
+        since_sent = [at for at in candidates if events[at].t >= subject.sent - TIME_RESOLUTION]
         return since_sent[0] if since_sent else None
     if subject.request:
-        with_disputed_value = [at for at in candidates if carried(events[at], subject)]
+        with_disputed_value = [at for at in candidates if disputed_values_in(events[at], subject)]
         candidates = with_disputed_value or candidates
     unanswered = set(_still_waiting(events))
-    waiting = [at for at in candidates if at in unanswered and events[at].t < events[-1].t - LATE]
+    waiting = [at for at in candidates if at in unanswered and events[at].t < events[-1].t - LATE_THRESHOLD_SECONDS]
     if waiting and symptom != "wrong":
         return waiting[-1]
     answers = _answers(events)

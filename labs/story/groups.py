@@ -6,12 +6,12 @@ from functools import cache
 from itertools import pairwise, product
 
 from labs.traces.events import HARNESS, Event
-from labs.traces.wording import is_below
+from labs.traces.wording import is_lower_layer
 
 Link = tuple[str, str]
 
 
-class Groups:
+class ServerGroups:
     """The servers of a run. A group has servers with the same role, whose names differ only in the last number."""
 
     def __init__(self, events: Sequence[Event]) -> None:
@@ -23,7 +23,7 @@ class Groups:
         self._groups = {name: frozenset(group) for group in groups.values() for name in group}
         requests = [event for event in events if event.kind == "request" and event.src != HARNESS]
         self._links = {(event.src, event.dst) for event in requests}
-        self._replicas = self.with_their_groups({event.src for event in requests if is_below(event)})
+        self._replicas = self.with_their_groups({event.src for event in requests if is_lower_layer(event)})
         """The servers that send requests of the layer below the lab, such as those of Paxos, and their groups."""
 
     def role(self, name: str) -> str:
@@ -73,7 +73,7 @@ def stem(name: str) -> str:
     return re.sub(r"(?<=\D)\d+$", "", name)
 
 
-def listed(names: Sequence[str]) -> str:
+def format_names(names: Sequence[str]) -> str:
     """Join names as in `kv-100-0,1,2, sm-0 and vs`."""
     groups = list(names[:1])
     for before, name in pairwise(names):
@@ -85,7 +85,7 @@ def listed(names: Sequence[str]) -> str:
     return " and ".join(half for half in halves if half)
 
 
-def listed_links(links: Sequence[Link]) -> str:
+def format_links(links: Sequence[Link]) -> str:
     """List links in a short form, such as `a and b → c; d ↔ e`. A link in both directions is listed once, with ↔."""
     two_way = {(src, dst) for src, dst in links if (dst, src) in links and src != dst}
     one_way = set(links) - two_way
@@ -94,11 +94,11 @@ def listed_links(links: Sequence[Link]) -> str:
         sources, targets = _largest_block(two_way)
         two_way -= set(product(sources, targets))
         two_way -= set(product(targets, sources))
-        parts.append(f"{listed(sources)} ↔ {listed(targets)}")
+        parts.append(f"{format_names(sources)} ↔ {format_names(targets)}")
     while one_way:
         sources, targets = _largest_block(one_way)
         one_way -= set(product(sources, targets))
-        parts.append(f"{listed(sources)} → {listed(targets)}")
+        parts.append(f"{format_names(sources)} → {format_names(targets)}")
     return "; ".join(parts)
 
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from labs.traces.events import Event, Subject
 
-LAST_MOMENT: Final = 1.0
+FAILURE_WINDOW_SECONDS: Final = 1.0
 """An answer at most this many seconds before the end of the run may be the one on which the test failed."""
 
 # A value in double quotes, in single quotes (group 1), or in backticks or typographic quotes (group 2).
@@ -20,7 +20,7 @@ _INSTANCE: Final = re.compile(r"\b(?:instance |Status\()(\d+)")
 _SHARD: Final = re.compile(r"\bshard (\d+)")
 
 
-def subject_in(verdict: Event, events: Sequence[Event]) -> Subject:
+def guess_subject(verdict: Event, events: Sequence[Event]) -> Subject:
     """Return the subject that a failure's message names in its first line, or in a line that begins with `assert`."""
     first_line = verdict.text.partition("\n")[0]
     assertions = re.findall(r"\nassert .*", verdict.text)
@@ -89,5 +89,5 @@ def _operation(message: str, events: Sequence[Event], end: float) -> Event | Non
         quoted = _quoted(message)
         with_quoted_result = {event.id for event in events if event.kind == "answer" and event.body in quoted}
         named = [call for call in calls if call.id in with_quoted_result]
-    recent = [call for call in named if answered_at.get(call.id, end) >= end - LAST_MOMENT]
+    recent = [call for call in named if answered_at.get(call.id, end) >= end - FAILURE_WINDOW_SECONDS]
     return max(recent, key=lambda call: (call.id in answered_at, answered_at.get(call.id, 0.0)), default=None)

@@ -7,14 +7,14 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from labs.story.calls import Call, attempts, grouped, last_of_each
-from labs.story.slicing import Slice
+from labs.story.calls import Call, attempts, group_calls, last_of_each
+from labs.story.slicing import TraceIndex
 from labs.story.topics import (
     configurations,
     has_empty_table,
     has_table_of_clients,
     has_text,
-    is_a_get,
+    is_get_request,
     keys_in,
     numbers_named,
 )
@@ -25,12 +25,12 @@ MAX_CHANGES: Final = 3
 """A story has at most this many of the test's earlier changes."""
 
 
-def last_changes(run: Slice) -> list[Call]:
+def last_changes(run: TraceIndex) -> list[Call]:
     """Return the test's last requests for a change, such as Joins. They have made the state of the servers."""
     return [call for call in run.calls if call.is_a_change and run.topic(call) != "other"][-MAX_CHANGES:]
 
 
-def last_received(run: Slice, server: str) -> list[Call]:
+def last_received(run: TraceIndex, server: str) -> list[Call]:
     """Return the last request that this server has not answered, and the last message that has reached it."""
     unanswered = [call for call in run.calls if call.dst == server and call.arrived_at and call.reply is None]
     handled = [call for call in unanswered if call.is_open][-1:]
@@ -41,7 +41,7 @@ def last_received(run: Slice, server: str) -> list[Call]:
     return handled
 
 
-def last_heard(run: Slice, server: str, period: range) -> list[Call]:
+def last_calls_by_method(run: TraceIndex, server: str, period: range) -> list[Call]:
     """Return the last call of each method to this server and from it, in a period of the trace.
 
     A group of replicas counts as one server. Calls about another key, shard or instance do not count.
@@ -54,7 +54,7 @@ def last_heard(run: Slice, server: str, period: range) -> list[Call]:
     heard += _role(lookups, period, is_in_log=bool(heard) and not run.focus.is_hang)
     calls = [call for call in own if party(call.src) != party(call.dst) and not run.is_lookup(call)]
     calls = [call for call in calls if _counts(run, call)]
-    for kind in grouped(calls, lambda call: (_kind(run, call), party(call.dst) == party(server))).values():
+    for kind in group_calls(calls, lambda call: (_kind(run, call), party(call.dst) == party(server))).values():
         if not _is_routine(run, kind, server):
             with_key = [call for call in kind if run.topic(call) == "data"]  # a transfer may have many parts
             last = [kind[-1], *with_key[-1:], *([] if run.is_agreement(kind[-1]) else _reordered(kind, period))]
@@ -64,7 +64,7 @@ def last_heard(run: Slice, server: str, period: range) -> list[Call]:
     return heard if run.subject.key else heard + _from_the_test(run, server, only_changes=bool(heard))
 
 
-def between_retries(run: Slice) -> Iterator[Call]:
+def between_retries(run: TraceIndex) -> Iterator[Call]:
     """If a group got a write twice, yield the last data of any shard that it got in between.
 
     That data comes with a table of executed requests, which may have replaced the group's own.
@@ -85,14 +85,14 @@ def between_retries(run: Slice) -> Iterator[Call]:
         yield from moves[-1:]
 
 
-def _kind(run: Slice, call: Call) -> tuple[str, bool]:
+def _kind(run: TraceIndex, call: Call) -> tuple[str, bool]:
     """Return a call's method. Unless the subject is an instance, agreements differ only in whether they arrived."""
     if run.is_agreement(call) and run.subject.instance is None:
         return "", bool(call.arrived_at)
     return call.method, True
 
 
-def _from_the_test(run: Slice, server: str, only_changes: bool) -> list[Call]:
+def _from_the_test(run: TraceIndex, server: str, only_changes: bool) -> list[Call]:
     """Return the test's last request of each method to a server, before the failing one."""
     calls = [call for call in run.calls if (call.src, call.dst) == (HARNESS, server) and run.topic(call) != "other"]
     calls = [call for call in calls if call.sent_at < (run.focus.asked or 0)]
@@ -100,17 +100,17 @@ def _from_the_test(run: Slice, server: str, only_changes: bool) -> list[Call]:
     return last_of_each((call for call in calls if call.is_a_change or not only_changes), lambda call: call.method)
 
 
-def _counts(run: Slice, call: Call) -> bool:
+def _counts(run: TraceIndex, call: Call) -> bool:
     """Whether a call can explain the failure. An agreement on a disputed value is already on that value's path."""
     if run.is_agreement(call) and (run.subject.key or run.subject.values) and not run.focus.is_hang:
         return run.topic(call) == "data"
     if run.focus.is_hang and run.subject.key and run.subject.shard is None:
         return True  # a server without shards hangs for all keys alike
-    is_a_read = run.subject.key and call.returned_at and is_a_get(call.request) and run.topic(call) == "subject"
+    is_a_read = run.subject.key and call.returned_at and is_get_request(call.request) and run.topic(call) == "subject"
     return run.topic(call) != "other" and not is_a_read
 
 
-def _is_routine(run: Slice, kind: Sequence[Call], server: str) -> bool:
+def _is_routine(run: TraceIndex, kind: Sequence[Call], server: str) -> bool:
     """Whether these calls of one method cannot have changed a key here: heartbeats, or data sent to a backup."""
     last = kind[-1]
     if not run.subject.key or run.focus.is_hang or last.returned_at is None:
@@ -145,7 +145,7 @@ def _role(lookups: Sequence[Call], period: range, is_in_log: bool) -> list[Call]
     return [next(newest, lookups[-1]), *_reordered(lookups, period)]
 
 
-def _changes_in_log(run: Slice, calls: Sequence[Call], period: range) -> Iterator[Call]:
+def _changes_in_log(run: TraceIndex, calls: Sequence[Call], period: range) -> Iterator[Call]:
     """Yield the last configuration that a group has put into its log, and data in the log that may undo a write.
 
     In a hang, yield the last entry with the shard's data instead, and the last other one about it, such as a deletion.

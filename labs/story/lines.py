@@ -4,10 +4,10 @@ import textwrap
 from collections.abc import Sequence
 from typing import Final, Literal, NamedTuple
 
-from labs.support.text import visible
-from labs.traces.state_table import cut
+from labs.support.text import printable_line
+from labs.traces.state_table import truncate_line
 
-MAX_CHARACTERS: Final = 450
+MAX_LINE_LENGTH: Final = 450
 """The terminal cuts the text of a line at this length."""
 
 LineKind = Literal["message", "operation", "fault", "death", "note", "failure"]
@@ -16,7 +16,7 @@ LineKind = Literal["message", "operation", "fault", "death", "note", "failure"]
 The diagram draws a `message` as an arrow. An `operation` or the `failure` gets an arrow only if the trace shows who
 answered.
 """
-Fate = Literal["", "lost", "held", "late", "reply lost"]
+DeliveryStatus = Literal["", "lost", "held", "late", "reply lost"]
 """What became of a message. A delayed message can have two lines: `held` where it is sent, `late` where it arrives."""
 
 
@@ -36,14 +36,14 @@ class Line(NamedTuple):
     """Where the arrow ends. Without an arrow, the servers that the line is about, if any."""
     label: str = ""
     """The text beside the arrow, without the names that the arrow shows. If it is empty, use `text`."""
-    fate: Fate = ""
+    fate: DeliveryStatus = ""
     needed: tuple[str, ...] = ()
     """The faults in this line without which the test was run, and has passed."""
 
     @property
     def remarks(self) -> list[str]:
         """A sentence for each of the `needed` faults."""
-        details = ["" if fault == self.text else f": {visible(fault)}" for fault in self.needed]
+        details = ["" if fault == self.text else f": {printable_line(fault)}" for fault in self.needed]
         return [f"The test passes without this{each}." for each in details]
 
 
@@ -53,7 +53,7 @@ def rows_of(lines: Sequence[Line], columns: int = 100) -> list[str]:
     wrapper = textwrap.TextWrapper(columns - width - 2, subsequent_indent="    ", break_on_hyphens=False)
     rows = []
     for line in lines:
-        texts = [cut(visible(line.text), MAX_CHARACTERS), *(f"^ {remark}" for remark in line.remarks)]
+        texts = [truncate_line(printable_line(line.text), MAX_LINE_LENGTH), *(f"^ {remark}" for remark in line.remarks)]
         for number, row in enumerate(row for text in texts for row in wrapper.wrap(text)):
             time = "" if number else f"{line.time:.4f}"
             rows.append(f"{time:>{width}}  {row}")

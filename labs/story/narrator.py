@@ -3,24 +3,24 @@
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
-from labs.story.calls import LATE, TOGETHER, Call, grouped
-from labs.story.groups import listed
-from labs.story.lines import Fate, Line
-from labs.story.shortening import LONGEST_TEXT, OMITTED, parts_of, shortened
-from labs.story.slicing import Slice
-from labs.story.topics import carried, configurations, wanted_texts
+from labs.story.calls import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call, group_calls
+from labs.story.groups import format_names
+from labs.story.lines import DeliveryStatus, Line
+from labs.story.shortening import MAX_TEXT_LENGTH, OMITTED, parts_of, shortened
+from labs.story.slicing import TraceIndex
+from labs.story.topics import configurations, disputed_values_in, wanted_texts
 from labs.traces.events import HARNESS, Event
 from labs.traces.wording import NamedMessage, content, format_value
 
-MAX_REQUEST: Final = 160
-MAX_REPLY: Final = 100
+MAX_REQUEST_LENGTH: Final = 160
+MAX_REPLY_LENGTH: Final = 100
 """A request and a reply are shortened to about this many characters. Different replies in one line share their room."""
-MAX_DATA: Final = 200
+MAX_DATA_LENGTH: Final = 200
 """A message with a copy of the data gets more room, and so does the input of a wrong computation."""
 MAX_COPIES: Final = 3
 """If a request arrives again and again, the story has this many of its last arrivals."""
 
-Series = Sequence[Call]
+CallSeries = Sequence[Call]
 """A call and its repeats."""
 
 
@@ -40,7 +40,7 @@ class Narrator:
     """
 
     def __init__(
-        self, run: Slice, series: Sequence[Series], others: Sequence[Line], ongoing: Sequence[Call] = ()
+        self, run: TraceIndex, series: Sequence[CallSeries], others: Sequence[Line], ongoing: Sequence[Call] = ()
     ) -> None:
         """`others` are the story's other lines. The `ongoing` calls of a hang stand for many similar ones."""
         self._ongoing = ongoing
@@ -75,7 +75,10 @@ class Narrator:
             calls = next((each for each in reversed(broadcasts) if each[0].identity == call.identity), [])
             if calls and call.dst not in {each.dst for each in calls}:
                 is_next = calls is broadcasts[-1] and not any(calls[0].sent_at < at < call.sent_at for at in told)
-                is_soon = call.request.t <= calls[0].request.t + LATE and call.src in (HARNESS, *self._run.servers)
+                is_soon = call.request.t <= calls[0].request.t + LATE_THRESHOLD_SECONDS and call.src in (
+                    HARNESS,
+                    *self._run.servers,
+                )
                 is_soon = is_soon and not any(self._slow_deliveries(call))  # its arrival would name another time
                 all_repeat = all(len(self._series[each]) > 1 for each in (call, *calls))
                 if (is_next and is_soon) or all_repeat or call.request.t == calls[0].request.t:
@@ -90,16 +93,20 @@ class Narrator:
     def _slow_deliveries(self, call: Call) -> Iterator[_Delivery]:
         if len(self._series[call]) > 1:
             return
-        if call.arrived_at and self._time(call.arrived_at[0]) > call.request.t + TOGETHER:
+        if call.arrived_at and self._time(call.arrived_at[0]) > call.request.t + SIMULTANEOUS_SECONDS:
             yield _Delivery(call.arrived_at[0], "request", call)
-        elif call.reply and call.returned_at and self._time(call.returned_at) > call.reply.t + TOGETHER:
+        elif call.reply and call.returned_at and self._time(call.returned_at) > call.reply.t + SIMULTANEOUS_SECONDS:
             yield _Delivery(call.returned_at, "reply", call)
         for event in call.arrived_at[1:][-MAX_COPIES:]:
             yield _Delivery(event, "copy", call)
 
     def _are_alike(self, first: _Delivery, other: _Delivery) -> bool:
         is_same = self._arriving([first]).label == self._arriving([other]).label and first.call is not other.call
-        return is_same and first.what != "reply" and self._time(other.event) <= self._time(first.event) + TOGETHER
+        return (
+            is_same
+            and first.what != "reply"
+            and self._time(other.event) <= self._time(first.event) + SIMULTANEOUS_SECONDS
+        )
 
     def _told_apart(self, call: Call) -> set[str]:
         return {delivery.what for delivery in self._apart if delivery.call is call}
@@ -108,10 +115,10 @@ class Narrator:
 
     def _sending(self, calls: Sequence[Call]) -> Line:
         first = calls[0]
-        room = MAX_REPLY // max(1, len({call.outcome for call in calls if call.reply}))
+        room = MAX_REPLY_LENGTH // max(1, len({call.outcome for call in calls if call.reply}))
         in_order = sorted(calls, key=lambda call: (call.reply is None, call.dst))
-        outcomes = grouped(in_order, lambda call: self._outcome(call, room))
-        sent = self._brief(first, first.request, MAX_REQUEST) + self._how_often(calls)
+        outcomes = group_calls(in_order, lambda call: self._outcome(call, room))
+        sent = self._brief(first, first.request, MAX_REQUEST_LENGTH) + self._how_often(calls)
         if len(outcomes) == 1:
             label = f"{sent} → {next(iter(outcomes))}"
             text = f"{_caller(first)} → {_callees(calls)}: {label}"
@@ -140,7 +147,7 @@ class Narrator:
         at_least = "" if self._run.has_all_messages else "at least "
         return f", one of {at_least}{len(similar)} calls of {call.method} since {similar[0].request.t:.4f} s"
 
-    def _fate(self, calls: Sequence[Call]) -> Fate:
+    def _fate(self, calls: Sequence[Call]) -> DeliveryStatus:
         """Return what has become of these calls, if that is the same for all."""
         if not any(call.arrived_at for call in calls):
             return "held" if any(call.is_open for call in calls) else "lost"
@@ -160,7 +167,7 @@ class Narrator:
         outcome = self._result(call, room)
         if len(self._series[call]) > 1:
             return outcome
-        if call.arrived_at and self._time(call.arrived_at[0]) > call.request.t + LATE:
+        if call.arrived_at and self._time(call.arrived_at[0]) > call.request.t + LATE_THRESHOLD_SECONDS:
             outcome += f", the request arrives at {self._time(call.arrived_at[0]):.4f} s"
         outcome += self._back(call)
         if len(call.arrived_at) > 1 and "copy" not in apart:
@@ -172,10 +179,14 @@ class Narrator:
         if call.returned_at is None or not call.arrived_at:
             return ""
         returned = self._time(call.returned_at)
-        is_held = call.reply is not None and returned > call.reply.t + TOGETHER
-        return f", back at {returned:.4f} s" if is_held or returned > self._time(call.arrived_at[0]) + LATE else ""
+        is_held = call.reply is not None and returned > call.reply.t + SIMULTANEOUS_SECONDS
+        return (
+            f", back at {returned:.4f} s"
+            if is_held or returned > self._time(call.arrived_at[0]) + LATE_THRESHOLD_SECONDS
+            else ""
+        )
 
-    def _result(self, call: Call, room: int = MAX_REPLY) -> str:
+    def _result(self, call: Call, room: int = MAX_REPLY_LENGTH) -> str:
         """Describe the reply of a call and whether it reached the caller, or say why there is no reply."""
         is_single = len(self._series[call]) == 1
         if call.reply is None:
@@ -189,7 +200,7 @@ class Narrator:
             return answer
         if call.stopped == "reply":
             return f"{answer}, but the episode stops the reply"
-        if call.failure and call.reply.t > max(call.failure.t, call.request.t + LATE) and is_single:
+        if call.failure and call.reply.t > max(call.failure.t, call.request.t + LATE_THRESHOLD_SECONDS) and is_single:
             took, waited = (f"{event.t - call.request.t:.4g} s" for event in (call.reply, call.failure))
             if took == waited:
                 return f"{answer} after {took}, just after {_caller(call)} gave up"
@@ -218,7 +229,7 @@ class Narrator:
     def _second_reply(self, call: Call) -> str:
         if not call.replies or call.replies[-1].body == call.replies[0].body or call.replies[-1].text:
             return ""
-        return f" → then {self._brief(call, call.replies[-1], MAX_REPLY)}"
+        return f" → then {self._brief(call, call.replies[-1], MAX_REPLY_LENGTH)}"
 
     # --- one message -------------------------------------------------------------------------------------------------
 
@@ -226,12 +237,12 @@ class Narrator:
         """Return a short text for a request or reply. Keep disputed values, and differences from similar messages."""
         value, is_request = self._content(message), message.kind == "request"
         if self._run.topic(call) == "data" or self._run.subject.is_computation:
-            room = MAX_DATA
+            room = MAX_DATA_LENGTH
         if is_request:
             similar = [other.request for other in self._calls if other.method == call.method]
         else:
             similar = [other.reply for other in self._calls if other.identity == call.identity and other.reply]
-        disputed = carried(message, self._run.subject)
+        disputed = disputed_values_in(message, self._run.subject)
         wanted = wanted_texts(self._run.subject, disputed)
         for number, _ in configurations(value):
             wanted += [f"(num={number}, shards", f"(Num={number}, Shards", f'"Num":{number},"Shards"']
@@ -257,7 +268,7 @@ class Narrator:
 def _beginning(value: str) -> str:
     """Return the first characters of a value, without quotes. A shortened message still shows that many."""
     unquoted = format_value(value)[1:-1]
-    return unquoted[: LONGEST_TEXT // 2 - 1]
+    return unquoted[: MAX_TEXT_LENGTH // 2 - 1]
 
 
 def _value(message: Event) -> Any:
@@ -314,7 +325,7 @@ def _caller(call: Call) -> str:
 
 
 def _callees(calls: Sequence[Call]) -> str:
-    return listed(sorted(call.dst for call in calls))
+    return format_names(sorted(call.dst for call in calls))
 
 
 def _ids(calls: Sequence[Call]) -> tuple[int, ...]:

@@ -7,10 +7,10 @@ from common.protocol import Query
 from labs.course import Course
 from labs.story.calls import Call
 from labs.story.lines import Line
-from labs.story.slicing import Slice
+from labs.story.slicing import TraceIndex
 from labs.story.topics import configurations
 from labs.traces.events import Event
-from labs.traces.tables import Role, follow
+from labs.traces.tables import RoleChange, build_table_history
 from labs.traces.wording import content
 
 
@@ -23,14 +23,14 @@ class _Handover(NamedTuple):
     new: int
 
 
-def role_lines(run: Slice, course: Course | None, calls: Collection[Call]) -> list[Line]:
+def role_lines(run: TraceIndex, course: Course | None, calls: Collection[Call]) -> list[Line]:
     """Return the lines about roles for a story with these calls. Leaders come from the lab's state table."""
     if run.subject.view is not None or run.subject.request == Query.__name__:  # the compared answers show the roles
         return []
     if run.subject.shard is not None:
         began = min([*run.focus.compared, *(call.sent_at for call in calls)], default=0)
         return list(_owner_lines(run.events, run.subject.shard, began))
-    table = follow(run.header, run.events, course)
+    table = build_table_history(run.header, run.events, course)
     roles = [role for role in table.roles if role.text and role.server in run.servers] if table else []
     of_single_servers = [role for role in roles if len(run.groups.group(role.server)) == 1]  # such as a view service
     for role in of_single_servers[-1:]:
@@ -40,7 +40,7 @@ def role_lines(run: Slice, course: Course | None, calls: Collection[Call]) -> li
     return [_line(run, role) for role in newest]
 
 
-def _line(run: Slice, role: Role) -> Line:
+def _line(run: TraceIndex, role: RoleChange) -> Line:
     text = f"{role.server}: {role.text}"
     return Line(run.events[role.event].t, text, event=role.event, dst=(role.server,), label=role.text)
 

@@ -5,18 +5,18 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from labs.support.text import first_difference
-from labs.traces.bodies import is_cut
+from labs.traces.bodies import is_truncated
 from labs.traces.wording import NamedMessage, format_value
 
-LONGEST_TEXT: Final = 44
+MAX_TEXT_LENGTH: Final = 44
 """If a text has more characters than this, its middle is left out."""
-LONGEST_WORD: Final = 16
+MAX_STATUS_LENGTH: Final = 16
 """A longer string is not taken for a status such as "ErrWrongGroup"."""
 OMITTED: Final = {"hex": ""}
 """Put this in place of a value to show it as "…". It has the form of encoded data, which is shown that way."""
-FEW: Final = 2
+MAX_DIFFERING_FIELDS: Final = 2
 """If two messages differ in at most this many fields, all these fields are kept. Otherwise at least one is."""
-SMALLEST_ID: Final = 10**11
+MIN_RANDOM_ID: Final = 10**11
 """A number of this size or more is taken to be a random id, and not a counter."""
 
 _ENCODED_DATA: Final = re.compile(r'\{"hex":"[^"]*"\}')
@@ -101,7 +101,7 @@ def _needed(value: Any, wanted: Sequence[str], others: Sequence[Any]) -> dict[An
     needed: dict[Any, list[Any]] = {}
     if is_record or all(_is_field_of_go(str(key)) for key in parts):
         needed = {key: [] for key, part in parts.items() if is_status(part) or isinstance(part, NamedMessage)}
-    for key in _keys_with(wanted, parts)[:FEW]:
+    for key in _keys_with(wanted, parts)[:MAX_DIFFERING_FIELDS]:
         needed[key] = []
     first = next(iter(parts))
     for other in others:
@@ -111,7 +111,7 @@ def _needed(value: Any, wanted: Sequence[str], others: Sequence[Any]) -> dict[An
         different = [key for key in parts if key not in other_parts or other_parts[key] != parts[key]]
         if is_record and first in different and is_count(parts[first]):
             different = [first]  # in another term or instance, it is no surprise that more differs
-        if len(different) > FEW or isinstance(value, list):
+        if len(different) > MAX_DIFFERING_FIELDS or isinstance(value, list):
             already_needed = [key for key in different if key in needed]
             different = (already_needed or different)[:1]
         for key in different:
@@ -138,15 +138,15 @@ def _keys_with(wanted: Sequence[str], parts: dict[Any, Any]) -> list[Any]:
 
 def _excerpt(text: str, others: Sequence[str], wanted: Sequence[str]) -> str:
     """Keep a long text around the first `wanted` one. Else keep its beginning, and its end or where it differs."""
-    if len(text) <= LONGEST_TEXT:
+    if len(text) <= MAX_TEXT_LENGTH:
         return text
-    half = LONGEST_TEXT // 2
+    half = MAX_TEXT_LENGTH // 2
     for value in (each.strip('"') for each in wanted[:1]):
         if 1 < len(value) <= half and (place := text.rfind(value)) >= half:
             rest = text[place - half // 2 :]
-            return f'"…{rest}' if len(rest) <= LONGEST_TEXT else f'"…{rest[:LONGEST_TEXT]}…"'
-    if is_cut(text.strip('"')):  # the trace has only the beginning, and then the length
-        return text[: min(LONGEST_TEXT, text.rindex("…"))] + text[text.rindex("…") :]
+            return f'"…{rest}' if len(rest) <= MAX_TEXT_LENGTH else f'"…{rest[:MAX_TEXT_LENGTH]}…"'
+    if is_truncated(text.strip('"')):  # the trace has only the beginning, and then the length
+        return text[: min(MAX_TEXT_LENGTH, text.rindex("…"))] + text[text.rindex("…") :]
     common_length = max((first_difference(text, other) for other in others if other != text), default=0)
     if half <= common_length < len(text) - half:
         return f"{text[:half]}…{text[common_length : common_length + half]}…{text[-1]}"
@@ -160,7 +160,7 @@ def is_count(value: Any) -> bool:
 
 def is_id(value: Any) -> bool:
     """Whether a number is so large that it is probably random, such as the id of a client."""
-    return type(value) is int and abs(value) >= SMALLEST_ID
+    return type(value) is int and abs(value) >= MIN_RANDOM_ID
 
 
 def _compact(value: Any) -> str:
@@ -178,5 +178,5 @@ def _with_count(repeated: re.Match[str]) -> str:
 
 def is_status(value: Any) -> bool:
     """Whether a value may mean yes or no, such as `false` or "ErrWrongGroup", or is an empty table."""
-    is_word = isinstance(value, str) and value.replace("_", "").isalpha() and 1 < len(value) <= LONGEST_WORD
+    is_word = isinstance(value, str) and value.replace("_", "").isalpha() and 1 < len(value) <= MAX_STATUS_LENGTH
     return is_word or isinstance(value, bool) or value == {}

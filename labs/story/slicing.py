@@ -8,21 +8,21 @@ from typing import Final
 from msgspec.structs import replace
 
 from common.protocol import DoneUpTo, Min
-from labs.story.calls import LATE, TOGETHER, Call, calls_of, grouped
+from labs.story.calls import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call, calls_of, group_calls
 from labs.story.focus import Focus, written_by
-from labs.story.groups import Groups, stem
+from labs.story.groups import ServerGroups, stem
 from labs.story.shortening import parts_of
-from labs.story.topics import Topic, carried, has_text, topic_of
-from labs.traces.bodies import is_cut
+from labs.story.topics import Topic, disputed_values_in, has_text, topic_of
+from labs.traces.bodies import is_truncated
 from labs.traces.events import HARNESS, Event, Header, has_gap
 from labs.traces.states import spans
-from labs.traces.wording import content, is_below
+from labs.traces.wording import content, is_lower_layer
 
-RESULT_PREFIX: Final = 40
+RESULT_PREFIX_LENGTH: Final = 40
 """To decide whether a reply contains an operation's result, look only for this many of its first characters."""
 
 
-class Slice:
+class TraceIndex:
     """The events of a run up to its failure, and the calls of the cluster in which it failed."""
 
     def __init__(self, header: Header, trace: Sequence[Event], focus: Focus) -> None:
@@ -33,7 +33,7 @@ class Slice:
         if methods & {Min.__name__, DoneUpTo.__name__}:  # Done values travel with the messages of all instances
             self.subject = replace(self.subject, instance=None)
         self.events = trace[: focus.end + 1]
-        self.groups = Groups(trace)
+        self.groups = ServerGroups(trace)
         self.has_all_messages = header.complete and not has_gap(self.events)
         self.named = frozenset({*self.subject.servers, self.subject.asked} - {""})
         """The servers and clerks that the failure names."""
@@ -94,7 +94,9 @@ class Slice:
         key = event.body["key"] if event.kind == "call" else parts_of(content(event)).get("key")
         if not isinstance(key, str):
             return calls
-        return [call for call in calls if has_text(call.request.body, key, whole=True) or is_cut(call.request.body)]
+        return [
+            call for call in calls if has_text(call.request.body, key, whole=True) or is_truncated(call.request.body)
+        ]
 
     def answering_call(self, began: int) -> Call | None:
         """Return the try whose reply has ended the operation at index `began`, or None if the trace leaves a doubt."""
@@ -107,7 +109,7 @@ class Slice:
         result = self.events[ended].body
         if last and isinstance(result, str) and result:
             body = last.replies[0].body
-            return last if has_text(body, result[:RESULT_PREFIX]) or is_cut(body) else None
+            return last if has_text(body, result[:RESULT_PREFIX_LENGTH]) or is_truncated(body) else None
         return last
 
     @cached_property
@@ -140,7 +142,7 @@ class Slice:
 
     def values_in(self, call: Call) -> set[str]:
         """Return the values in dispute that are in the request or the reply."""
-        return {value for message in call.messages for value in carried(message, self.subject)}
+        return {value for message in call.messages for value in disputed_values_in(message, self.subject)}
 
     @cached_property
     def between_servers(self) -> list[Call]:
@@ -150,7 +152,7 @@ class Slice:
     def is_under_way(self, call: Call) -> bool:
         """Whether a call was made so shortly before the failure that it need not have ended."""
         is_being_handled = bool(call.arrived_at) and call.reply is None and call.dst in self.named
-        return call.is_open and call.request.t > self.events[-1].t - LATE and not is_being_handled
+        return call.is_open and call.request.t > self.events[-1].t - LATE_THRESHOLD_SECONDS and not is_being_handled
 
     def is_lookup(self, call: Call) -> bool:
         """Whether a server asks another service for its role, as with Ping or Query."""
@@ -158,14 +160,14 @@ class Slice:
 
     def is_agreement(self, call: Call) -> bool:
         """Whether a call is part of the protocol by which a group of replicas agrees, such as Paxos."""
-        return is_below(call.request) or (call.method in self._protocol and stem(call.src) == stem(call.dst))
+        return is_lower_layer(call.request) or (call.method in self._protocol and stem(call.src) == stem(call.dst))
 
     @cached_property
     def _protocol(self) -> set[str]:
         """If the servers of a group broadcast to each other, the methods that only they use among themselves."""
         inside = [call for call in self.calls if stem(call.src) == stem(call.dst)]
         outside = {call.method for call in self.calls if stem(call.src) != stem(call.dst) and call.src != HARNESS}
-        for calls in grouped(inside, lambda call: (call.src, call.method)).values():
+        for calls in group_calls(inside, lambda call: (call.src, call.method)).values():
             if 3 * sum(self._are_a_broadcast(*pair) for pair in pairwise(calls)) >= len(calls):
                 return {call.method for call in inside} - outside
         return set()
@@ -174,19 +176,21 @@ class Slice:
         """Whether two calls go to different servers at once, or an equal one follows as soon as the first has ended."""
         end = first.failure or self.events[first.returned_at or first.sent_at]
         start = end.t if first.identity == second.identity else first.request.t
-        return first.dst != second.dst and second.request.t <= start + TOGETHER
+        return first.dst != second.dst and second.request.t <= start + SIMULTANEOUS_SECONDS
 
     def is_late(self, call: Call) -> bool:
         """Whether the network has delayed the request or the reply, or has copied the request."""
-        if call.reply and call.returned_at and self.events[call.returned_at].t > call.reply.t + LATE:
+        if call.reply and call.returned_at and self.events[call.returned_at].t > call.reply.t + LATE_THRESHOLD_SECONDS:
             return True
-        return len(call.arrived_at) > 1 or any(self.events[at].t > call.request.t + LATE for at in call.arrived_at)
+        return len(call.arrived_at) > 1 or any(
+            self.events[at].t > call.request.t + LATE_THRESHOLD_SECONDS for at in call.arrived_at
+        )
 
     # --- equal calls -------------------------------------------------------------------------------------------------
 
     @cached_property
     def _by_identity(self) -> dict[Hashable, list[Call]]:
-        return grouped(self.by_id.values(), lambda call: call.identity)
+        return group_calls(self.by_id.values(), lambda call: call.identity)
 
     def equal_to(self, call: Call) -> list[Call]:
         """Return all calls with the same caller and the same request as this one."""
@@ -197,7 +201,7 @@ class Slice:
         if not self.is_agreement(call):
             return [call]
         by_distance = sorted(self.equal_to(call), key=lambda other: abs(other.sent_at - call.sent_at))
-        return [calls[0] for calls in grouped(by_distance, lambda other: other.dst).values()]
+        return [calls[0] for calls in group_calls(by_distance, lambda other: other.dst).values()]
 
     def series_of(self, call: Call, is_single: Callable[[Call], bool]) -> list[Call]:
         """Return the call with its repeats: the equal calls before and after it, as long as they have its outcome."""

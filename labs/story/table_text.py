@@ -5,21 +5,22 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from labs.course import Course
-from labs.story.groups import listed
+from labs.story.groups import format_names
+from labs.support.old_modules import add_old_names
 from labs.traces.events import Event, Header, Subject
-from labs.traces.state_table import NO_SUBJECT, Cell, Column, cut
-from labs.traces.tables import Grid, TableFeed, TableHistory, follow
+from labs.traces.state_table import NO_SUBJECT, Cell, Column, truncate_line
+from labs.traces.tables import Grid, TableFeed, TableHistory, build_table_history
 
-MOST_NUMBERS: Final = 16
+MAX_NUMBERED_COLUMNS: Final = 16
 """A table shows at most this many numbered columns, such as instances or shards."""
-MOST_ROWS: Final = 12
-LONGEST_NAMES: Final = 27
+MAX_ROWS: Final = 12
+MAX_JOINED_NAMES_LENGTH: Final = 27
 """If the names of a row's servers are longer together, only the first one is shown."""
-WIDEST_NAMES: Final = 40
+MAX_NAME_COLUMN_WIDTH: Final = 40
 """The column of names is cut at this width."""
 
 
-def at_the_failure(
+def table_at_failure(
     header: Header,
     events: Sequence[Event],
     time: float,
@@ -36,11 +37,11 @@ def at_the_failure(
     The table is chosen to show the column of the `subject`, and the rows of `servers`. If `servers` is empty, it shows
     all rows.
     """
-    history = follow(header, events, course, subject)
+    history = build_table_history(header, events, course, subject)
     when = ""
     if history and _changes_after(time, history, events, servers):
         before = [event for event in events if event.t <= time]
-        history = follow(header, before, course, subject)
+        history = build_table_history(header, before, course, subject)
         when = f"at {time:.4f} s, "
     return at_the_end(history.feed, width, when, servers) if history else []
 
@@ -57,7 +58,7 @@ def _changes_after(time: float, history: TableHistory, events: Sequence[Event], 
 
 def at_the_end(feed: TableFeed, width: int, when: str = "", servers: Collection[str] = ()) -> list[str]:
     """Return a heading, the table with as many columns as fit, and its legend. Empty if nothing is known."""
-    for most_columns in range(MOST_NUMBERS, 0, -1):
+    for most_columns in range(MAX_NUMBERED_COLUMNS, 0, -1):
         grid = feed.grid(most_columns, servers)
         if grid is None:
             return []
@@ -99,8 +100,8 @@ def _head(column: Column, feed: TableFeed) -> str:
 
 
 def _aligned(rows: list[list[str]], gap: str) -> list[str]:
-    """Pad the cells so that they form columns. The first row has the heads, and at most `MOST_ROWS` rows follow it."""
-    rows, left_out = rows[: MOST_ROWS + 1], rows[MOST_ROWS + 1 :]
+    """Pad the cells so that they form columns. The first row has the heads, and at most `MAX_ROWS` rows follow it."""
+    rows, left_out = rows[: MAX_ROWS + 1], rows[MAX_ROWS + 1 :]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     lines = []
     for row in rows:
@@ -118,7 +119,10 @@ def _text(cell: Cell | None) -> str:
 
 
 def _names(names: list[str]) -> str:
-    text = listed(names)
-    if len(text) > LONGEST_NAMES and len(names) > 1:
+    text = format_names(names)
+    if len(text) > MAX_JOINED_NAMES_LENGTH and len(names) > 1:
         text = f"{names[0]} and {len(names) - 1} more"
-    return cut(text, WIDEST_NAMES)
+    return truncate_line(text, MAX_NAME_COLUMN_WIDTH)
+
+
+add_old_names(globals())

@@ -8,17 +8,17 @@ from labs.story import answers, faults, hangs, values
 from labs.story.calls import Call
 from labs.story.focus import focus_of, verdict_in
 from labs.story.lines import Line
-from labs.story.narrator import Narrator, Series
+from labs.story.narrator import CallSeries, Narrator
 from labs.story.roles import role_lines
-from labs.story.slicing import Slice
-from labs.support.garbage import no_collection
-from labs.support.text import shown, visible
+from labs.story.slicing import TraceIndex
+from labs.support.garbage import gc_disabled
+from labs.support.text import printable_line, shown
 from labs.traces.events import HARNESS, Event, Header, RunVerdict, Subject
 from labs.traces.naming import named_run
 
-MANY_FAULTS: Final = 7
+FAULT_WARNING_THRESHOLD: Final = 7
 """The heading warns if a run has this many faults besides the marked ones. A mark says little in such a run."""
-LONGEST_KEY: Final = 40
+MAX_KEY_LENGTH: Final = 40
 """A heading shows at most this many characters of a key."""
 
 
@@ -47,7 +47,7 @@ class Story(NamedTuple):
         """The words above the story. They name its subject."""
         subject = name_of_subject(self.subject)
         heading = f"What happened to {subject}" if subject else "What happened"
-        if self.unmarked_faults >= MANY_FAULTS:
+        if self.unmarked_faults >= FAULT_WARNING_THRESHOLD:
             return f"{heading}, in a run with many other faults"
         return heading if self.is_complete else f"{heading}, as far as messages were recorded"
 
@@ -55,7 +55,7 @@ class Story(NamedTuple):
 def name_of_subject(subject: Subject) -> str:
     """Return the key, shard, instance or view of a failure in words. Empty if it has none."""
     if subject.key:
-        key = f"key {visible(shown(subject.key[:LONGEST_KEY]))}"
+        key = f"key {printable_line(shown(subject.key[:MAX_KEY_LENGTH]))}"
         return key if subject.shard is None else f"{key} of shard {subject.shard}"
     numbers = {"shard": subject.shard, "instance": subject.instance, "view": subject.view}
     for name, number in numbers.items():
@@ -64,14 +64,14 @@ def name_of_subject(subject: Subject) -> str:
     return ""
 
 
-@no_collection()  # a long trace becomes millions of objects, and the collector would visit them again and again
+@gc_disabled()  # a long trace becomes millions of objects, and the collector would visit them again and again
 def story_of(header: Header, events: Sequence[Event], course: Course | None = None) -> Story:
     """Return the story of a failed run. It has no lines if there is nothing to tell."""
     if not events or events[-1].kind != "verdict" or not events[-1].text:
         return Story(events[-1].t if events else 0.0)
     events = named_run(events, course)
     focus = focus_of(events)
-    run = Slice(header, events, focus)
+    run = TraceIndex(header, events, focus)
     last, verdict = answers.last_line(run), verdict_in(events[-1])
     if focus.subject.is_computation and focus.asked is not None:
         lines = list(Narrator(run, [[call] for call in answers.compared_calls(run)], [last]).lines())
@@ -84,7 +84,7 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
     return Story(last.time, lines, focus.subject, header.complete, unmarked)
 
 
-def _evidence(run: Slice, verdict: RunVerdict, course: Course | None, last: Line) -> list[Line]:
+def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last: Line) -> list[Line]:
     """Return the lines that come before the `last` one, in any order."""
     needed = [fault for fault in verdict.faults if fault.is_needed and fault.time <= last.time]
     calls, exact, ongoing = _chosen_calls(run, {verdict.turning, *(fault.call for fault in needed)})
@@ -93,16 +93,16 @@ def _evidence(run: Slice, verdict: RunVerdict, course: Course | None, last: Line
     calls += faults.first_calls(run, of_servers, calls)
     lines = [
         *faults.server_lines(run, of_servers, calls),
-        *faults.meanwhile(run),
+        *faults.meanwhile_lines(run),
         *answers.compared_operations(run),
-        *values.never_reached(run),
+        *values.describe_missed_writes(run),
         *role_lines(run, course, calls),
         *_instead_of_messages(run),
     ]
     calls = [call for call in calls if call.request.id not in last.calls]
     lines += Narrator(run, _with_repeats(run, calls, exact, ongoing), [*lines, last], ongoing).lines()
     lines += faults.cut_lines(run, [*lines, last])
-    return faults.marked(run, lines, needed)
+    return faults.mark_needed_faults(run, lines, needed)
 
 
 class _ChosenCalls(NamedTuple):
@@ -115,23 +115,23 @@ class _ChosenCalls(NamedTuple):
     """Those that still repeat or wait at the end."""
 
 
-def _chosen_calls(run: Slice, hit_ids: Collection[int]) -> _ChosenCalls:
+def _chosen_calls(run: TraceIndex, hit_ids: Collection[int]) -> _ChosenCalls:
     """Collect the calls of all four kinds of evidence. `hit_ids` are those of the needed faults."""
     hit = [call for call in run.calls if call.stopped or call.request.id in hit_ids]
     exact = [*hit, *faults.retries(run, hit), *answers.compared_calls(run)]
-    followed = list(values.followed(run))
+    followed = list(values.value_flow_calls(run))
     ongoing = []
     if run.focus.is_hang or not (exact or run.wrong_call or run.subject.values or run.focus.halted):
-        ongoing = hangs.unfinished(run)  # without any answer to compare, the check may have counted these calls
+        ongoing = hangs.unfinished_calls(run)  # without any answer to compare, the check may have counted these calls
     if run.focus.is_hang:
         repeated = {(call.src, call.method) for call in ongoing if run.subject.view is None}
         followed = [call for call in followed if (call.src, call.method) not in repeated]
         exact += hangs.answered_too_late(run)
-        followed += hangs.last_news(run, ongoing)
+        followed += hangs.stuck_server_inputs(run, ongoing)
     return _ChosenCalls([*exact, *_with_their_rounds(run, [*hit, *followed, *ongoing])], exact, ongoing)
 
 
-def _with_their_rounds(run: Slice, calls: Sequence[Call]) -> list[Call]:
+def _with_their_rounds(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
     """Add the other calls of each broadcast. If a broadcast was repeated, show each further replica only once."""
     others: dict[object, Call] = {}
     for call in sorted(calls, key=lambda call: call.sent_at):
@@ -141,8 +141,8 @@ def _with_their_rounds(run: Slice, calls: Sequence[Call]) -> list[Call]:
 
 
 def _with_repeats(
-    run: Slice, calls: Iterable[Call], exact: Collection[Call], ongoing: Collection[Call]
-) -> list[Series]:
+    run: TraceIndex, calls: Iterable[Call], exact: Collection[Call], ongoing: Collection[Call]
+) -> list[CallSeries]:
     """Return each call with its repeats. An `exact` or a late call matters as a single event, and stands alone."""
     repeating = {call.identity for call in ongoing}
 
@@ -155,7 +155,7 @@ def _with_repeats(
     return list({each[0]: each for each in series}.values())
 
 
-def _instead_of_messages(run: Slice) -> Iterator[Line]:
+def _instead_of_messages(run: TraceIndex) -> Iterator[Line]:
     """If the trace lacks messages, say where it has a gap, or show the last line that each server has logged."""
     last_logs = {}
     for index, event in enumerate(run.events):

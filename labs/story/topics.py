@@ -11,26 +11,26 @@ import msgspec
 
 from common.protocol import DoneUpTo, Join, Leave, Query
 from labs.story.shortening import is_count, is_id, parts_of
-from labs.traces.bodies import is_cut
+from labs.traces.bodies import is_truncated
 from labs.traces.events import Event, Subject
-from labs.traces.naming import kept_bytes
+from labs.traces.naming import bytes_from_hex
 from labs.traces.wording import NamedMessage, content, format_value
 
-DISTINCT: Final = 5
+MIN_SUBSTRING_LENGTH: Final = 5
 """A value with at least this many characters is also recognised inside a longer text, such as a Get's result."""
-FIELDS: Final = {
+FIELD_PATTERNS: Final = {
     "shard": re.compile(r"shard_?(s|ids?|nums?|index|idx|no)?"),
     "instance": re.compile(r"(seq|instance|slot)_?(s|id|num)?|wanted|news"),
     "view": re.compile(r"view_?(num|number|no|id)?"),
 }
 """Patterns for the names of the fields that hold a shard, an instance or a view. They match names in lowercase."""
-WITHOUT_SHARD: Final = frozenset(name.lower() for name in (Join.__name__, Leave.__name__, Query.__name__))
+REQUESTS_WITHOUT_SHARD: Final = frozenset(name.lower() for name in (Join.__name__, Leave.__name__, Query.__name__))
 """The requests to the shard master that are about no single shard.
 
 A solution may use one record for all requests to the shard master. In these requests, the record's field for the shard
 is unused, and must be ignored.
 """
-LONG_VALUE: Final = 60
+VALUE_PREFIX_LENGTH: Final = 60
 """A longer value is recognised by this many of its first characters, because the trace cuts long messages."""
 
 Topic = Literal["subject", "data", "neither", "other"]
@@ -50,7 +50,7 @@ def topic_of(messages: list[Event], subject: Subject) -> Topic:
         return "other"
     if subject.key and any(stored_value(message, subject.key) is not None for message in messages):
         return "data"
-    if any(carried(message, subject) for message in messages):
+    if any(disputed_values_in(message, subject) for message in messages):
         return "subject"
     keys = {key for message in messages for key in keys_in(content(message))} if subject.key else set()
     is_key_unused = keys == {""} and by_number == "subject"  # one record may serve for operations and for transfers
@@ -64,7 +64,7 @@ def topic_of(messages: list[Event], subject: Subject) -> Topic:
         return "subject"
     if by_number == "subject" and subject.key and any(map(has_empty_table, messages)):
         return "data"
-    return "data" if any(is_cut(message.body, large=True) for message in messages) else by_number
+    return "data" if any(is_truncated(message.body, large=True) for message in messages) else by_number
 
 
 def stored_value(message: Event, key: str) -> str | None:
@@ -80,7 +80,7 @@ def _stored(body: Any, key: str) -> str | None:
 
 
 def _is_without_shard(request: Event) -> bool:
-    return any(str(text).lower() in WITHOUT_SHARD for text in _texts(request.body))
+    return any(str(text).lower() in REQUESTS_WITHOUT_SHARD for text in _texts(request.body))
 
 
 def _by_number(messages: list[Event], subject: Subject) -> Topic:
@@ -109,7 +109,7 @@ def numbers_named(body: Any, name: str) -> set[int]:
     numbers: set[int] = set()
     is_configuration = _configuration(body) is not None
     for field, value in parts_of(body).items():
-        if FIELDS[name].fullmatch(str(field).lower()) and not is_configuration:
+        if FIELD_PATTERNS[name].fullmatch(str(field).lower()) and not is_configuration:
             if name == "instance" and is_count(value):  # other instances in the message are not its topic
                 return {value}
             numbers.update(_numbers(value))
@@ -123,7 +123,7 @@ def enclosed_name(body: Any) -> str:
     """If a message names its instance only in a record inside it, return the name of that record. Otherwise ""."""
     parts = parts_of(body)
     records = [part for part in parts.values() if isinstance(part, NamedMessage)]
-    if len(records) != 1 or any(FIELDS["instance"].fullmatch(str(field).lower()) for field in parts):
+    if len(records) != 1 or any(FIELD_PATTERNS["instance"].fullmatch(str(field).lower()) for field in parts):
         return ""
     is_of_a_client = "key" in records[0].fields or any(map(is_id, records[0].fields.values()))
     return records[0].name if numbers_named(records[0], "instance") and not is_of_a_client else ""
@@ -173,7 +173,7 @@ def keys_in(body: Any) -> set[str]:
     return keys
 
 
-def carried(message: Event, subject: Subject) -> list[str]:
+def disputed_values_in(message: Event, subject: Subject) -> list[str]:
     """Return the values in dispute that are in this request or reply.
 
     If the subject has a key, the values count only if the message contains that key, too.
@@ -190,15 +190,15 @@ def carried(message: Event, subject: Subject) -> list[str]:
         return []  # the text of the key is there only as the value of another key
     values = []
     for value in subject.values:
-        if not value and is_a_get(message):  # a Get often has an unused, empty field for the value
+        if not value and is_get_request(message):  # a Get often has an unused, empty field for the value
             continue
         needed = 2 if value == subject.key else 1  # one occurrence is the key itself
-        if _count(texts, value[:LONG_VALUE], may_be_part=len(value) >= DISTINCT) >= needed:
+        if _count(texts, value[:VALUE_PREFIX_LENGTH], may_be_part=len(value) >= MIN_SUBSTRING_LENGTH) >= needed:
             values.append(value)
     return values
 
 
-def is_a_get(message: Event) -> bool:
+def is_get_request(message: Event) -> bool:
     """Whether a request asks for a Get, or passes one on."""
     return any(str(text).lower().endswith("get") for text in (message.method, *_texts(message.body)))
 
@@ -254,7 +254,7 @@ def _texts(body: Any) -> Iterator[str | bytes]:
         case str():
             yield body
         case {"hex": str(digits)} if len(body) == 1:
-            yield kept_bytes(digits) or digits
+            yield bytes_from_hex(digits) or digits
         case dict():
             for name, value in body.items():
                 yield name

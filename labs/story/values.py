@@ -4,14 +4,20 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Any, Final
 
-from labs.story.calls import Call, attempts, grouped, last_of_each
-from labs.story.inputs import between_retries, last_changes, last_heard, last_received
+from labs.story.calls import Call, attempts, group_calls, last_of_each
+from labs.story.inputs import between_retries, last_calls_by_method, last_changes, last_received
 from labs.story.lines import Line
-from labs.story.proposals import deciding_rounds, entries_of_changes, last_telling, log_entries, rival
+from labs.story.proposals import (
+    competing_proposal,
+    deciding_rounds,
+    entries_of_changes,
+    last_value_sent_to,
+    log_entries,
+)
 from labs.story.shortening import shortened
-from labs.story.slicing import Slice
-from labs.story.topics import carried, has_empty_table, has_text, numbers_named, stored_value
-from labs.traces.bodies import is_cut
+from labs.story.slicing import TraceIndex
+from labs.story.topics import disputed_values_in, has_empty_table, has_text, numbers_named, stored_value
+from labs.traces.bodies import is_truncated
 from labs.traces.events import HARNESS
 from labs.traces.wording import content, scalars
 
@@ -19,7 +25,7 @@ MAX_PINGS: Final = 6
 """A story has at most this many Pings from before a wrong view, and as many from after it."""
 
 
-def followed(run: Slice) -> Iterator[Call]:
+def value_flow_calls(run: TraceIndex) -> Iterator[Call]:
     """Yield the calls that show what became of the values in dispute."""
     subject = run.subject
     if run.focus.halted:
@@ -41,7 +47,7 @@ def followed(run: Slice) -> Iterator[Call]:
 # --- the value of a key, or an operation in a log --------------------------------------------------------------------
 
 
-def _path(run: Slice, value: str) -> Iterator[Call]:
+def _path(run: TraceIndex, value: str) -> Iterator[Call]:
     """Yield the first and the last hop of a value between servers, and its places in the log of a group of replicas.
 
     An outdated value is followed only after the last write, when it could do harm.
@@ -49,18 +55,18 @@ def _path(run: Slice, value: str) -> Iterator[Call]:
     since = max(run.writes, default=0) if _is_outdated(run, value) else 0
     calls = [call for call in run.calls if call.delivered_at > since and run.topic(call) in ("data", "subject")]
     calls = [call for call in calls if value in run.values_in(call)]
-    proposing = [call for call in calls if value in carried(call.request, run.subject)]
+    proposing = [call for call in calls if value in disputed_values_in(call.request, run.subject)]
     yield from [call for call in proposing if call.src == HARNESS][:1]
     places = log_entries(run, proposing)
     yield from places
     for last in places[-1:]:
-        yield from rival(run, last, value)
+        yield from competing_proposal(run, last, value)
     if places and run.wrong_call and run.subject.shard is None:
-        yield from last_telling(run, calls, run.wrong_call.dst, value)
+        yield from last_value_sent_to(run, calls, run.wrong_call.dst, value)
     party = run.groups.party
     calls = [call for call in calls if call.src in run.servers and not run.is_agreement(call)]
     calls = [call for call in calls if party(call.src) != party(call.dst)]
-    hops = grouped(calls, lambda call: (party(call.src), party(call.dst), call.method, run.topic(call)))
+    hops = group_calls(calls, lambda call: (party(call.src), party(call.dst), call.method, run.topic(call)))
     operations = [hop for hop in hops.values() if run.topic(hop[0]) == "subject"]
     for hop in operations[:1] + operations[-1:]:
         yield from [*attempts(hop), *[call for call in hop if call.arrived_at][:1]]
@@ -68,7 +74,7 @@ def _path(run: Slice, value: str) -> Iterator[Call]:
         yield next(call for call in hop if call.status == hop[-1].status)
 
 
-def _is_twin(run: Slice, call: Call, others: Sequence[Call]) -> bool:
+def _is_twin(run: TraceIndex, call: Call, others: Sequence[Call]) -> bool:
     """Whether another replica of the caller's group has made the same call, with no write in between."""
     party = run.groups.party
     twins = [other for other in others if other.src != call.src and party(other.src) == party(call.src)]
@@ -77,7 +83,7 @@ def _is_twin(run: Slice, call: Call, others: Sequence[Call]) -> bool:
     return any((other.request.body, other.outcome) == (call.request.body, call.outcome) for other in twins)
 
 
-def _is_outdated(run: Slice, value: str) -> bool:
+def _is_outdated(run: TraceIndex, value: str) -> bool:
     """Whether a value is that of an earlier Put, which the wrong answer still has or which a later Put has replaced."""
     writes = run.writes
     puts = [written for at, written in writes.items() if run.events[at].method == "put"]
@@ -86,30 +92,30 @@ def _is_outdated(run: Slice, value: str) -> bool:
     return value != puts[-1] or (bool(value) and value in str(run.events[-1].body))
 
 
-def _origin(run: Slice) -> Iterator[Call]:
+def _origin(run: TraceIndex) -> Iterator[Call]:
     """Yield what the server with the wrong answer had heard. If it got wrong data from another one, go on there."""
     wrong = run.wrong_call
     if wrong is None:
         last_told = [call.dst for call in run.between_servers if run.topic(call) == "subject"][-1:]
         for server in [name for name in (*run.subject.servers, *last_told) if name in run.servers][:1]:
-            yield from last_heard(run, server, range(run.focus.end))
+            yield from last_calls_by_method(run, server, range(run.focus.end))
         return
     server, before = wrong.dst, wrong.replied_at or run.focus.end
     during = [call for call in run.between_servers if call.src == server and wrong.sent_at < call.sent_at < before]
     party, since = run.groups.party, max(run.writes, default=0)
-    heard = last_heard(run, server, range(since, before))
+    heard = last_calls_by_method(run, server, range(since, before))
     copies = []
     while (copy := _wrong_copy(run, server, heard)) and _should_have_the_write(run, copy, server):
         copies.append(copy)
         server = copy.src if party(copy.dst) == party(server) else copy.dst
-        heard = last_heard(run, server, range(since, copy.sent_at))
+        heard = last_calls_by_method(run, server, range(since, copy.sent_at))
         heard = [call for call in heard if call.request.body != copy.request.body]  # as sent by another replica
     yield from [*copies[:1], *copies[-1:], *heard]
     if not copies and run.subject.shard is None:
         yield from _for_the_answer(run, during)
 
 
-def _should_have_the_write(run: Slice, copy: Call, receiver: str) -> bool:
+def _should_have_the_write(run: TraceIndex, copy: Call, receiver: str) -> bool:
     """Whether the sender of a copy is to blame if it lacks the write.
 
     It is not if the copy is older, or if the receiver has executed the write itself and has passed no data on since.
@@ -124,14 +130,14 @@ def _should_have_the_write(run: Slice, copy: Call, receiver: str) -> bool:
     return False
 
 
-def _for_the_answer(run: Slice, calls: Sequence[Call]) -> list[Call]:
+def _for_the_answer(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
     """Of a server's calls while it worked on the failing request, return the last that passes this request on."""
     calls = [call for call in calls if not run.is_lookup(call) and run.topic(call) != "other"]
     with_key = [call for call in calls if run.subject.key and has_text(call.request.body, run.subject.key, whole=True)]
     return log_entries(run, with_key)[-1:] or with_key[-1:] or calls[-1:]
 
 
-def _wrong_copy(run: Slice, server: str, heard: Sequence[Call]) -> Call | None:
+def _wrong_copy(run: TraceIndex, server: str, heard: Sequence[Call]) -> Call | None:
     """Return the call that has last brought a server the key's data, if that data was already wrong."""
     result = run.events[-1].body
     if not isinstance(result, str) or not run.writes:
@@ -150,7 +156,7 @@ def _wrong_copy(run: Slice, server: str, heard: Sequence[Call]) -> Call | None:
 # --- a view ----------------------------------------------------------------------------------------------------------
 
 
-def _of_view(run: Slice) -> Iterator[Call]:
+def _of_view(run: TraceIndex) -> Iterator[Call]:
     """Yield each server's last Ping before the wrong view first appeared, and its different Pings since then."""
     calls = [call for call in run.calls if call.dst == run.subject.asked and not run.is_under_way(call)]
     answered = (call for call in calls if call.reply)
@@ -158,7 +164,7 @@ def _of_view(run: Slice) -> Iterator[Call]:
     appeared = next((call.sent_at for call in with_view), run.focus.end)
     pings = [call for call in calls if call.src in run.servers or call.speaker != call.src]
     before = last_of_each((call for call in pings if call.sent_at < appeared), lambda call: call.speaker)
-    later = grouped((call for call in pings if call.sent_at >= appeared), lambda call: call.speaker).values()
+    later = group_calls((call for call in pings if call.sent_at >= appeared), lambda call: call.speaker).values()
     since = [list(equal)[-1] for own in later for _, equal in groupby(own, key=lambda call: call.identity)]
     since.sort(key=lambda call: call.sent_at)
     yield from before[-MAX_PINGS:] + since[-MAX_PINGS:]
@@ -180,7 +186,7 @@ def _played_restarts(pings: Sequence[Call]) -> list[Call]:
 # --- a value that never came -----------------------------------------------------------------------------------------
 
 
-def never_reached(run: Slice) -> Iterator[Line]:
+def describe_missed_writes(run: TraceIndex) -> Iterator[Line]:
     """Say which answered writes have never reached the server that gave the wrong answer."""
     key = run.subject.key
     if run.wrong_call is None or not run.has_all_messages or not key:
@@ -188,7 +194,7 @@ def never_reached(run: Slice) -> Iterator[Line]:
     server = run.wrong_call.dst
     received = [call.request for call in run.calls if call.dst == server and call.arrived_at]
     received += [reply for call in run.calls if call.src == server and call.returned_at for reply in call.replies]
-    if any(is_cut(message.body) for message in received):  # the part that was cut may have the value
+    if any(is_truncated(message.body) for message in received):  # the part that was cut may have the value
         return
     names = {event.src for event in run.events if event.kind == "start"}
     answered = [value for at, value in run.writes.items() if run.events[at].id in run.answered_at]

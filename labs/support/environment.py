@@ -8,24 +8,28 @@ import os
 import re
 import sys
 
-_OF_TOOLS = re.compile(
+_TOOL_VARIABLES = re.compile(
     r"(PYTHON|PYTEST_|MSGPACK_|MALLOC_|CGO_)\w+|GO[A-Z0-9]+|NODE_OPTIONS"
     r"|(GNU)?MAKE(FLAGS|LEVEL|FILES)|(C|CXX|RUST)FLAGS|CARGO_(BUILD|TARGET|PROFILE)_\w+|\w*JAVA\w*_OPTIONS|CLASSPATH"
 )
 """Matches the names of the variables that Python, pytest and compilers read."""
-_KEPT = re.compile(
+_ALLOWED_VARIABLES = re.compile(
     r"PYTHON(PATH|HOME|EXECUTABLE|PLATLIBDIR|USERBASE|NOUSERSITE|SAFEPATH|PYCACHEPREFIX|DONTWRITEBYTECODE)"
     r"|GO(ROOT|TOOLCHAIN|ENV|PATH|CACHE|MODCACHE|TMPDIR|PROXY|NOPROXY|PRIVATE|SUMDB|NOSUMDB)"
     r"|PYTHON(UNBUFFERED|IOENCODING|UTF8)"  # these are for the user's terminal
 )
 """Matches the names of those variables that are kept nevertheless."""
 
-_RESTARTED = "LAB_RESTARTED"
-"""This variable tells the new program that `drop_settings` has started it."""
+_RESTARTED_VARIABLE = "LAB_RESTARTED"
+"""This variable tells the new program that `drop_tool_variables` has started it."""
 
 
 def _without_settings() -> dict[str, str]:
-    return {name: text for name, text in os.environ.items() if _KEPT.fullmatch(name) or not _OF_TOOLS.fullmatch(name)}
+    return {
+        name: text
+        for name, text in os.environ.items()
+        if _ALLOWED_VARIABLES.fullmatch(name) or not _TOOL_VARIABLES.fullmatch(name)
+    }
 
 
 def for_servers() -> dict[str, str]:
@@ -33,13 +37,13 @@ def for_servers() -> dict[str, str]:
     return _without_settings() | {"PYTHONIOENCODING": "utf-8:backslashreplace"}
 
 
-def drop_settings() -> None:
+def drop_tool_variables() -> None:
     """Remove the variables of the tools from this process's environment.
 
     Python has already read its own variables when it started. So if one of them is removed, restart the program.
     The program restarts only once, because a sitecustomize.py may set such a variable at each start.
     """
-    is_restarted = os.environ.pop(_RESTARTED, None) is not None
+    is_restarted = os.environ.pop(_RESTARTED_VARIABLE, None) is not None
     dropped = os.environ.keys() - _without_settings().keys()
     for name in dropped:
         del os.environ[name]
@@ -50,5 +54,5 @@ def drop_settings() -> None:
         needs_restart = True
     is_debugged = "pydevd" in sys.modules  # an editor's debugger would lose the process
     if needs_restart and not is_restarted and not is_debugged:
-        os.environ[_RESTARTED] = "1"
+        os.environ[_RESTARTED_VARIABLE] = "1"
         os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])

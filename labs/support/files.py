@@ -12,7 +12,7 @@ from typing import Final
 
 from labs.support.usage import BadUsage
 
-LEFT_OUT: Final = re.compile(
+EXCLUDED_PATHS: Final = re.compile(
     r"(^|/)(\.git|\.hg|\.venv|venv|__pycache__|\.mypy_cache|\.idea|__MACOSX|\.DS_Store|\._[^/]*"
     r"|\.builds|runs/(latest|\d{8}-\d{6}-\w{4}))(/|$)"
 )
@@ -24,7 +24,7 @@ SYSTEM_FILE: Final = re.compile(
     r"|\.directory"  # KDE
 )
 """The names of the files and folders that file managers add without being asked."""
-LEFTOVERS: Final = ("~", "#", ".bak", ".orig", ".pyc")
+IGNORED_SUFFIXES: Final = ("~", "#", ".bak", ".orig", ".pyc")
 """The endings of backups and compiled files. They may still contain a solution that was deleted from the source."""
 
 
@@ -55,8 +55,8 @@ def allows_symlinks(folder: Path) -> bool:
     return True
 
 
-def matching(folder: Path, patterns: Iterable[str] = ("**/*",)) -> dict[Path, Path]:
-    """Return the files in `folder` that match a pattern, except hidden files and `LEFTOVERS`.
+def glob_files(folder: Path, patterns: Iterable[str] = ("**/*",)) -> dict[Path, Path]:
+    """Return the files in `folder` that match a pattern, except hidden files and `IGNORED_SUFFIXES`.
 
     Each key is a file's path relative to `folder`, and its value is the file's whole path.
     """
@@ -65,7 +65,9 @@ def matching(folder: Path, patterns: Iterable[str] = ("**/*",)) -> dict[Path, Pa
         if not _is_valid(pattern):
             raise BadUsage(f"{pattern!r} is no pattern for files inside {folder}. Write one such as 'pictures/*.svg'")
         files |= {file.relative_to(folder): file for file in sorted(folder.glob(pattern)) if file.is_file()}
-    return {name: file for name, file in files.items() if not _is_hidden(name) and not file.name.endswith(LEFTOVERS)}
+    return {
+        name: file for name, file in files.items() if not _is_hidden(name) and not file.name.endswith(IGNORED_SUFFIXES)
+    }
 
 
 def _is_valid(pattern: str) -> bool:

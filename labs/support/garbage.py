@@ -6,12 +6,12 @@ from contextlib import contextmanager
 from functools import cache
 from typing import Final
 
-LARGE_BLOCK: Final = 31 * 2**20
+LARGE_BLOCK_BYTES: Final = 31 * 2**20
 """The size of the block for `reuse_large_buffers`. glibc adapts only to blocks of up to 32 MiB."""
 
 
 @contextmanager
-def no_collection() -> Iterator[None]:
+def gc_disabled() -> Iterator[None]:
     """Within this `with` block, do not collect reference cycles."""
     was_on = gc.isenabled()
     gc.disable()
@@ -23,9 +23,9 @@ def no_collection() -> Iterator[None]:
 
 
 @contextmanager
-def long_lived() -> Iterator[None]:
+def gc_freeze_after() -> Iterator[None]:
     """Let the garbage collector skip all objects that exist at the end of this `with` block. Use it for imports."""
-    with no_collection():
+    with gc_disabled():
         yield
         gc.freeze()
 
@@ -37,4 +37,4 @@ def reuse_large_buffers() -> None:
     At first, glibc returns each large buffer to the system, and then pays a page fault for every 4 KiB of the next one.
     Once it has freed a block of some size, it keeps up to twice as much. See M_MMAP_THRESHOLD in mallopt(3).
     """
-    bytes(LARGE_BLOCK)  # allocates a block and frees it at once; it is never touched, so it uses no memory
+    bytes(LARGE_BLOCK_BYTES)  # allocates a block and frees it at once; it is never touched, so it uses no memory

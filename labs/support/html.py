@@ -8,7 +8,7 @@ import functools
 import hashlib
 from typing import TYPE_CHECKING
 
-from labs.support.paths import LABS
+from labs.support.paths import HARNESS_FOLDER
 from labs.support.text import printable
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ def _environment() -> "Environment":
     from jinja2 import Environment, FileSystemLoader, StrictUndefined  # imported here, since most commands make no page
 
     environment = Environment(
-        loader=FileSystemLoader(LABS),
+        loader=FileSystemLoader(HARNESS_FOLDER),
         autoescape=True,
         undefined=StrictUndefined,
         trim_blocks=True,

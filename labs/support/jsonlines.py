@@ -15,7 +15,7 @@ from common import platforms
 
 T = TypeVar("T")
 
-_BLOCK: Final = 4096
+_BLOCK_BYTES: Final = 4096
 """The search for the last newline reads this many bytes at a time."""
 
 
@@ -50,7 +50,7 @@ def _cut_torn_line(descriptor: int) -> None:
     """Remove an incomplete last line. Only the end of the file is read."""
     size = end = os.fstat(descriptor).st_size
     while end:
-        start = max(0, end - _BLOCK)
+        start = max(0, end - _BLOCK_BYTES)
         block = os.pread(descriptor, end - start, start)
         newline = block.rfind(b"\n")
         if newline >= 0:

@@ -6,15 +6,15 @@ import sys
 from pathlib import Path
 from typing import Final
 
-LABS: Final = Path(__file__).parents[1]
+HARNESS_FOLDER: Final = Path(__file__).parents[1]
 """The package `labs`, which is the harness."""
 COURSE_VARIABLE: Final = "LAB_COURSE"
-HANDOUT_LIST: Final = "labs/handout.sha256"
+HANDOUT_CHECKSUMS: Final = "labs/handout.sha256"
 
 
 def root() -> Path:
     """Return the folder to which the ids of graded tests are relative: the checkout, or the installed package."""
-    return LABS if (LABS / "graded").is_dir() else LABS.parent
+    return HARNESS_FOLDER if (HARNESS_FOLDER / "graded").is_dir() else HARNESS_FOLDER.parent
 
 
 def is_checkout() -> bool:
@@ -24,12 +24,12 @@ def is_checkout() -> bool:
 
 def is_handout() -> bool:
     """Whether this is a repository for students, which `lab handout` has made."""
-    return (root() / HANDOUT_LIST).is_file()
+    return (root() / HANDOUT_CHECKSUMS).is_file()
 
 
 def packages_folder() -> Path:
     """Return the folder that contains `labs` and the lab packages."""
-    return LABS.parent
+    return HARNESS_FOLDER.parent
 
 
 def python_path() -> str:
@@ -85,11 +85,11 @@ def command() -> str:
         words = [f"./{script}"]
     if course := os.environ.get(COURSE_VARIABLE):
         edition = editions().get(Path(course))
-        words += ["--edition", edition] if edition else ["--course", short(Path(course))]
+        words += ["--edition", edition] if edition else ["--course", display_path(Path(course))]
     return shlex.join(words)
 
 
-def short(path: Path) -> str:
+def display_path(path: Path) -> str:
     """Return a path relative to the current folder, or unchanged if it is outside of it."""
     shorter = os.path.relpath(path)
     return str(path) if shorter.startswith("..") else shorter

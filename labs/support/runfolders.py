@@ -10,17 +10,17 @@ from datetime import datetime
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
-from labs.support.paths import runs_folder, short
+from labs.support.paths import display_path, runs_folder
 from labs.support.usage import BadUsage
 
-KEPT: Final = 20
+MAX_KEPT_RUNS: Final = 20
 """How many runs keep their folders. Older folders are deleted."""
-MOST_BYTES: Final = 200 * 10**6
+MAX_TOTAL_BYTES: Final = 200 * 10**6
 """Older folders are also deleted if all folders together have more bytes than this."""
-ALWAYS_KEPT: Final = 2
+MIN_KEPT_RUNS: Final = 2
 """This many of the newest runs keep their folders, however large they are."""
-LATEST: Final = "latest"
-MARKER: Final = ".made-by-lab"
+LATEST_LINK: Final = "latest"
+MARKER_FILE: Final = ".made-by-lab"
 """A file with this name marks a run folder that the user did not choose. Only such folders may be deleted.
 
 While a run is in progress, it holds a lock on its marker file, so that its folder is not deleted.
@@ -56,7 +56,7 @@ class Run(NamedTuple):
         except FileExistsError:
             return
         if self.prunable:
-            marker = (self.folder / MARKER).open("wb")
+            marker = (self.folder / MARKER_FILE).open("wb")
             fcntl.flock(marker, fcntl.LOCK_SH)
             _locked.append(marker)
             _link_latest(self.folder)
@@ -64,7 +64,7 @@ class Run(NamedTuple):
 
 
 def _link_latest(run: Path) -> None:
-    latest, draft = run.with_name(LATEST), run.with_name(f".{LATEST}-{os.getpid()}")
+    latest, draft = run.with_name(LATEST_LINK), run.with_name(f".{LATEST_LINK}-{os.getpid()}")
     try:
         draft.symlink_to(run.name)
         draft.replace(latest)
@@ -77,7 +77,7 @@ def _link_latest(run: Path) -> None:
 def locate(path: Path) -> Path:
     """Return `path`, with the newest run in place of the link `latest` if that link is missing."""
     for link in (path, *path.parents):
-        if link.name == LATEST and not link.exists() and (markers := list(link.parent.glob(f"*/{MARKER}"))):
+        if link.name == LATEST_LINK and not link.exists() and (markers := list(link.parent.glob(f"*/{MARKER_FILE}"))):
             return max(markers).parent / path.relative_to(link)
     return path
 
@@ -87,19 +87,21 @@ def find_run(name: str) -> Path:
     for folder in (locate(Path(name)), locate(runs_folder() / name)):
         if folder.is_dir():
             return folder
-    raise BadUsage(f"there is no run {name}. Name its folder, or a run in {short(runs_folder())}.")
+    raise BadUsage(f"there is no run {name}. Name its folder, or a run in {display_path(runs_folder())}.")
 
 
 def prune(folder: Path) -> None:
     """Delete all but the newest runs. Keep runs that are in progress, and folders that the user chose."""
-    markers = sorted((marker for marker in folder.glob(f"*/{MARKER}") if not marker.parent.is_symlink()), reverse=True)
+    markers = sorted(
+        (marker for marker in folder.glob(f"*/{MARKER_FILE}") if not marker.parent.is_symlink()), reverse=True
+    )
     total_bytes = 0
     for number, marker in enumerate(markers):
         try:
             with marker.open("r+b") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 total_bytes += _size(marker.parent, lock)
-                if number >= KEPT or (number >= ALWAYS_KEPT and total_bytes > MOST_BYTES):
+                if number >= MAX_KEPT_RUNS or (number >= MIN_KEPT_RUNS and total_bytes > MAX_TOTAL_BYTES):
                     shutil.rmtree(marker.parent, ignore_errors=True)
         except OSError:  # the run is in progress, or another process deletes the folder
             continue

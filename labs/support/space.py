@@ -6,8 +6,8 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
-FULL: Final = (errno.ENOSPC, errno.EDQUOT)
-LEAST: Final = 1024**2
+DISK_FULL_ERRNOS: Final = (errno.ENOSPC, errno.EDQUOT)
+MIN_FREE_BYTES: Final = 1024**2
 """A disk with fewer free bytes counts as full. A write can fail before the last byte is used."""
 
 
@@ -18,5 +18,5 @@ def is_full(folder: Path) -> bool:
             probe.write(b"x" * 4096)
         usage = shutil.disk_usage(folder)
     except OSError as error:
-        return error.errno in FULL
-    return usage.free < LEAST < usage.total  # some network file systems report a size of 0
+        return error.errno in DISK_FULL_ERRNOS
+    return usage.free < MIN_FREE_BYTES < usage.total  # some network file systems report a size of 0

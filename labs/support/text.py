@@ -6,16 +6,18 @@ from typing import Final
 
 import msgspec
 
-SHOWN: Final = 160
+from labs.support.old_modules import add_old_names
+
+MAX_VALUE_LENGTH: Final = 160
 """The maximum number of characters of a value that are shown."""
-LONGEST: Final = 10_000
+MAX_TEXT_LENGTH: Final = 10_000
 """Longer texts are shortened to this many characters."""
-MAX_PARAMS: Final = 16_000
+MAX_PARAMS_BYTES: Final = 16_000
 """If the parameters of a request are longer, in bytes, only their length is shown."""
-WHOLE: Final = 80
+MAX_UNTRUNCATED_LENGTH: Final = 80
 """Two values that are compared are shown whole, unless one has more characters than this."""
-BEFORE: Final = 16
-AFTER: Final = 24
+CONTEXT_BEFORE: Final = 16
+CONTEXT_AFTER: Final = 24
 """How many characters of longer values are shown before their first difference, and from there on."""
 
 
@@ -29,7 +31,7 @@ def printable(text: str) -> str:
     return _UNPRINTABLE.sub(lambda match: ascii(match[0])[1:-1], text)  # the slice removes the quotes
 
 
-def shortened(text: str, most: int = LONGEST) -> str:
+def truncate_middle(text: str, most: int = MAX_TEXT_LENGTH) -> str:
     """Remove the middle of a text that is too long."""
     if len(text) <= most:
         return text
@@ -38,21 +40,21 @@ def shortened(text: str, most: int = LONGEST) -> str:
     return text[:half] + gap + text[-half:]
 
 
-def visible(text: str) -> str:
+def printable_line(text: str) -> str:
     """Escape all unprintable characters, including line ends, so that a text from others cannot control a terminal."""
     if text.isprintable():
         return text
     return "".join(char if char.isprintable() else char.encode("unicode_escape").decode() for char in text)
 
 
-def readable(name: str) -> str:
+def printable_filename(name: str) -> str:
     """Return a file name as one line of text. If it is not UTF-8, decode it as Latin-1."""
     raw = os.fsencode(name)
     try:
         text = raw.decode()
     except UnicodeDecodeError:
         text = raw.decode("latin-1")
-    return visible(re.sub(r"\s", " ", text))
+    return printable_line(re.sub(r"\s", " ", text))
 
 
 def shown(value: object, start: int = 0) -> str:
@@ -66,7 +68,7 @@ def shown(value: object, start: int = 0) -> str:
     return f'"{part}"'
 
 
-def counted(number: int, thing: str) -> str:
+def pluralize(number: int, thing: str) -> str:
     """Return a number with its noun, as in "1 test" and "2 histories"."""
     noun = thing if number == 1 else _plural(thing)
     return f"{number:,} {noun}"
@@ -80,7 +82,7 @@ def _plural(noun: str) -> str:
 
 def shown_part(text: str, start: int = 0) -> str:
     """Return the part of `text` that begins at `start`. Leave out the end if it is too long."""
-    end = start + SHOWN
+    end = start + MAX_VALUE_LENGTH
     part = text[start:end]
     if start > 0:
         part = "…" + part
@@ -92,7 +94,7 @@ def shown_part(text: str, start: int = 0) -> str:
 def params_text(params: bytes | msgspec.Raw) -> str:
     """Format the encoded parameters of any request, as in `"k", 3`."""
     size = len(memoryview(params))
-    if size > MAX_PARAMS:
+    if size > MAX_PARAMS_BYTES:
         return f"{size} bytes"
     try:
         values = msgspec.msgpack.decode(params)
@@ -104,16 +106,18 @@ def params_text(params: bytes | msgspec.Raw) -> str:
 
 def contrast(actual: object, expected: object) -> tuple[str, str]:
     """Format two different values. If they are long, show the part where the difference begins."""
-    if not is_cut(actual, expected):
+    if not is_truncated(actual, expected):
         return shown(actual), shown(expected)
     if isinstance(actual, list) and isinstance(expected, list):
         return _items_around(actual, expected), _items_around(expected, actual)
     return _text_around(actual, expected), _text_around(expected, actual)
 
 
-def is_cut(actual: object, expected: object) -> bool:
+def is_truncated(actual: object, expected: object) -> bool:
     """Return whether these values are so long that `contrast` shows only a part."""
-    longest = WHOLE if isinstance(actual, str | list) else SHOWN  # a part of a record is hard to read
+    longest = (
+        MAX_UNTRUNCATED_LENGTH if isinstance(actual, str | list) else MAX_VALUE_LENGTH
+    )  # a part of a record is hard to read
     return max(len(str(actual)), len(str(expected))) > longest
 
 
@@ -122,13 +126,13 @@ def differing_parts(actual: object, expected: object) -> list[str]:
     if isinstance(actual, list) and isinstance(expected, list):
         index = _first_different_item(actual, expected)
         return [item for item in (*actual[index : index + 1], *expected[index : index + 1]) if isinstance(item, str)]
-    part = _window(actual, expected) if is_cut(actual, expected) else slice(None)
+    part = _window(actual, expected) if is_truncated(actual, expected) else slice(None)
     return [value[part] for value in (actual, expected) if isinstance(value, str)]
 
 
 def _window(one: object, other: object) -> slice:
     place = first_difference(str(one), str(other))
-    return slice(max(0, place - BEFORE), place + AFTER)
+    return slice(max(0, place - CONTEXT_BEFORE), place + CONTEXT_AFTER)
 
 
 def _text_around(value: object, other: object) -> str:
@@ -143,7 +147,7 @@ def _text_around(value: object, other: object) -> str:
 def _items_around(items: list[object], others: list[object]) -> str:
     """Format the item at which a list begins to differ from another."""
     index = _first_different_item(items, others)
-    length = counted(len(items), "item")
+    length = pluralize(len(items), "item")
     if index == len(items):
         return f"only {length}" if items else "[]"
     item = contrast(items[index], others[index])[0] if index < len(others) else shown(items[index])
@@ -165,3 +169,6 @@ def first_difference(one: str, other: str) -> int:
         else:
             high = middle - 1
     return low
+
+
+add_old_names(globals())

@@ -7,12 +7,12 @@ from contextlib import AbstractContextManager, contextmanager
 from types import FrameType
 from typing import Final
 
-PASSED: Final = 0
-FAILED: Final = 1
-BAD_USAGE: Final = 2
-INCONCLUSIVE: Final = 3
-INTERRUPTED: Final = 130
-NO_READER: Final = 141
+EXIT_PASSED: Final = 0
+EXIT_FAILED: Final = 1
+EXIT_BAD_USAGE: Final = 2
+EXIT_INCONCLUSIVE: Final = 3
+EXIT_INTERRUPTED: Final = 130
+EXIT_BROKEN_PIPE: Final = 141
 """The output was a pipe, and its reader has ended. A shell reports the same status after SIGPIPE."""
 
 
@@ -21,7 +21,7 @@ class BadUsage(ValueError):
 
 
 @contextmanager
-def handled(
+def signal_handler(
     number: signal.Signals, handler: Callable[[int, FrameType | None], object] | signal.Handlers
 ) -> Iterator[None]:
     """Within this `with` block, use this handler for the signal. Afterwards, restore the old handler."""
@@ -32,7 +32,7 @@ def handled(
         signal.signal(number, before)
 
 
-def discard(*descriptors: int) -> None:
+def redirect_to_devnull(*descriptors: int) -> None:
     """Redirect these file descriptors to the null device, because nobody can read their output any more."""
     with open(os.devnull, "w") as nowhere:
         for descriptor in descriptors:
@@ -41,4 +41,4 @@ def discard(*descriptors: int) -> None:
 
 def interruptible() -> AbstractContextManager[None]:
     """Within this `with` block, SIGTERM has the same effect as Ctrl-C."""
-    return handled(signal.SIGTERM, signal.default_int_handler)
+    return signal_handler(signal.SIGTERM, signal.default_int_handler)

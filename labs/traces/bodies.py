@@ -9,14 +9,14 @@ import msgspec
 
 from common.checks import LONG_ARRAY
 
-BODY_CHARACTERS: Final = 500
+MAX_BODY_LENGTH: Final = 500
 """About this many characters of a body are kept. A note says how long the whole body was."""
-COST_OF_VALUE: Final = 2
+VALUE_OVERHEAD: Final = 2
 """Each value counts as this many characters, in addition to its text."""
-LARGE: Final = 16 * 1024
+MAX_DECODED_BYTES: Final = 16 * 1024
 """Parts of a body with more encoded bytes than this are not decoded, because they would be cut anyway."""
 
-_CUT_MARK: Final = re.compile(r"… \((?P<size>\d{1,18}) (?P<unit>characters|bytes|more)\)\Z")
+_TRUNCATION_MARK: Final = re.compile(r"… \((?P<size>\d{1,18}) (?P<unit>characters|bytes|more)\)\Z")
 """Ends a text that was cut, or stands for values that were left out. These marks are part of the file format."""
 
 _parts: msgspec.msgpack.Decoder[list[msgspec.Raw]] = msgspec.msgpack.Decoder(list[msgspec.Raw])
@@ -28,7 +28,7 @@ def body_of(encoded: bytes | msgspec.Raw) -> Any:
     Do not change the result, because equal bodies may share it.
     """
     raw = memoryview(encoded)
-    if len(raw) <= LARGE:
+    if len(raw) <= MAX_DECODED_BYTES:
         return _small_body(bytes(raw))
     if bytes(raw[:1]) == LONG_ARRAY:  # an array with so many items could need too much memory
         return _left_out(raw)
@@ -36,33 +36,33 @@ def body_of(encoded: bytes | msgspec.Raw) -> Any:
         parts = _parts.decode(raw)
     except (msgspec.DecodeError, RecursionError):
         return _left_out(raw)
-    return plain(parts)
+    return to_json_value(parts)
 
 
 @lru_cache(maxsize=256)  # many messages are sent again and again, such as Pings
 def _small_body(encoded: bytes) -> Any:
-    return plain(_decoded(encoded))
+    return to_json_value(_decoded(encoded))
 
 
-def plain(value: Any) -> Any:
+def to_json_value(value: Any) -> Any:
     """Convert a value for JSON, and cut it if it is long. Bytes become text if they are UTF-8, else {"hex": "…"}."""
-    return _Cutter().cut(value)
+    return _Truncator().cut(value)
 
 
-def cut_text(text: str, most: int) -> str:
+def truncate_text(text: str, most: int) -> str:
     """Return at most `most` characters of a text. If the text is longer, add its full length."""
     return text if len(text) <= most else f"{text[:most]}… ({len(text)} characters)"
 
 
-def is_cut(body: Any, large: bool = False) -> bool:
-    """Whether the trace has left out a part of this body. With `large`, only parts of over `LARGE` bytes count."""
+def is_truncated(body: Any, large: bool = False) -> bool:
+    """Whether the trace has left out a part of this body. With `large`, only parts of over `MAX_DECODED_BYTES` bytes count."""
     match body:
-        case str() if mark := _CUT_MARK.search(body):
-            return not large or (mark["unit"] == "bytes" and int(mark["size"]) > LARGE)
+        case str() if mark := _TRUNCATION_MARK.search(body):
+            return not large or (mark["unit"] == "bytes" and int(mark["size"]) > MAX_DECODED_BYTES)
         case list():
-            return any(is_cut(item, large) for item in body)
+            return any(is_truncated(item, large) for item in body)
         case dict():
-            return ("…" in body and not large) or is_cut([*body, *body.values()], large)
+            return ("…" in body and not large) or is_truncated([*body, *body.values()], large)
     return False
 
 
@@ -77,17 +77,17 @@ def _left_out(raw: Any) -> str:
     return f"… ({len(memoryview(raw))} bytes)"
 
 
-class _Cutter:
+class _Truncator:
     """Copies a value, and leaves out everything beyond the limit for one body."""
 
     def __init__(self) -> None:
-        self._room = BODY_CHARACTERS
+        self._room = MAX_BODY_LENGTH
 
     def cut(self, value: Any) -> Any:
         # The parts of a large body are decoded one by one, because all of them together could fill our memory.
         if isinstance(value, msgspec.Raw):
-            value = _left_out(value) if len(memoryview(value)) > LARGE else _decoded(value)
-        self._room -= COST_OF_VALUE
+            value = _left_out(value) if len(memoryview(value)) > MAX_DECODED_BYTES else _decoded(value)
+        self._room -= VALUE_OVERHEAD
         match value:
             case None | bool() | int():
                 return value
@@ -107,7 +107,7 @@ class _Cutter:
 
     def _text(self, text: str) -> str:
         text = text if text.isascii() else text.encode(errors="replace").decode()  # JSON cannot hold lone surrogates
-        cut = cut_text(text, max(0, self._room))
+        cut = truncate_text(text, max(0, self._room))
         self._room -= len(text)
         return cut
 
@@ -118,8 +118,8 @@ class _Cutter:
             return self._hex(data)
 
     def _hex(self, data: bytes) -> dict[str, str]:
-        digits = self._text(data[: BODY_CHARACTERS + 1].hex())
-        if len(data) <= BODY_CHARACTERS + 1:
+        digits = self._text(data[: MAX_BODY_LENGTH + 1].hex())
+        if len(data) <= MAX_BODY_LENGTH + 1:
             return {"hex": digits}
         kept_digits, _, _ = digits.partition("…")
         return {"hex": f"{kept_digits}… ({len(data)} bytes)"}

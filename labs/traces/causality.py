@@ -15,12 +15,12 @@ from typing import Final
 
 from labs.traces.events import HARNESS, Event, Kind
 
-AT_CALLEE: Final[tuple[Kind, ...]] = ("arrive", "reply", "lose reply")
+CALLEE_KINDS: Final[tuple[Kind, ...]] = ("arrive", "reply", "lose reply")
 """Those events of a call that happen at the called server. All other events of a call happen at the caller."""
 _SENT_BY: Final[dict[Kind, Kind]] = {"arrive": "request", "return": "reply"}
 """For each kind of event that receives a message, the kind of event that has sent it."""
 
-Clock = dict[str, int]
+VectorClock = dict[str, int]
 """A vector clock: how many events of each lane happened before an event. The event itself counts, too."""
 
 
@@ -30,7 +30,7 @@ def lane(event: Event) -> str:
     Events that belong to no process, such as faults, notes and the verdict, are on the harness's lane.
     """
     if event.method and event.dst:
-        return event.dst if event.kind in AT_CALLEE else event.src
+        return event.dst if event.kind in CALLEE_KINDS else event.src
     if event.src and not event.dst:
         return event.src
     return HARNESS
@@ -61,13 +61,13 @@ def predecessors(events: Sequence[Event], harness_in_order: bool = False) -> lis
     return all_before
 
 
-def past(events: Sequence[Event], place: int) -> set[int]:
+def causal_past(events: Sequence[Event], place: int) -> set[int]:
     """Return the indexes of this event and of all events that may have influenced it."""
     before = predecessors(events)
     return _reached(place, before)
 
 
-def future(events: Sequence[Event], place: int) -> set[int]:
+def causal_future(events: Sequence[Event], place: int) -> set[int]:
     """Return the indexes of this event and of all events that it may have influenced."""
     after: list[list[int]] = [[] for _ in events]
     for index, earlier_indexes in enumerate(predecessors(events)):
@@ -87,11 +87,11 @@ def _reached(start: int, neighbours: Sequence[Iterable[int]]) -> set[int]:
     return seen
 
 
-def clocks(events: Sequence[Event]) -> list[Clock]:
+def vector_clocks(events: Sequence[Event]) -> list[VectorClock]:
     """Return the vector clock of each event. Here all events of the harness are on one lane."""
-    all_clocks: list[Clock] = []
+    all_clocks: list[VectorClock] = []
     for event, before in zip(events, predecessors(events, harness_in_order=True), strict=True):
-        clock: Clock = {}
+        clock: VectorClock = {}
         for place in before:
             for lane_name, count in all_clocks[place].items():
                 if count > clock.get(lane_name, 0):

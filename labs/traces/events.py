@@ -9,10 +9,11 @@ from typing import Any, Final, Literal, TypeVar
 
 import msgspec
 
-from labs.support.garbage import no_collection
+from labs.support.garbage import gc_disabled
+from labs.support.old_modules import add_old_names
 from labs.traces.kinds import KINDS, FailReason, KindInfo, Subkind
 from labs.traces.kinds import Kind as Kind
-from labs.traces.legacy import facts_in
+from labs.traces.legacy import parse_event_text
 
 T = TypeVar("T")
 
@@ -24,7 +25,7 @@ RERUN_FOLDER: Final = "recorded"
 """A failed test runs again to record all messages. The files of the second run are in this subfolder."""
 TIME_DIGITS: Final = 6
 """Times are saved with this many digits after the point, so in whole microseconds."""
-ROUNDING: Final = 10.0**-TIME_DIGITS
+TIME_RESOLUTION: Final = 10.0**-TIME_DIGITS
 """A saved time differs from the exact one by less than this."""
 
 HARNESS: Final = "the harness"
@@ -187,7 +188,7 @@ class Header(msgspec.Struct, omit_defaults=True, kw_only=True):
     """If servers in Go were simulated, the version of Go. The seed repeats the run only with this version."""
 
 
-class Unreadable(ValueError):
+class UnreadableTrace(ValueError):
     """The file is not a trace of this version. The text names the file, the line and the problem."""
 
 
@@ -209,17 +210,17 @@ def append(path: Path, event: Event) -> None:
         file.write(msgspec.json.encode(event) + b"\n")
 
 
-@no_collection()
+@gc_disabled()
 def read(path: Path) -> tuple[Header, list[Event]]:
-    """Return a saved trace. Raises `Unreadable` and `OSError`."""
+    """Return a saved trace. Raises `UnreadableTrace` and `OSError`."""
     lines = path.read_bytes().splitlines()
     if not lines:
-        raise Unreadable(f"{path} is not a trace: the file is empty")
+        raise UnreadableTrace(f"{path} is not a trace: the file is empty")
     return _header(path, lines[0]), list(read_lines(path, lines[1:]))
 
 
 def header_and_last_event(path: Path) -> tuple[Header, Event | None]:
-    """Return the header and the last event of a saved trace. Raises `Unreadable` and `OSError`."""
+    """Return the header and the last event of a saved trace. Raises `UnreadableTrace` and `OSError`."""
     first, _, others = path.read_bytes().partition(b"\n")
     header = _header(path, first)
     _, _, last = others.rstrip().rpartition(b"\n")
@@ -232,12 +233,12 @@ def header_and_last_event(path: Path) -> tuple[Header, Event | None]:
 def _header(path: Path, line: bytes) -> Header:
     header = _decode(path, 1, line, msgspec.json.Decoder(Header))
     if header.trace != VERSION:
-        raise Unreadable(f"{path} is a trace of version {header.trace}, but only version {VERSION} can be read")
+        raise UnreadableTrace(f"{path} is a trace of version {header.trace}, but only version {VERSION} can be read")
     return header
 
 
 def read_lines(path: Path, lines: Iterable[bytes]) -> Iterator[Event]:
-    """Decode the lines after the first. Raises `Unreadable`."""
+    """Decode the lines after the first. Raises `UnreadableTrace`."""
     decoder = msgspec.json.Decoder(Event)
     return upgraded(_decode(path, number, line, decoder) for number, line in enumerate(lines, 2))
 
@@ -249,7 +250,7 @@ def upgraded(events: Iterable[Event]) -> Iterator[Event]:
         if event.kind in ("request", "reply") and event.src != HARNESS:
             last_sent = event
         elif not event.subkind and not event.data.reason:
-            event.subkind, facts = facts_in(event.kind, event.text)
+            event.subkind, facts = parse_event_text(event.kind, event.text)
             if event.subkind == "stop message" and last_sent:  # this note follows the message that was stopped
                 link = last_sent.src, last_sent.dst
                 event.data = EventData(link=link, call=last_sent.id, is_reply=last_sent.kind == "reply")
@@ -262,6 +263,9 @@ def _decode(path: Path, number: int, line: bytes, decoder: "msgspec.json.Decoder
     try:
         return decoder.decode(line)
     except msgspec.DecodeError as error:
-        raise Unreadable(
+        raise UnreadableTrace(
             f"{path} is not a trace. Line {number} is not a valid {decoder.type.__name__}: {error}"
         ) from None
+
+
+add_old_names(globals())

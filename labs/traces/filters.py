@@ -9,16 +9,16 @@ from labs.traces.events import HARNESS, Event, Kind
 from labs.traces.kinds import FAULTS, MESSAGES, OPERATIONS, PROCESS_CHANGES
 from labs.traces.wording import content, records, scalars
 
-GROUPS: Final = {
+KIND_GROUPS: Final = {
     "message": MESSAGES,
     "operation": OPERATIONS,
     "process": PROCESS_CHANGES,
     "fault": FAULTS - {"crash"},  # only what the test does
 }
 """Names that each stand for several kinds of events."""
-PASSED_ON: Final[tuple[Kind, ...]] = ("arrive", "return")
+DELIVERY_KINDS: Final[tuple[Kind, ...]] = ("arrive", "return")
 """These events only report that a message has arrived. The option `brief` leaves them out."""
-FIELDS: Final = {"key": "key", "seq": "seq", "view": "viewnum", "config": "num"}
+FIELD_BY_OPTION: Final = {"key": "key", "seq": "seq", "view": "viewnum", "config": "num"}
 """The options that look for a value in a message, each with the field of the message that holds this value."""
 
 
@@ -45,7 +45,7 @@ class TraceFilter:
     @property
     def asks_for_content(self) -> bool:
         """Whether a condition looks at the content of messages."""
-        return bool(self.values) or any(getattr(self, each) is not None for each in FIELDS)
+        return bool(self.values) or any(getattr(self, each) is not None for each in FIELD_BY_OPTION)
 
 
 @dataclass(slots=True)
@@ -80,7 +80,7 @@ class EventSelector:
             return False
         if conditions.kinds and not any(_is_of_kind(event, each) for each in conditions.kinds):
             return False
-        if conditions.brief and (event.kind in PASSED_ON or (event.src == HARNESS and event.method)):
+        if conditions.brief and (event.kind in DELIVERY_KINDS or (event.src == HARNESS and event.method)):
             return False
         if conditions.servers and event.src not in conditions.servers and event.dst not in conditions.servers:
             return False
@@ -93,7 +93,7 @@ class EventSelector:
     def _has_wanted_content(self, event: Event) -> bool:
         fields = list(scalars(content(event)))
         is_official = not event.dst or hasattr(protocol, event.method)
-        for option, name in FIELDS.items():
+        for option, name in FIELD_BY_OPTION.items():
             wanted = getattr(self.conditions, option)
             if wanted is not None and not _has_field(fields, name, wanted, is_official):
                 return False
@@ -105,7 +105,7 @@ class EventSelector:
 
 def _is_of_kind(event: Event, name: str) -> bool:
     """Whether `name` is the event's kind, or a group that contains the event."""
-    return name == event.kind or event.exact_kind in GROUPS.get(name, ())
+    return name == event.kind or event.exact_kind in KIND_GROUPS.get(name, ())
 
 
 def _identity(event: Event) -> tuple[bool, int]:

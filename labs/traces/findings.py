@@ -65,7 +65,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     episode: Hint | None = None
     """In a sweep, the hint of the episode. None if the run failed before the episode's situation had arisen."""
     server_error: ServerError | None = None
-    """None until `labs.scoring.server_errors.classified` has set it, and in the runs of earlier releases."""
+    """None until `labs.scoring.server_errors.with_server_error` has set it, and in the runs of earlier releases."""
     unwritten: UnwrittenCode | None = None
 
     @property

@@ -9,7 +9,7 @@ import msgspec
 
 OperationKind = Literal["get", "put", "append", "cas", "txn", "swap"]
 
-LONGEST: Final = 16 * 1024**2
+MAX_HISTORY_BYTES: Final = 16 * 1024**2
 """The greatest length of a saved history, in bytes. A wrong server could otherwise fill the disk with long values."""
 
 
@@ -129,7 +129,7 @@ class History:
         return self._latest
 
     def write(self, path: Path) -> None:
-        """Save the history as JSON lines, or save nothing if it is longer than `LONGEST`.
+        """Save the history as JSON lines, or save nothing if it is longer than `MAX_HISTORY_BYTES`.
 
         Saving only a part would be useless, because an incomplete history cannot be checked.
         """
@@ -139,7 +139,7 @@ class History:
         for operation in self.operations:
             lines.append(encoder.encode(operation) + b"\n")
             size += len(lines[-1])
-            if size > LONGEST:
+            if size > MAX_HISTORY_BYTES:
                 return
         path.write_bytes(b"".join(lines))
 

@@ -21,7 +21,7 @@ _REASONS: Final[dict[FailReason, re.Pattern[str]]] = {
 _LASTING_DISK_FAULT: Final = re.compile(r"\S+ s slower|full at |syncs fail|loses ")
 
 
-def facts_in(kind: Kind, text: str) -> tuple[Subkind, dict[str, Any]]:
+def parse_event_text(kind: Kind, text: str) -> tuple[Subkind, dict[str, Any]]:
     """Return the subkind and the fields of `EventData` that the text of an old event states."""
     match kind:
         case "note":

@@ -14,28 +14,28 @@ import msgspec
 
 from common import protocol
 from labs.course import Course
-from labs.traces.bodies import plain
+from labs.traces.bodies import to_json_value
 from labs.traces.events import HARNESS, Event
-from labs.traces.shapes import Shape, checked, shapes_in
-from labs.traces.wording import NamedEvent, NamedMessage, is_below
+from labs.traces.shapes import Shape, parse_shapes, shapes_in
+from labs.traces.wording import NamedEvent, NamedMessage, is_lower_layer
 
-DEEPEST: Final = 20
+MAX_DEPTH: Final = 20
 """Values that are nested more deeply stay as they are."""
-MOST_STEPS: Final = 20_000
+MAX_STEPS: Final = 20_000
 """Naming one message ends after this many steps. With a solution's shapes, it could otherwise take forever."""
-FEWEST_FIELDS: Final = 3
+MIN_FIELDS: Final = 3
 """A record whose class is unknown is recognised by the types of its fields only if it has at least this many.
 
 One of the fields must also be a text.
 """
-_SIMPLE: Final = {"int": int, "str": str, "bool": bool, "none": type(None)}
-_ARRAYS: Final = (*range(0x90, 0xA0), 0xDC, 0xDD)
+_SCALAR_TYPES: Final = {"int": int, "str": str, "bool": bool, "none": type(None)}
+_ARRAY_MARKERS: Final = (*range(0x90, 0xA0), 0xDC, 0xDD)
 """The first bytes of an array in MessagePack: fixarray, array 16 and array 32."""
-_MAPS: Final = (*range(0x80, 0x90), 0xDE, 0xDF)
+_MAP_MARKERS: Final = (*range(0x80, 0x90), 0xDE, 0xDF)
 """The first bytes of a map in MessagePack: fixmap, map 16 and map 32."""
 
 
-def named(events: Iterable[Event], course: Course | None = None) -> Iterator[Event]:
+def with_field_names(events: Iterable[Event], course: Course | None = None) -> Iterator[Event]:
     """Yield the events, and each request and reply as a `NamedEvent`.
 
     Traces of earlier releases have no shapes. For them, use the shapes of `common.protocol` and of `course`.
@@ -44,7 +44,7 @@ def named(events: Iterable[Event], course: Course | None = None) -> Iterator[Eve
     clerks = {HARNESS}
     for event in events:
         if event.kind == "start":
-            if event.body is not None and (shapes := checked(event.body)):
+            if event.body is not None and (shapes := parse_shapes(event.body)):
                 namer = _Namer(shapes)
             if event.text.endswith("clerk"):
                 clerks.add(event.src)
@@ -60,13 +60,13 @@ def named(events: Iterable[Event], course: Course | None = None) -> Iterator[Eve
 
 
 def named_run(events: Iterable[Event], course: Course | None = None) -> list[Event]:
-    """Like `named`, but for a whole run. Also guess `NamedEvent.below` if the shapes do not give it.
+    """Like `with_field_names`, but for a whole run. Also guess `NamedEvent.below` if the shapes do not give it.
 
     `below` marks the messages of the layer below the lab, such as Paxos below a sharded store. The guess is that a
     request belongs to that layer if servers of several roles send it, each only to servers of its own role.
     """
-    named_events = list(named(events, course))
-    if any(map(is_below, named_events)):
+    named_events = list(with_field_names(events, course))
+    if any(map(is_lower_layer, named_events)):
         return named_events
     roles = {event.src: event.text for event in named_events if event.kind == "start"}
     role_pairs: dict[str, set[tuple[str | None, str | None]]] = {}
@@ -83,7 +83,7 @@ def named_run(events: Iterable[Event], course: Course | None = None) -> list[Eve
     return named_events
 
 
-class _Misfit(Exception):
+class _TypeMismatch(Exception):
     """A value does not have the expected type."""
 
 
@@ -129,23 +129,23 @@ class _Namer:
         """Return the value with names. Return None if no type fits, or if several fit that have different names."""
         fitting = []
         for each in types:
-            with suppress(_Misfit):
+            with suppress(_TypeMismatch):
                 fitting.append(self._as(value, each, depth))
         if fitting and all(each == fitting[0] for each in fitting):
             return fitting[0]
         return None
 
     def _as(self, value: Any, type_: Any, depth: int) -> Any:
-        """Return the value with the names that this type gives it. Raises `_Misfit`."""
+        """Return the value with the names that this type gives it. Raises `_TypeMismatch`."""
         self._steps += 1
-        if depth > DEEPEST or self._steps > MOST_STEPS:
-            raise _Misfit
+        if depth > MAX_DEPTH or self._steps > MAX_STEPS:
+            raise _TypeMismatch
         if _is_cut(value):
             return value
         match type_, value:
             case "any", _:
                 return self._any(value, depth + 1)
-            case str(), _ if type(value) is _SIMPLE.get(type_):
+            case str(), _ if type(value) is _SCALAR_TYPES.get(type_):
                 return value
             case int(), list() if 0 <= type_ < len(self._shapes):
                 return self._record(value, self._shapes[type_], depth + 1)
@@ -157,17 +157,17 @@ class _Namer:
                 return {key: each if key == "…" else self._as(each, item, depth + 1) for key, each in value.items()}
             case ["or", *types], _:
                 for each in types:
-                    with suppress(_Misfit):
+                    with suppress(_TypeMismatch):
                         return self._as(value, each, depth + 1)
-        raise _Misfit
+        raise _TypeMismatch
 
     def _record(self, values: list[Any], shape: Shape, depth: int) -> NamedMessage:
         if shape.tag is not None:
             if values[:1] != [shape.tag]:
-                raise _Misfit
+                raise _TypeMismatch
             values = values[1:]
         if len(values) > len(shape.fields):
-            raise _Misfit
+            raise _TypeMismatch
         fields: dict[str | int, Any] = {}
         declared = list(shape.fields.items())
         for place, value in enumerate(values):
@@ -184,7 +184,7 @@ class _Namer:
         recognised by the number and the types of its fields.
         """
         match value:
-            case _ if depth > DEEPEST or self._steps > MOST_STEPS:
+            case _ if depth > MAX_DEPTH or self._steps > MAX_STEPS:
                 return value
             case {"hex": str(digits)} if len(value) == 1:
                 decoded = decoded_bytes(digits)
@@ -203,7 +203,7 @@ class _Namer:
             tagged = [place for place, shape in enumerate(self._shapes) if shape.tag == tag]
             if tagged:
                 return tagged
-        if was_encoded and len(values) >= FEWEST_FIELDS and any(type(each) is str for each in values):
+        if was_encoded and len(values) >= MIN_FIELDS and any(type(each) is str for each in values):
             return [place for place, shape in enumerate(self._shapes) if len(shape.fields) == len(values)]
         return []
 
@@ -220,7 +220,7 @@ def _is_cut(value: Any) -> bool:
     return isinstance(value, str) and value.startswith("… (")
 
 
-def kept_bytes(digits: str) -> bytes:
+def bytes_from_hex(digits: str) -> bytes:
     """Convert the digits of a body's {"hex": digits} to bytes. If the trace has cut them, stop at the "…".
 
     Return no bytes if the text is not hex digits. That can happen, because a solution's own map may have the key "hex".
@@ -234,16 +234,16 @@ def kept_bytes(digits: str) -> bytes:
 
 def decoded_bytes(digits: str) -> Any:
     """Decode an array or a map of MessagePack from hex digits, which may be cut at "…". None for other bytes."""
-    data = kept_bytes(digits)
+    data = bytes_from_hex(digits)
     is_cut = "…" in digits
     with suppress(ValueError, TypeError, msgpack.UnpackException, RecursionError):
         unpacker = msgpack.Unpacker(io.BytesIO(data), strict_map_key=False)
-        if data and data[0] in (*_ARRAYS, *_MAPS):
+        if data and data[0] in (*_ARRAY_MARKERS, *_MAP_MARKERS):
             value, is_whole = _beginning(unpacker, data)
             if is_cut and not is_whole:
-                return plain(value)
+                return to_json_value(value)
             if not is_cut and is_whole and unpacker.tell() == len(data):
-                return plain(value)
+                return to_json_value(value)
     return None
 
 
@@ -251,9 +251,9 @@ def _beginning(unpacker: msgpack.Unpacker, data: bytes) -> tuple[Any, bool]:
     """Read the next value as far as the data goes. Also return whether it is complete."""
     try:
         first = data[unpacker.tell()]
-        if first not in _ARRAYS and first not in _MAPS:
+        if first not in _ARRAY_MARKERS and first not in _MAP_MARKERS:
             return unpacker.unpack(), True
-        length = unpacker.read_array_header() if first in _ARRAYS else 2 * unpacker.read_map_header()
+        length = unpacker.read_array_header() if first in _ARRAY_MARKERS else 2 * unpacker.read_map_header()
     except (IndexError, msgpack.OutOfData):
         return "… (cut)", False
     items: list[Any] = []
@@ -261,7 +261,7 @@ def _beginning(unpacker: msgpack.Unpacker, data: bytes) -> tuple[Any, bool]:
     while is_whole and len(items) < length:
         item, is_whole = _beginning(unpacker, data)
         items.append(item)
-    if first in _ARRAYS:
+    if first in _ARRAY_MARKERS:
         return items, is_whole
     keys = items[::2]
     values = [*items[1::2], "… (cut)"]  # the note is used only if the last key has no value

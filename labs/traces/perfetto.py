@@ -26,17 +26,17 @@ from labs.traces.kinds import MESSAGES, PROCESS_CHANGES
 from labs.traces.states import spans
 from labs.traces.wording import format_value, summary
 
-LIFE: Final = 1
+LIFECYCLE_TID: Final = 1
 """The number of the thread that shows when a process starts and ends, its log and its operations."""
-CALLS: Final = 10
+FIRST_CALL_TID: Final = 10
 """The number of the first thread for the calls made by the process."""
-ANSWERS: Final = 1000
+FIRST_HANDLER_TID: Final = 1000
 """The number of the first thread for the calls answered by the process."""
-ARROWS: Final = 100_000
+FIRST_FLOW_TID: Final = 100_000
 """The number of the first thread for the tiny slices at which requests leave and replies return."""
 NETWORK: Final = "the network"
 
-Item = dict[str, Any]
+PerfettoEvent = dict[str, Any]
 
 
 def write(header: Header, events: Sequence[Event], file: Path) -> None:
@@ -44,16 +44,16 @@ def write(header: Header, events: Sequence[Event], file: Path) -> None:
     file.write_bytes(msgspec.json.encode(document(header, events)))
 
 
-def document(header: Header, events: Sequence[Event]) -> Item:
+def document(header: Header, events: Sequence[Event]) -> PerfettoEvent:
     """Return the whole JSON object."""
     return {
-        "traceEvents": _Picture(events).items,
+        "traceEvents": _PerfettoExporter(events).items,
         "displayTimeUnit": "ms",
         "otherData": {"suite": header.suite, "test": header.test, "world": header.world, "seed": str(header.seed)},
     }
 
 
-class _Slots:
+class _ThreadAllocator:
     """The threads of one process. `take` returns a thread that is free from `start` to `end`."""
 
     def __init__(self, first: int) -> None:
@@ -74,25 +74,25 @@ def _microseconds(seconds: float) -> int:
 
 
 def _thread_name(tid: int) -> str:
-    if tid == LIFE:
+    if tid == LIFECYCLE_TID:
         return "life"
-    if tid < ANSWERS:
+    if tid < FIRST_HANDLER_TID:
         return "calls"
-    if tid < ARROWS:
+    if tid < FIRST_FLOW_TID:
         return "answers"
     return "messages"
 
 
-class _Picture:
+class _PerfettoExporter:
     """Converts all events to items of the JSON file."""
 
     def __init__(self, events: Sequence[Event]) -> None:
-        self.items: list[Item] = []
+        self.items: list[PerfettoEvent] = []
         self._end = _microseconds(events[-1].t) + 1 if events else 1
         self._pids: dict[str, int] = {}
-        self._slots: dict[tuple[int, int], _Slots] = {}
+        self._slots: dict[tuple[int, int], _ThreadAllocator] = {}
         self._flows = count(1)
-        self._lives: dict[str, Item] = {}
+        self._lives: dict[str, PerfettoEvent] = {}
         self._calls(events)
         for event in events:
             if event.kind not in MESSAGES:
@@ -103,7 +103,7 @@ class _Picture:
     def _pid(self, name: str) -> int:
         return self._pids.setdefault(name, len(self._pids) + 1)
 
-    def _names(self) -> Iterator[Item]:
+    def _names(self) -> Iterator[PerfettoEvent]:
         for name, pid in self._pids.items():
             yield {"ph": "M", "name": "process_name", "pid": pid, "tid": 0, "args": {"name": name}}
             yield {"ph": "M", "name": "process_sort_index", "pid": pid, "tid": 0, "args": {"sort_index": pid}}
@@ -126,13 +126,13 @@ class _Picture:
     def _call(self, call: list[Event]) -> None:
         request = call[0]
         ended = self._first_time([event for event in call if event.kind in ("return", "fail")])
-        call_slice = self._slice(request.src, CALLS, request, ended, {"request": summary(request)})
-        answers: list[Item] = []
+        call_slice = self._slice(request.src, FIRST_CALL_TID, request, ended, {"request": summary(request)})
+        answers: list[PerfettoEvent] = []
         for event in call[1:]:
             match event.kind:
                 case "arrive":
                     replies = [each for each in call if each.kind == "reply" and each.t >= event.t]
-                    answers.append(self._slice(event.dst, ANSWERS, event, self._first_time(replies), {}))
+                    answers.append(self._slice(event.dst, FIRST_HANDLER_TID, event, self._first_time(replies), {}))
                     self._arrow("request", self._moment(request), answers[-1])
                 case "reply":
                     call_slice["args"]["reply"] = summary(event)
@@ -146,15 +146,15 @@ class _Picture:
         """Return the time of the first of these events, or the end of the trace if there is none."""
         return _microseconds(events[0].t) if events else self._end
 
-    def _slice(self, name: str, first_thread: int, event: Event, end: int, args: Item) -> Item:
-        """Add the slice of a call to a process. `first_thread` is `CALLS` for the caller, or else `ANSWERS`."""
+    def _slice(self, name: str, first_thread: int, event: Event, end: int, args: PerfettoEvent) -> PerfettoEvent:
+        """Add the slice of a call to a process. `first_thread` is `FIRST_CALL_TID` for the caller, or else `FIRST_HANDLER_TID`."""
         start, pid = _microseconds(event.t), self._pid(name)
-        slots = self._slots.setdefault((pid, first_thread), _Slots(first_thread))
-        peer = {"to": event.dst} if first_thread == CALLS else {"from": event.src}
+        slots = self._slots.setdefault((pid, first_thread), _ThreadAllocator(first_thread))
+        peer = {"to": event.dst} if first_thread == FIRST_CALL_TID else {"from": event.src}
         item = {
             "ph": "X",
             "name": event.method,
-            "cat": "call" if first_thread == CALLS else "answer",
+            "cat": "call" if first_thread == FIRST_CALL_TID else "answer",
             "ts": start,
             "dur": max(1, end - start),
             "pid": pid,
@@ -164,15 +164,15 @@ class _Picture:
         self.items.append(item)
         return item
 
-    def _moment(self, event: Event) -> Item:
+    def _moment(self, event: Event) -> PerfettoEvent:
         """Add a slice of one microsecond to the caller, as one end of an arrow."""
         ts, pid = _microseconds(event.t), self._pid(event.src)
-        tid = self._slots.setdefault((pid, ARROWS), _Slots(ARROWS)).take(ts, ts + 1)
+        tid = self._slots.setdefault((pid, FIRST_FLOW_TID), _ThreadAllocator(FIRST_FLOW_TID)).take(ts, ts + 1)
         item = {"ph": "X", "name": f"{event.kind} {event.method}", "cat": "message", "ts": ts, "dur": 1}
         self.items.append(item | {"pid": pid, "tid": tid, "args": {"id": event.id}})
         return self.items[-1]
 
-    def _arrow(self, kind: str, begin: Item, end: Item) -> None:
+    def _arrow(self, kind: str, begin: PerfettoEvent, end: PerfettoEvent) -> None:
         """Add an arrow from the last microsecond of one slice to the first of another."""
         shared = {"name": kind, "cat": "message", "id": next(self._flows)}
         sent = min(begin["ts"] + begin["dur"] - 1, end["ts"])
@@ -188,17 +188,19 @@ class _Picture:
         elif info.state == "dead":
             if life := self._lives.pop(event.src, None):
                 self._close(life, event)
-            self._instant(f"{event.kind} {event.text}".strip(), event.t, self._pid(event.src), LIFE, event.text)
+            self._instant(
+                f"{event.kind} {event.text}".strip(), event.t, self._pid(event.src), LIFECYCLE_TID, event.text
+            )
         elif info.about == "operation":
             self._operation(event)
         elif info.about == "server":
-            self._instant(event.text or event.kind, event.t, self._pid(event.src), LIFE, "")
+            self._instant(event.text or event.kind, event.t, self._pid(event.src), LIFECYCLE_TID, "")
         elif info.about == "link":
             name = f"{event.exact_kind} {' > '.join(event.target)}"
-            self._instant(name, event.t, self._pid(NETWORK), LIFE, event.text)
+            self._instant(name, event.t, self._pid(NETWORK), LIFECYCLE_TID, event.text)
         else:
             name = f"{event.kind} {summary(event)}"
-            self._instant(name, event.t, self._pid(HARNESS), LIFE, event.text, scope="g")
+            self._instant(name, event.t, self._pid(HARNESS), LIFECYCLE_TID, event.text, scope="g")
 
     def _states(self, events: Sequence[Event]) -> None:
         """Add a slice for each state of a living process, such as a pause."""
@@ -208,14 +210,14 @@ class _Picture:
                 if span.end is not None:
                     self._close(item, events[span.end])
 
-    def _span(self, event: Event, name: str) -> Item:
+    def _span(self, event: Event, name: str) -> PerfettoEvent:
         """Add a slice that lasts until `_close` ends it."""
         ts = _microseconds(event.t)
-        item = {"ph": "X", "name": name, "cat": "process", "ts": ts, "dur": self._end - ts, "tid": LIFE}
+        item = {"ph": "X", "name": name, "cat": "process", "ts": ts, "dur": self._end - ts, "tid": LIFECYCLE_TID}
         self.items.append(item | {"pid": self._pid(event.src), "args": {}})
         return self.items[-1]
 
-    def _close(self, span: Item, event: Event) -> None:
+    def _close(self, span: PerfettoEvent, event: Event) -> None:
         span["dur"] = max(1, _microseconds(event.t) - span["ts"])
 
     def _operation(self, event: Event) -> None:
@@ -230,7 +232,7 @@ class _Picture:
             "id": f"o{event.id}",
             "ts": _microseconds(event.t),
             "pid": self._pid(event.src),
-            "tid": LIFE,
+            "tid": LIFECYCLE_TID,
             "args": args,
         }
         self.items.append(item)

@@ -13,20 +13,20 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.course import Course
-from labs.support.paths import runs_folder, short
+from labs.support.paths import display_path, runs_folder
 from labs.support.runfolders import locate
-from labs.support.text import visible
-from labs.support.usage import PASSED, BadUsage, discard
+from labs.support.text import printable_line
+from labs.support.usage import EXIT_PASSED, BadUsage, redirect_to_devnull
 from labs.traces import perfetto, shiviz
-from labs.traces.causality import future, past
-from labs.traces.events import FILE, HARNESS, Event, Header, Kind, Unreadable, read, read_lines
-from labs.traces.filters import GROUPS, EventSelector, TraceFilter
-from labs.traces.naming import named
-from labs.traces.wording import BACK, summary
+from labs.traces.causality import causal_future, causal_past
+from labs.traces.events import FILE, HARNESS, Event, Header, Kind, UnreadableTrace, read, read_lines
+from labs.traces.filters import KIND_GROUPS, EventSelector, TraceFilter
+from labs.traces.naming import with_field_names
+from labs.traces.wording import REPLY_KINDS, summary
 
-LOOK_EVERY: Final = 0.2
+POLL_INTERVAL: Final = 0.2
 """Seconds between two checks for new events, when following a trace."""
-LONGEST_NAME: Final = 24
+MAX_NAME_WIDTH: Final = 24
 """The column of names is as wide as the longest name, but at most this wide."""
 NUMBER_WIDTH: Final = 5
 """The width of the column of numbers, if the events are not known in advance."""
@@ -52,16 +52,17 @@ def run(options: TraceOptions) -> int:
     try:
         return _run(options)
     except BrokenPipeError:
-        # The reader has gone, as in `lab trace … | head`. Without `discard`, Python would report an error at its exit.
-        discard(sys.stdout.fileno())
-        return PASSED
+        # The reader has gone, as in `lab trace … | head`. Without `redirect_to_devnull`, Python would report an error
+        # at its exit.
+        redirect_to_devnull(sys.stdout.fileno())
+        return EXIT_PASSED
 
 
 def _run(options: TraceOptions) -> int:
     need_whole_trace = (options.causes, options.effects, options.shiviz, options.perfetto)
     if options.follow and any(option is not None for option in need_whole_trace):
         raise BadUsage("--follow cannot be used with --causes, --effects, --shiviz or --perfetto")
-    known = {*GROUPS, *get_args(Kind)}
+    known = {*KIND_GROUPS, *get_args(Kind)}
     for kind in options.conditions.kinds:
         if kind not in known:
             raise BadUsage(f"there is no kind of event {kind!r}. Choose one of {', '.join(sorted(known))}.")
@@ -69,21 +70,21 @@ def _run(options: TraceOptions) -> int:
     files = _files(options.place)
     if len(files) > 1 and not options.follow:
         _list(console, files)
-        return PASSED
+        return EXIT_PASSED
     if options.follow:
         newest = max(files, key=lambda file: file.stat().st_mtime)
         _print(console, _followed(newest, options), [])
-        return PASSED
+        return EXIT_PASSED
     header, events = _read(files[0])
-    chosen = _related(options, list(named(events, options.course)))
+    chosen = _related(options, list(with_field_names(events, options.course)))
     selected = list(EventSelector(options.conditions).of(chosen))
     for format_, file in (("shiviz", options.shiviz), ("perfetto", options.perfetto)):
         if file is not None:
             _export(format_, header, selected, file)
-            console.print(f"{len(selected)} events in {short(file)}")
+            console.print(f"{len(selected)} events in {display_path(file)}")
     if options.shiviz is None and options.perfetto is None:
         _print(console, selected, selected)
-    return PASSED
+    return EXIT_PASSED
 
 
 def _files(place: str) -> list[Path]:
@@ -92,17 +93,17 @@ def _files(place: str) -> list[Path]:
     if not path.exists():
         path = locate(runs_folder() / place)
     if not path.exists():
-        raise BadUsage(f"there is no {place}. Name a trace, a folder, or a run in {short(runs_folder())}.")
+        raise BadUsage(f"there is no {place}. Name a trace, a folder, or a run in {display_path(runs_folder())}.")
     files = sorted(path.resolve().rglob(FILE)) if path.is_dir() else [path]
     if not files:
-        raise BadUsage(f"there is no {FILE} in {short(path)}")
+        raise BadUsage(f"there is no {FILE} in {display_path(path)}")
     return files
 
 
 def _read(file: Path) -> tuple[Header, list[Event]]:
     try:
         return read(file)
-    except Unreadable as error:
+    except UnreadableTrace as error:
         raise BadUsage(str(error)) from None
     except OSError as error:
         raise BadUsage(f"cannot read {file}: {error.strerror}") from None
@@ -112,9 +113,9 @@ def _related(options: TraceOptions, events: list[Event]) -> list[Event]:
     """Return the events. `--causes` keeps only the causes of a message, and `--effects` only the effects of one."""
     wanted = set(range(len(events)))
     if options.causes is not None:
-        wanted &= past(events, _find_message(events, options.causes, "--causes"))
+        wanted &= causal_past(events, _find_message(events, options.causes, "--causes"))
     if options.effects is not None:
-        wanted &= future(events, _find_message(events, options.effects, "--effects"))
+        wanted &= causal_future(events, _find_message(events, options.effects, "--effects"))
     return [events[place] for place in sorted(wanted)]
 
 
@@ -141,7 +142,7 @@ def _export(format_: str, header: Header, events: list[Event], file: Path) -> No
 
 def _list(console: Console, files: list[Path]) -> None:
     """Print one line for each trace: its path and how the run ended."""
-    names = [short(file) for file in files]
+    names = [display_path(file) for file in files]
     width = max(map(len, names))
     for name, file in zip(names, files, strict=True):
         console.print(f"{name:{width}}  {_verdict(file)}")
@@ -166,7 +167,7 @@ def _print(console: Console, events: Iterable[Event], known: list[Event]) -> Non
     The `known` events determine the width of the columns. If the trace still grows, `known` is empty.
     """
     name_lengths = [len(name) for event in known for name in (event.src, event.dst)]
-    width = min(LONGEST_NAME, max(name_lengths, default=len(HARNESS)))
+    width = min(MAX_NAME_WIDTH, max(name_lengths, default=len(HARNESS)))
     number_width = max((len(_number(event)) for event in known), default=NUMBER_WIDTH)
     for event in events:
         text = line(event, width, number_width)
@@ -182,11 +183,11 @@ def line(event: Event, width: int, number_width: int) -> str:
     """Return the line for one event: time, number, source, destination, kind and details."""
     if not event.dst:
         arrow = " "
-    elif event.kind in BACK:
+    elif event.kind in REPLY_KINDS:
         arrow = "←"
     else:
         arrow = "→"
-    link = f"{visible(event.src):{width}} {arrow} {visible(event.dst):{width}}"
+    link = f"{printable_line(event.src):{width}} {arrow} {printable_line(event.dst):{width}}"
     return f"{event.t:11.6f}  {_number(event):>{number_width}}  {link}  {event.kind:12} {summary(event)}".rstrip()
 
 
@@ -202,7 +203,7 @@ def _followed(file: Path, options: TraceOptions) -> Iterator[Event]:
     selector = EventSelector(options.conditions)
     with file.open("rb") as lines:
         next(_growing_lines(lines))  # skip the header
-        for event in named(read_lines(file, _growing_lines(lines)), options.course):
+        for event in with_field_names(read_lines(file, _growing_lines(lines)), options.course):
             selector.learn(event)
             if selector.fits(event):
                 yield event
@@ -219,4 +220,4 @@ def _growing_lines(lines: IO[bytes]) -> Iterator[bytes]:
             yield rest
             rest = b""
         else:
-            time.sleep(LOOK_EVERY)
+            time.sleep(POLL_INTERVAL)

@@ -18,18 +18,18 @@ import msgspec
 from labs.traces.events import TIME_DIGITS, Event, EventData, Header
 
 
-class Limit(NamedTuple):
+class SizeLimit(NamedTuple):
     """The largest size of a part of a trace."""
 
     events: int
     bytes: int
 
 
-START: Final = Limit(100_000, 12 * 1024**2)
+HEAD_LIMIT: Final = SizeLimit(100_000, 12 * 1024**2)
 """This much of the beginning of a trace is always kept."""
-END: Final = Limit(20_000, 4 * 1024**2)
+TAIL_LIMIT: Final = SizeLimit(20_000, 4 * 1024**2)
 """This much of the end of a trace is always kept."""
-MANY: Final = 10_000
+FLUSH_THRESHOLD: Final = 10_000
 """When this many events are waiting to be written, the recorder calls `flush` itself."""
 
 
@@ -39,7 +39,9 @@ _time = attrgetter("t")
 class Recorder:
     """Records the events of one run."""
 
-    def __init__(self, header: Header, file: Path | None = None, start: Limit = START, end: Limit = END) -> None:
+    def __init__(
+        self, header: Header, file: Path | None = None, start: SizeLimit = HEAD_LIMIT, end: SizeLimit = TAIL_LIMIT
+    ) -> None:
         """Write the trace to `file`. If `file` is None, no event is saved, and only the subscribers get the events."""
         self.header = header
         self.file = file
@@ -64,7 +66,7 @@ class Recorder:
             callback(event)
         if self.file is not None:
             self._pending.append(event)
-            if len(self._pending) >= MANY:
+            if len(self._pending) >= FLUSH_THRESHOLD:
                 self.flush()
 
     def subscribe(self, callback: Callable[[Event], None]) -> None:

@@ -11,17 +11,17 @@ import msgspec
 from common import protocol
 from common.wire import Request, decode_result, encode
 from labs.course import Course
-from labs.course.tracebacks import own_traceback
+from labs.course.tracebacks import user_traceback
 from labs.support.usage import BadUsage
-from labs.traces.history import LONGEST, HarnessCall, History
+from labs.traces.history import MAX_HISTORY_BYTES, HarnessCall, History
 
 FILE: Final = "calls.jsonl"
 
 
-class _Head(msgspec.Struct):
+class _CallsHeader(msgspec.Struct):
     package: str
     complete: bool
-    """False if the calls were left out, because they are longer than `LONGEST`."""
+    """False if the calls were left out, because they are longer than `MAX_HISTORY_BYTES`."""
 
 
 class _SavedCall(msgspec.Struct, rename={"return_": "return"}):
@@ -36,8 +36,8 @@ class _SavedCall(msgspec.Struct, rename={"return_": "return"}):
 def as_text(package: str, history: History) -> str:
     """Return the content of the file."""
     lines = msgspec.json.Encoder().encode_lines(_saved(call) for call in history.calls)
-    fits = len(lines) <= LONGEST
-    text = msgspec.json.encode(_Head(package, complete=fits)) + b"\n"
+    fits = len(lines) <= MAX_HISTORY_BYTES
+    text = msgspec.json.encode(_CallsHeader(package, complete=fits)) + b"\n"
     if fits:
         text += lines
     return text.decode()
@@ -48,12 +48,12 @@ def _saved(call: HarnessCall) -> _SavedCall:
     return _SavedCall(call.address, method, encode(call.request), call.call, encode(call.reply), call.return_)
 
 
-def check_again(course: Course, history_file: Path) -> str:
+def recheck(course: Course, history_file: Path) -> str:
     """Run the lab's own check on a saved history and its calls. Return why it fails, or "". Raises `BadUsage`."""
     file = history_file.with_name(FILE)
     try:
         first, _, rest = file.read_bytes().partition(b"\n")
-        head = msgspec.json.decode(first, type=_Head)
+        head = msgspec.json.decode(first, type=_CallsHeader)
         check = course.rules(head.package).check
         if check is None:
             raise BadUsage(f"this run needs the history check of {head.package}. Name its lab with --course")
@@ -71,7 +71,7 @@ def check_again(course: Course, history_file: Path) -> str:
     except AssertionError as error:
         return str(error) or "an assertion of the lab's check does not hold"
     except Exception as error:
-        raise BadUsage(f"the history check of {head.package} has an error:\n{own_traceback(error)}") from None
+        raise BadUsage(f"the history check of {head.package} has an error:\n{user_traceback(error)}") from None
     return ""
 
 

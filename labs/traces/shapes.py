@@ -16,10 +16,15 @@ from msgspec import inspect
 
 from common.wire import Request, reply_type
 
-MOST: Final = 200_000
+MAX_SHAPES_BYTES: Final = 200_000
 """The maximum size of all shapes together, in bytes of JSON. A larger description is ignored."""
 _LIBRARIES: Final = frozenset((*sys.stdlib_module_names, "msgspec", "msgpack", "labs"))
-_SIMPLE: Final = {inspect.IntType: "int", inspect.StrType: "str", inspect.BoolType: "bool", inspect.NoneType: "none"}
+_SCALAR_TYPES: Final = {
+    inspect.IntType: "int",
+    inspect.StrType: "str",
+    inspect.BoolType: "bool",
+    inspect.NoneType: "none",
+}
 
 
 class Shape(msgspec.Struct, omit_defaults=True):
@@ -42,7 +47,7 @@ class Shape(msgspec.Struct, omit_defaults=True):
 
 def shapes_in(modules: Iterable[ModuleType], package: str = "") -> list[Shape]:
     """Describe the structs of these modules, and of the modules that they use. `package` is the lab's own package."""
-    describer = _Describer(package)
+    describer = _ShapeCollector(package)
     for record in _records(modules):
         with suppress(Exception):  # the annotations of a solution can be anything, and no run may fail because of that
             describer.add(record)
@@ -66,11 +71,11 @@ def _shapes_of_modules(*modules: ModuleType) -> list[Shape]:
     return shapes_in(modules)
 
 
-def checked(description: Any) -> list[Shape]:
+def parse_shapes(description: Any) -> list[Shape]:
     """Return the shapes in a description that came from another process or a file. Empty if it is invalid."""
     with suppress(msgspec.MsgspecError, RecursionError, ValueError):
         encoded = msgspec.json.encode(description)
-        if len(encoded) <= MOST:
+        if len(encoded) <= MAX_SHAPES_BYTES:
             return msgspec.json.decode(encoded, type=list[Shape])
     return []
 
@@ -99,7 +104,7 @@ def _records(modules: Iterable[ModuleType]) -> Iterator[type]:
                 yield value
 
 
-class _Describer:
+class _ShapeCollector:
     """Collects shapes. Each class gets one."""
 
     def __init__(self, package: str) -> None:
@@ -129,7 +134,7 @@ class _Describer:
                 return ["list", self._type(info.item_type)]
             case inspect.DictType():
                 return ["dict", self._type(info.key_type), self._type(info.value_type)]
-        return _SIMPLE.get(type(info), "any")
+        return _SCALAR_TYPES.get(type(info), "any")
 
     def _record(self, info: inspect.StructType | inspect.NamedTupleType) -> int:
         if info.cls not in self._places:

@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-from labs.traces.causality import clocks, lane
+from labs.traces.causality import lane, vector_clocks
 from labs.traces.events import Event
 from labs.traces.wording import summary
 
@@ -24,7 +24,7 @@ def lines(events: Sequence[Event]) -> Iterator[str]:
     """Yield the lines of the log. The second line is empty, because there is only one execution."""
     yield PATTERN
     yield ""
-    for event, clock in zip(events, clocks(events), strict=True):
+    for event, clock in zip(events, vector_clocks(events), strict=True):
         counts = {_host(name): count for name, count in clock.items()}
         yield f"{_host(lane(event))} {msgspec.json.encode(counts).decode()}"
         yield f"{event.t:.6f} {_link(event)}{event.kind} {summary(event)}".rstrip()

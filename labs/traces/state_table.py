@@ -7,15 +7,15 @@ from typing import Any, Final, Literal
 import msgspec
 
 from common.wire import Request
-from labs.support.text import visible
+from labs.support.text import printable_line
 from labs.traces.events import Subject
 
 Column = str | int
 RoleKind = Literal["leads", "follows", ""]
 
-LONGEST_TEXT: Final = 16
-LONGEST_DETAIL: Final = 200
-PROCESS: Final = ""
+MAX_TEXT_LENGTH: Final = 16
+MAX_DETAIL_LENGTH: Final = 200
+PROCESS_COLUMN: Final = ""
 """The column in which the harness marks dead and paused servers."""
 NO_SUBJECT: Final = Subject()
 
@@ -133,7 +133,7 @@ class StateTable:
 
     def forget(self, server: str) -> None:
         """Empty a row. The harness calls this when the server starts again."""
-        for column in self.row(server).keys() - {PROCESS}:
+        for column in self.row(server).keys() - {PROCESS_COLUMN}:
             self.put(server, column, None)
         self.label(server, "")
 
@@ -169,10 +169,12 @@ def printable(cell: Cell | None) -> Cell | None:
     if cell is None:
         return None
     colour = None if cell.colour is None else abs(cell.colour)
-    return Cell(cut(cell.text, LONGEST_TEXT), colour, cell.mark, cut(cell.detail, LONGEST_DETAIL))
+    return Cell(
+        truncate_line(cell.text, MAX_TEXT_LENGTH), colour, cell.mark, truncate_line(cell.detail, MAX_DETAIL_LENGTH)
+    )
 
 
-def cut(text: str, most: int) -> str:
+def truncate_line(text: str, most: int) -> str:
     """Return a text as one line of at most `most` characters."""
-    text = visible(str(text)[: most + 1]).replace("\n", " ")
+    text = printable_line(str(text)[: most + 1]).replace("\n", " ")
     return text if len(text) <= most else f"{text[: most - 1]}…"

@@ -25,7 +25,7 @@ class StateSpan:
         return self.begin < index and (self.end is None or index < self.end)
 
 
-class States:
+class FaultStates:
     """The states of all servers and links, after the events that were added so far."""
 
     def __init__(self) -> None:
@@ -55,7 +55,7 @@ class States:
 
 def spans(events: Iterable[Event]) -> list[StateSpan]:
     """Return all periods in which a server or a link has a fault, in the order of their beginnings."""
-    states = States()
+    states = FaultStates()
     for index, event in enumerate(events):
         states.add(index, event)
     return states.spans

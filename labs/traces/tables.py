@@ -14,26 +14,26 @@ import msgspec
 from common.wire import Request
 from labs.course import Course, read_course
 from labs.support.usage import BadUsage
-from labs.traces.bodies import plain
+from labs.traces.bodies import to_json_value
 from labs.traces.events import HARNESS, Event, Header, LastAnswer, RunVerdict, Subject
 from labs.traces.kinds import PROCESS_CHANGES
-from labs.traces.naming import named
+from labs.traces.naming import with_field_names
 from labs.traces.state_table import (
-    LONGEST_DETAIL,
+    MAX_DETAIL_LENGTH,
     NO_SUBJECT,
-    PROCESS,
+    PROCESS_COLUMN,
     Cell,
     Column,
     RoleKind,
     SeenCall,
     StateTable,
-    cut,
     printable,
+    truncate_line,
 )
-from labs.traces.states import States
+from labs.traces.states import FaultStates
 from labs.traces.wording import NamedEvent, NamedMessage, content
 
-REMEMBERED: Final = 10_000
+MAX_CACHE_ENTRIES: Final = 10_000
 """Limits memory: `TableFeed` keeps at most this many open calls, and empties its cache after this many events."""
 
 
@@ -46,7 +46,7 @@ class CellChange(NamedTuple):
     cell: Cell | None
 
 
-class Role(NamedTuple):
+class RoleChange(NamedTuple):
     """A new label for a server's line in the sequence diagram. It holds from the event with the index `event` on."""
 
     event: int
@@ -88,7 +88,7 @@ def fields_of(value: Any) -> Any:
             return {key.lower() if isinstance(key, str) else key: fields_of(each) for key, each in value.items()}
         case list() | tuple():
             return list(map(fields_of, value))
-    return plain(value)
+    return to_json_value(value)
 
 
 class TableFeed:
@@ -107,7 +107,7 @@ class TableFeed:
         self._course = course
         self._calls: OrderedDict[int, _OpenCall] = OrderedDict()
         self._deaths: Counter[str] = Counter()
-        self._states = States()
+        self._states = FaultStates()
         self._labels: dict[str, tuple[RoleKind, str]] = {}
         self._shapes: list[Event] = []
         self._unnamed: list[Event] = []
@@ -131,13 +131,14 @@ class TableFeed:
     def _name_all(self) -> Iterator[Event]:
         """Yield events with the names of their fields. Before each `next`, put one event into `_unnamed`.
 
-        The generator `named` caches all bodies that it has seen. To free this memory, a new generator is started after
-        `REMEMBERED` events. Each new one first gets the `start` event in `_shapes`, which describes the messages.
+        The generator `with_field_names` caches all bodies that it has seen. To free this memory, a new generator is
+        started after `MAX_CACHE_ENTRIES` events. Each new one first gets the `start` event in `_shapes`, which
+        describes the messages.
         """
         while True:
             self._unnamed += self._shapes
-            events = (self._unnamed.pop() for _ in range(REMEMBERED))
-            yield from (each for each in named(events, self._course) if each.kind != "start")
+            events = (self._unnamed.pop() for _ in range(MAX_CACHE_ENTRIES))
+            yield from (each for each in with_field_names(events, self._course) if each.kind != "start")
 
     def _fields(self, event: Event) -> Any:
         if not isinstance(event, NamedEvent):
@@ -158,10 +159,10 @@ class TableFeed:
             elif event.kind == "log":
                 self.table.logged(event.src, event.text)
             elif event.subkind == "gap":
-                self._states = States()
+                self._states = FaultStates()
                 for server in list(self.table._rows):
                     self.table.forget(server)
-                    self.table.put(server, PROCESS, None)
+                    self.table.put(server, PROCESS_COLUMN, None)
             elif event.kind == "verdict":
                 for server in self.table.roles:
                     next(self.questions(server), None)  # the result is not needed: this only reveals an exception
@@ -179,7 +180,7 @@ class TableFeed:
             self.table.roles[event.src] = event.text
             self.table.forget(event.src)
         if not self._is_clerk(event.src) or self.table.row(event.src):
-            self.table.put(event.src, PROCESS, ", ".join(self._states.of(event.target)) or None)
+            self.table.put(event.src, PROCESS_COLUMN, ", ".join(self._states.of(event.target)) or None)
 
     def _is_clerk(self, name: str) -> bool:
         return self.table.roles.get(name, "").endswith("clerk")
@@ -188,7 +189,7 @@ class TableFeed:
         if event.kind == "request":
             sent = SeenCall(event.src, event.dst, event.method, partial(self._fields, event), lambda: None)
             self._calls[event.id] = _OpenCall(sent, self._deaths[event.src])
-            if len(self._calls) > REMEMBERED:
+            if len(self._calls) > MAX_CACHE_ENTRIES:
                 self._calls.popitem(last=False)
             self.table.sent(sent)
             return
@@ -233,7 +234,7 @@ class TableFeed:
                 changes.append(CellChange(event, row, column, printable(cell)))
         return changes
 
-    def take_roles(self, event: int) -> list[Role]:
+    def take_roles(self, event: int) -> list[RoleChange]:
         """Return the labels that have changed since the last call."""
         labels = self.table._labels
         self.table._labels = {}
@@ -242,7 +243,7 @@ class TableFeed:
         roles = []
         for name, (kind, text) in new.items():
             if name in self.table.roles:
-                roles.append(Role(event, name, kind, cut(text, LONGEST_DETAIL)))
+                roles.append(RoleChange(event, name, kind, truncate_line(text, MAX_DETAIL_LENGTH)))
         return roles
 
     def ordered(self, places: Iterable[tuple[str, Column]]) -> tuple[list[str], list[Column]]:
@@ -252,7 +253,7 @@ class TableFeed:
         columns = dict.fromkeys(column for _, column in places)
         row_order = sorted(dict.fromkeys([*self.table.roles, *rows]), key=self._is_clerk)
         named_columns = [each for each in columns if isinstance(each, str)]
-        fact_order = dict.fromkeys([PROCESS, *self.table.facts, *named_columns])
+        fact_order = dict.fromkeys([PROCESS_COLUMN, *self.table.facts, *named_columns])
         facts = [fact for fact in fact_order if fact in columns]
         numbers = sorted(each for each in columns if isinstance(each, int))
         return [name for name in row_order if name in rows], [*facts, *numbers]
@@ -297,7 +298,7 @@ class TableFeed:
         table = self.table
         places = ((name, column) for name in self.involved(table._rows, story) for column in table.row(name))
         rows, columns = self.ordered(places)
-        if columns in ([], [PROCESS]):
+        if columns in ([], [PROCESS_COLUMN]):
             rows, columns = [], []
         else:
             facts = [each for each in columns if isinstance(each, str)]
@@ -353,7 +354,7 @@ class TableHistory:
 
     feed: TableFeed
     changes: list[CellChange] = field(default_factory=list)
-    roles: list[Role] = field(default_factory=list)
+    roles: list[RoleChange] = field(default_factory=list)
 
     def for_page(self, story: Collection[str] = ()) -> dict[str, Any] | None:
         """Return the data from which the report draws the table. None if it was always empty.
@@ -364,7 +365,7 @@ class TableHistory:
         feed = self.feed
         changes = self._about_the_subject(story)
         rows, columns = feed.ordered((each.row, each.column) for each in changes)
-        is_empty = columns in ([], [PROCESS])
+        is_empty = columns in ([], [PROCESS_COLUMN])
         shown = {(each.column, each.cell) for each in changes if each.cell}
         legend = feed.legend([] if is_empty else shown)
         if is_empty and not self.roles and not legend:
@@ -388,7 +389,7 @@ class TableHistory:
         return [each for each in changes if isinstance(each.column, str) or each.column in numbers]
 
 
-def follow(
+def build_table_history(
     header: Header, events: Sequence[Event], course: Course | None = None, subject: Subject = NO_SUBJECT
 ) -> TableHistory | None:
     """Fill the lab's table from the events of a run, and return all its changes. None if the lab has no table.

@@ -5,14 +5,14 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labs.support.text import visible
+from labs.support.text import printable_line
 from labs.traces.events import Event, Kind
 from labs.traces.kinds import KINDS
 
-LONGEST: Final = 300
+MAX_SUMMARY_LENGTH: Final = 300
 """The `summary` of an event is cut after this many characters."""
 
-BACK: Final[tuple[Kind, ...]] = ("reply", "lose reply", "return", "fail")
+REPLY_KINDS: Final[tuple[Kind, ...]] = ("reply", "lose reply", "return", "fail")
 
 
 class NamedMessage(NamedTuple):
@@ -24,7 +24,7 @@ class NamedMessage(NamedTuple):
 
 
 class NamedEvent(Event):
-    """An event of a message, to which `naming.named` has added the names of the fields. It is never saved."""
+    """An event of a message, to which `naming.with_field_names` has added the names of the fields. It is never saved."""
 
     content: Any = None
     """The body, with a `NamedMessage` for each record that was recognised."""
@@ -37,7 +37,7 @@ def content(event: Event) -> Any:
     return event.content if isinstance(event, NamedEvent) else event.body
 
 
-def is_below(event: Event) -> bool:
+def is_lower_layer(event: Event) -> bool:
     """Whether an event is about a message of the layer below the lab."""
     return isinstance(event, NamedEvent) and event.below
 
@@ -79,7 +79,7 @@ def verb(event: Event) -> str:
 
 def summary(event: Event) -> str:
     """Describe an event in a few words, without its kind, source and destination."""
-    return _shortened(visible(_full_summary(event)))
+    return _shortened(printable_line(_full_summary(event)))
 
 
 def _full_summary(event: Event) -> str:
@@ -128,4 +128,4 @@ def format_value(value: Any, name: str = "") -> str:
 
 
 def _shortened(text: str) -> str:
-    return text if len(text) <= LONGEST else f"{text[:LONGEST]}…"
+    return text if len(text) <= MAX_SUMMARY_LENGTH else f"{text[:MAX_SUMMARY_LENGTH]}…"

@@ -1,4 +1,4 @@
-"""Tests of `apart`: if the separate process crashes, the calling process continues, and gets a `SubmissionRefused`."""
+"""Tests of `run_with_limits`: if the separate process crashes, the calling process continues, and gets a `SubmissionRefused`."""
 
 import mmap
 import os
@@ -6,11 +6,11 @@ import signal
 
 import pytest
 
-from labs.archives.apart import MEMORY, SubmissionRefused, apart
+from labs.archives.apart import MAX_EXTRA_MEMORY_BYTES, SubmissionRefused, run_with_limits
 
 
 def test_the_result_is_returned() -> None:
-    assert apart(sorted, [2, 1]) == [1, 2]
+    assert run_with_limits(sorted, [2, 1]) == [1, 2]
 
 
 @pytest.mark.parametrize(
@@ -24,10 +24,10 @@ def test_the_result_is_returned() -> None:
 )
 def test_a_failure_is_raised_with_its_reason(work: type, argument: object, reason: str) -> None:
     with pytest.raises(SubmissionRefused, match=reason):
-        apart(work, argument)
+        run_with_limits(work, argument)
 
 
 def test_the_memory_of_the_grader_does_not_count_towards_the_limit() -> None:
     """Otherwise, all submissions would be refused once the grades of a class need much memory."""
-    with mmap.mmap(-1, MEMORY, flags=mmap.MAP_PRIVATE):
-        assert apart(lambda: len(bytes(MEMORY // 4))) == MEMORY // 4
+    with mmap.mmap(-1, MAX_EXTRA_MEMORY_BYTES, flags=mmap.MAP_PRIVATE):
+        assert run_with_limits(lambda: len(bytes(MAX_EXTRA_MEMORY_BYTES // 4))) == MAX_EXTRA_MEMORY_BYTES // 4

@@ -10,8 +10,8 @@ from labs import cli, starter
 from labs.archives import unpacking
 from labs.course import inherited_course
 from labs.grade.intake import finding
-from labs.grade.running.shelf import shelved
-from labs.grade.running.submissions import take_in
+from labs.grade.running.shelf import inactive_folder
+from labs.grade.running.submissions import import_submission
 from labs.rehearsal import checks
 from labs.runner import suites_run
 from labs.support.usage import BadUsage
@@ -35,9 +35,9 @@ def lab(line):
 def received(archive):
     """Return the folder that the grader makes of an archive."""
     (entry,) = finding.find(inherited_course(), [Path(archive)], None)
-    taken = take_in(inherited_course(), entry, Path("grades"))
+    taken = import_submission(inherited_course(), entry, Path("grades"))
     assert taken.packages
-    return shelved(taken.work(), Path("grades"))
+    return inactive_folder(taken.work(), Path("grades"))
 
 
 def test_the_grader_gets_a_lab_and_the_one_that_it_builds_on():
@@ -98,7 +98,7 @@ def test_a_syntax_error_and_a_link_are_warnings(capsys):
 
 def test_an_archive_that_the_grader_refuses_does_not_replace_the_last_one(monkeypatch):
     Path("lab1.zip").write_text("the last one")
-    monkeypatch.setattr(unpacking, "MOST_FILES", 3)
+    monkeypatch.setattr(unpacking, "MAX_FILES", 3)
     with pytest.raises(BadUsage, match="more than 3 files"):
         lab("pack lab1 --submission mine")
     assert Path("lab1.zip").read_text() == "the last one"

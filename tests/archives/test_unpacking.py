@@ -17,7 +17,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labs.archives import unpacking
-from labs.archives.apart import SubmissionRefused, apart
+from labs.archives.apart import SubmissionRefused, run_with_limits
 from labs.course import inherited_course
 
 
@@ -72,7 +72,7 @@ def damaged(content: bytes, places: list[tuple[int, bytes]]) -> bytes:
 @pytest.mark.parametrize("pack", [zipped, tarred])
 def test_packed_files_are_unpacked(tmp_path: Path, pack: Callable[..., Path]) -> None:
     source = pack(tmp_path / "a.archive", ("lab/a.py", b"1"), ("lab/deep/b.py", b"2"), ("lab/__pycache__/c.pyc", b"3"))
-    assert unpacking.take(inherited_course(), source, tmp_path / "out") == ""
+    assert unpacking.unpack_submission(inherited_course(), source, tmp_path / "out") == ""
     assert everything(tmp_path / "out") == {"lab", "lab/a.py", "lab/deep", "lab/deep/b.py"}
     assert (tmp_path / "out/lab/deep/b.py").read_bytes() == b"2"
 
@@ -93,7 +93,7 @@ def test_packed_files_are_unpacked(tmp_path: Path, pack: Callable[..., Path]) ->
 @pytest.mark.parametrize("pack", [zipped, tarred])
 def test_every_path_stays_inside_the_target(tmp_path: Path, pack: Callable[..., Path], name: str, place: str) -> None:
     source = pack(tmp_path / "a.archive", ("good.py", b""), (name, b"here"))
-    assert unpacking.take(inherited_course(), source, tmp_path / "deep" / "out") == ""
+    assert unpacking.unpack_submission(inherited_course(), source, tmp_path / "deep" / "out") == ""
     assert (tmp_path / "deep" / "out" / place).read_bytes() == b"here"
     assert {path.name for path in tmp_path.iterdir()} == {"a.archive", "deep"}
     assert {path.name for path in (tmp_path / "deep").iterdir()} == {"out"}
@@ -107,14 +107,17 @@ def test_a_zip_file_that_is_also_a_tar_file_is_read_as_a_zip_file(tmp_path: Path
     with zipfile.ZipFile(file, "a") as archive:
         archive.writestr("ann", "")
     assert tarfile.is_tarfile(file)
-    assert [item.name for item in unpacking.items(file)] == ["ann"]
+    assert [item.name for item in unpacking.file_entries(file)] == ["ann"]
 
 
 def test_nothing_is_written_through_a_link(tmp_path: Path) -> None:
     outside = tmp_path / "outside"
     outside.mkdir()
     source = tarred(tmp_path / "a.tgz", link("way", str(outside)), ("way/evil", b"evil"))
-    assert unpacking.take(inherited_course(), source, tmp_path / "out") == "left out: way (a link or a device)"
+    assert (
+        unpacking.unpack_submission(inherited_course(), source, tmp_path / "out")
+        == "left out: way (a link or a device)"
+    )
     assert everything(outside) == set()
     assert everything(tmp_path / "out") == {"way", "way/evil"}
     assert not any(path.is_symlink() for path in (tmp_path / "out").rglob("*"))
@@ -122,7 +125,7 @@ def test_nothing_is_written_through_a_link(tmp_path: Path) -> None:
 
 def test_a_hard_link_becomes_a_copy(tmp_path: Path) -> None:
     source = tarred(tmp_path / "a.tgz", ("/home/x/a", b"1"), link("/home/x/b", "/home/x/a", tarfile.LNKTYPE))
-    assert unpacking.take(inherited_course(), source, tmp_path / "out") == ""
+    assert unpacking.unpack_submission(inherited_course(), source, tmp_path / "out") == ""
     assert (tmp_path / "out/home/x/b").read_bytes() == b"1"
 
 
@@ -130,13 +133,16 @@ def test_a_hard_link_to_a_symbolic_link_is_left_out(tmp_path: Path) -> None:
     """In an archive of the whole class, it could lead to the work of another student."""
     links = link("eve/a", "../ann/a"), link("eve/b", "eve/a", tarfile.LNKTYPE)
     source = tarred(tmp_path / "a.tgz", ("ann/a", b"1"), ("eve/own", b"2"), *links)
-    unpacking.take(inherited_course(), source, tmp_path / "out", ("eve/",))
+    unpacking.unpack_submission(inherited_course(), source, tmp_path / "out", ("eve/",))
     assert everything(tmp_path / "out") == {"eve", "eve/own"}
 
 
 def test_a_link_in_a_zip_file_is_left_out(tmp_path: Path) -> None:
     source = zipped(tmp_path / "a.zip", ("passwd", b"/etc/passwd"), mode=stat.S_IFLNK | 0o777)
-    assert unpacking.take(inherited_course(), source, tmp_path / "out") == "left out: passwd (a link or a device)"
+    assert (
+        unpacking.unpack_submission(inherited_course(), source, tmp_path / "out")
+        == "left out: passwd (a link or a device)"
+    )
     assert everything(tmp_path / "out") == set()
 
 
@@ -150,7 +156,7 @@ def test_links_and_pipes_in_a_folder_are_left_out(tmp_path: Path) -> None:
     os.mkfifo(folder / "queue")
     why = "(a link or a device)"
     assert (
-        unpacking.take(inherited_course(), folder, tmp_path / "out")
+        unpacking.unpack_submission(inherited_course(), folder, tmp_path / "out")
         == f"left out: all {why}, pipe {why}, queue {why} and 1 more"
     )
     assert everything(tmp_path / "out") == {"own.py"}
@@ -165,7 +171,7 @@ def test_unreadable_files_are_left_out() -> None:
         for path, mode in ((Path(place), 0o777), (folder / "closed", 0), (folder / "secret", 0)):
             path.chmod(mode)
         left_out = "left out: closed/ (Permission denied), secret (Permission denied)"
-        assert apart(take_without_root, folder, Path(place, "out")) == left_out
+        assert run_with_limits(take_without_root, folder, Path(place, "out")) == left_out
         assert everything(Path(place, "out")) == {"own.py"}
 
 
@@ -173,30 +179,30 @@ def take_without_root(source: Path, target: Path) -> str:
     """Unpack as an ordinary user, because root can read every file."""
     if os.getuid() == 0:
         os.setuid(65534)
-    return unpacking.take(inherited_course(), source, target)
+    return unpacking.unpack_submission(inherited_course(), source, target)
 
 
 def test_a_pipe_is_refused(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "a.zip")
     with pytest.raises(SubmissionRefused, match="there is no folder and no file"):
-        unpacking.take(inherited_course(), tmp_path / "a.zip", tmp_path / "out")
+        unpacking.unpack_submission(inherited_course(), tmp_path / "a.zip", tmp_path / "out")
 
 
 @pytest.mark.parametrize("pack", [zipped, tarred])
 def test_a_bomb_is_refused(tmp_path: Path, pack: Callable[..., Path], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(unpacking, "MOST_BYTES", 1000)
+    monkeypatch.setattr(unpacking, "MAX_UNPACKED_BYTES", 1000)
     source = pack(tmp_path / "a.archive", (".git/pack", bytes(2000)), ("a", bytes(600)))
-    unpacking.take(inherited_course(), source, tmp_path / "out")  # files that are left out do not count
+    unpacking.unpack_submission(inherited_course(), source, tmp_path / "out")  # files that are left out do not count
     source = pack(tmp_path / "a.archive", ("a", bytes(600)), ("b", bytes(600)))
     with pytest.raises(SubmissionRefused, match=r"more than .* MiB: hand in only"):
-        unpacking.take(inherited_course(), source, tmp_path / "out")
+        unpacking.unpack_submission(inherited_course(), source, tmp_path / "out")
 
 
 def test_a_zip_file_with_a_wrong_size_is_refused(tmp_path: Path) -> None:
     source = zipped(tmp_path / "a.zip", ("a", bytes(100_000)))
     source.write_bytes(source.read_bytes().replace((100_000).to_bytes(4, "little"), (10).to_bytes(4, "little")))
     with pytest.raises(SubmissionRefused, match="cannot be read"):
-        apart(unpacking.take, inherited_course(), source, tmp_path / "out")
+        run_with_limits(unpacking.unpack_submission, inherited_course(), source, tmp_path / "out")
 
 
 def test_a_huge_tar_header_is_refused(tmp_path: Path) -> None:
@@ -205,34 +211,36 @@ def test_a_huge_tar_header_is_refused(tmp_path: Path) -> None:
     header.type, header.size = tarfile.GNUTYPE_LONGNAME, 2**40
     (tmp_path / "a.tar").write_bytes(header.tobuf(tarfile.GNU_FORMAT) + bytes(10_000))
     with pytest.raises(SubmissionRefused, match=r"too much memory or time|is damaged"):  # depends on the Python
-        apart(unpacking.take, inherited_course(), tmp_path / "a.tar", tmp_path / "out")
+        run_with_limits(unpacking.unpack_submission, inherited_course(), tmp_path / "a.tar", tmp_path / "out")
 
 
 def test_many_files_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(unpacking, "MOST_FILES", 10)
+    monkeypatch.setattr(unpacking, "MAX_FILES", 10)
     with pytest.raises(SubmissionRefused, match="more than 10 files"):
-        unpacking.take(
+        unpacking.unpack_submission(
             inherited_course(), zipped(tmp_path / "a.zip", *((f"{n}.py", b"") for n in range(11))), tmp_path / "out"
         )
 
 
 def test_folders_count_as_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise, a small archive with deeply nested empty files would fill the disk."""
-    monkeypatch.setattr(unpacking, "MOST_FILES", 10)
+    monkeypatch.setattr(unpacking, "MAX_FILES", 10)
     assert (
-        unpacking.take(
+        unpacking.unpack_submission(
             inherited_course(), zipped(tmp_path / "a.zip", ("a/b/1", b""), ("a/b/2", b"")), tmp_path / "small"
         )
         == ""
     )
     with pytest.raises(SubmissionRefused, match="more than 10 files and folders"):
-        unpacking.take(inherited_course(), zipped(tmp_path / "b.zip", ("a/" * 10 + "f", b"")), tmp_path / "large")
+        unpacking.unpack_submission(
+            inherited_course(), zipped(tmp_path / "b.zip", ("a/" * 10 + "f", b"")), tmp_path / "large"
+        )
 
 
 def test_a_file_that_cannot_be_written_is_left_out(tmp_path: Path) -> None:
     deep = "/".join("d" * 300)
     source = zipped(tmp_path / "a.zip", ("a", b""), ("a/b", b""), ("x" * 300, b""), (deep, b""))
-    remark = unpacking.take(inherited_course(), source, tmp_path / "out")
+    remark = unpacking.unpack_submission(inherited_course(), source, tmp_path / "out")
     assert remark.startswith("left out: a/b (File exists), xxxxx")
     assert "(File name too long), d/d/d" in remark
     assert everything(tmp_path / "out") == {"a"}
@@ -242,7 +250,7 @@ def test_a_file_that_cannot_be_written_is_left_out(tmp_path: Path) -> None:
 def test_other_files_are_refused(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "a.zip").write_bytes(content)
     with pytest.raises(SubmissionRefused, match=r"hand in a new \.zip"):
-        apart(unpacking.take, inherited_course(), tmp_path / "a.zip", tmp_path / "out")
+        run_with_limits(unpacking.unpack_submission, inherited_course(), tmp_path / "a.zip", tmp_path / "out")
 
 
 @pytest.mark.parametrize(("pack", "others"), [(zipped, b""), (zipped, b"????"), (tarred, b""), (tarred, b"????")])
@@ -250,7 +258,7 @@ def test_a_damaged_archive_is_refused(tmp_path: Path, pack: Callable[..., Path],
     source = pack(tmp_path / "a.archive", ("a", os.urandom(10_000)))
     source.write_bytes(damaged(source.read_bytes(), [(5000, others)]))
     with pytest.raises(SubmissionRefused, match=r"hand in a new \.zip"):
-        apart(unpacking.take, inherited_course(), source, tmp_path / "out")
+        run_with_limits(unpacking.unpack_submission, inherited_course(), source, tmp_path / "out")
 
 
 @settings(max_examples=30)
@@ -261,7 +269,7 @@ def test_a_damaged_archive_is_unpacked_or_refused(data: st.DataObject, pack: Cal
         source = pack(Path(folder, "a.archive"), ("a/b.py", b"import this\n" * 20), ("c", b"d"))
         source.write_bytes(damaged(source.read_bytes(), data.draw(places)))
         with suppress(SubmissionRefused):
-            apart(unpacking.take, inherited_course(), source, Path(folder, "below", "out"))
+            run_with_limits(unpacking.unpack_submission, inherited_course(), source, Path(folder, "below", "out"))
         assert {each.name for each in Path(folder).iterdir()} <= {"a.archive", "below"}
         assert all(path.name.encode() and not path.is_symlink() for path in Path(folder).rglob("*"))
 
@@ -283,14 +291,17 @@ def lab1(above: str) -> tuple[tuple[str, bytes], tuple[str, bytes]]:
 )
 def test_labs_are_moved_to_the_top(tmp_path: Path, above: str) -> None:
     """If a student handed in the files of a lab without their folder, the folder is added."""
-    assert unpacking.take(inherited_course(), zipped(tmp_path / "a.zip", *lab1(above)), tmp_path / "out") == ""
+    assert (
+        unpacking.unpack_submission(inherited_course(), zipped(tmp_path / "a.zip", *lab1(above)), tmp_path / "out")
+        == ""
+    )
     assert everything(tmp_path / "out") == {"lab1_pbservice", "lab1_pbservice/roles.py", "lab1_pbservice/server.py"}
 
 
 def test_an_archive_in_an_archive_is_unpacked_too(tmp_path: Path) -> None:
     inner = tarred(tmp_path / "lab1.tgz", *lab1("lab1_pbservice/")).read_bytes()
     middle = zipped(tmp_path / "lab1.zip", ("lab1.tgz", inner), ("__MACOSX/._lab1.tgz", b"no archive")).read_bytes()
-    unpacking.take(
+    unpacking.unpack_submission(
         inherited_course(), zipped(tmp_path / "a.zip", ("lab1.zip", middle), ("report.pdf", b"")), tmp_path / "out"
     )
     assert (tmp_path / "out/lab1_pbservice/roles.py").read_bytes() == ROLES[1]
@@ -299,12 +310,12 @@ def test_an_archive_in_an_archive_is_unpacked_too(tmp_path: Path) -> None:
 def test_two_labs_of_the_same_name_are_refused(tmp_path: Path) -> None:
     files = (*lab1("old/lab1_pbservice/"), *lab1("new/lab1_pbservice/"))
     with pytest.raises(SubmissionRefused, match=r"several folders \(new, old\): hand in one of them"):
-        unpacking.take(inherited_course(), zipped(tmp_path / "a.zip", *files), tmp_path / "out")
+        unpacking.unpack_submission(inherited_course(), zipped(tmp_path / "a.zip", *files), tmp_path / "out")
 
 
 def test_labs_nearest_to_the_top_are_used(tmp_path: Path) -> None:
     files = (*lab1("a/lab1_pbservice/"), *lab1("a/old/lab1_pbservice/"), *lab1("a/lab1_backup/"))
-    unpacking.take(inherited_course(), zipped(tmp_path / "a.zip", *files), tmp_path / "out")
+    unpacking.unpack_submission(inherited_course(), zipped(tmp_path / "a.zip", *files), tmp_path / "out")
     assert {path.name for path in (tmp_path / "out").iterdir()} == {"lab1_pbservice", "old", "lab1_backup"}
 
 
@@ -312,7 +323,7 @@ def test_names_from_macos_are_read_as_utf8(tmp_path: Path) -> None:
     source = zipped(tmp_path / "a.zip", ("ae", b""), ("\u00fcb", b""))
     content = source.read_bytes().replace(b"ae", "\u00e4".encode())  # the file does not say that its names are UTF-8
     source.write_bytes(content)
-    unpacking.take(inherited_course(), source, tmp_path / "out")
+    unpacking.unpack_submission(inherited_course(), source, tmp_path / "out")
     assert everything(tmp_path / "out") == {"\u00e4", "\u00fcb"}
 
 
@@ -346,7 +357,7 @@ def test_packing_and_unpacking_a_folder_keeps_its_digest(tmp_path: Path) -> None
     (tmp_path / "in" / "deep" / "run").chmod(0o755)
     with tarfile.open(tmp_path / "a.tgz", "w:gz") as archive:
         archive.add(tmp_path / "in", "")
-    unpacking.take(inherited_course(), tmp_path / "a.tgz", tmp_path / "out")
+    unpacking.unpack_submission(inherited_course(), tmp_path / "a.tgz", tmp_path / "out")
     assert unpacking.digest(tmp_path / "in") == unpacking.digest(tmp_path / "out")
 
 
@@ -354,14 +365,14 @@ def test_a_submission_that_is_a_link_is_refused(tmp_path: Path) -> None:
     (tmp_path / "theirs").mkdir()
     (tmp_path / "mine").symlink_to("theirs")
     with pytest.raises(SubmissionRefused, match="is a symbolic link"):
-        unpacking.take(inherited_course(), tmp_path / "mine", tmp_path / "out")
+        unpacking.unpack_submission(inherited_course(), tmp_path / "mine", tmp_path / "out")
 
 
 def test_a_student_cannot_replace_files_by_links_while_they_are_copied(tmp_path: Path) -> None:
     for name in ("eve/a", "eve/b/test.py", "hidden/test.py"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(name)
-    found = unpacking.items(tmp_path / "eve")
+    found = unpacking.file_entries(tmp_path / "eve")
     first = next(found)
     for name, target in (("a", "hidden/test.py"), ("b", "hidden")):
         (tmp_path / "eve" / name).rename(tmp_path / name)
@@ -378,7 +389,7 @@ def test_no_name_of_a_folder_leads_out_of_the_submission(tmp_path: Path, name: s
     inside = tmp_path / "eve" / name / tmp_path.relative_to("/")
     inside.mkdir(parents=True)
     (inside / "planted").touch()
-    assert unpacking.take(inherited_course(), tmp_path / "eve", tmp_path / "out") == ""
+    assert unpacking.unpack_submission(inherited_course(), tmp_path / "eve", tmp_path / "out") == ""
     assert [*tmp_path.glob("planted"), *tmp_path.glob("out/**/planted")] == [
         tmp_path / "out" / name / tmp_path.relative_to("/") / "planted"
     ]
@@ -393,29 +404,29 @@ def test_a_student_cannot_replace_the_submission_by_a_link_after_it_was_checked(
         (tmp_path / name / "mine" / f"{name}.txt").touch()
     items = unpacking.entries
 
-    def swap_first(source: Path, only: tuple[str, ...]) -> Iterator[unpacking.Item]:
+    def swap_first(source: Path, only: tuple[str, ...]) -> Iterator[unpacking.FileEntry]:
         (tmp_path / part).rename(tmp_path / "old")
         (tmp_path / part).symlink_to(tmp_path / part.replace("eve", "ann"))
         return items(source, only)
 
     monkeypatch.setattr(unpacking, "entries", swap_first)
-    unpacking.take(inherited_course(), tmp_path / "eve/mine", tmp_path / "out", trusted=tmp_path)
+    unpacking.unpack_submission(inherited_course(), tmp_path / "eve/mine", tmp_path / "out", trusted=tmp_path)
     assert [file.name for file in (tmp_path / "out").iterdir()] == ["eve.txt"]
     with pytest.raises(SubmissionRefused, match="is a symbolic link"):
-        unpacking.take(inherited_course(), tmp_path / "eve/mine", tmp_path / "again", trusted=tmp_path)
+        unpacking.unpack_submission(inherited_course(), tmp_path / "eve/mine", tmp_path / "again", trusted=tmp_path)
 
 
 def test_an_archive_that_loses_against_another_file_of_a_student_is_named(tmp_path: Path) -> None:
     (tmp_path / "class/ann_1_45680_lab1/lab1_pbservice").mkdir(parents=True)
     (tmp_path / "class/ann_1_45680_lab1/lab1_pbservice/roles.py").touch()
     (tmp_path / "class/ann_1_45678_lab1.zip").touch()
-    remark = unpacking.take(
+    remark = unpacking.unpack_submission(
         inherited_course(), tmp_path / "class", tmp_path / "out", ("ann_1_45678_lab1.zip/", "ann_1_45680_lab1/")
     )
     assert remark == "left out: ann_1_45678_lab1.zip (another file of this student has a lab)"
     for name in "abc":
         (tmp_path / "class/ann_1_45680_lab1" / name).symlink_to("nothing")
-    more = unpacking.take(
+    more = unpacking.unpack_submission(
         inherited_course(), tmp_path / "class", tmp_path / "again", ("ann_1_45678_lab1.zip/", "ann_1_45680_lab1/")
     )
     assert more.startswith(remark), "other notes must not hide this one"
@@ -431,4 +442,6 @@ def test_a_second_file_with_the_name_of_a_student_cannot_replace_the_first(
         with zipfile.ZipFile(tmp_path / "class" / name, "w") as archive:
             archive.writestr(f"{folder}lab1_pbservice/roles.py", "")
     with pytest.raises(SubmissionRefused, match="it has labs in several files"):
-        unpacking.take(inherited_course(), tmp_path / "class", tmp_path / "out", tuple(f"{name}/" for name in parts))
+        unpacking.unpack_submission(
+            inherited_course(), tmp_path / "class", tmp_path / "out", tuple(f"{name}/" for name in parts)
+        )

@@ -11,8 +11,8 @@ import pytest
 from labs.benchmark import MEASUREMENTS
 from labs.benchmark.capacity import SMALL_TEST, GradingCost
 from labs.benchmark.everything import run
-from labs.benchmark.figures import Figure
-from labs.benchmark.loadpage import apart, page
+from labs.benchmark.figures import Metric
+from labs.benchmark.loadpage import page, spread_positions
 from labs.support.usage import BadUsage
 from tests.commands import lab
 
@@ -59,14 +59,14 @@ def test_a_class_is_limited_by_the_processors_or_by_waiting():
 
 
 def test_a_target_shows_whether_it_is_reached() -> None:
-    assert Figure("x", "s", (1, 5, 2), at_most=2).target == "<= 2: yes"
-    assert Figure("x", "s", (1, 5, 2), at_least=3).target == ">= 3: no"
-    assert Figure("x", "s", (1,)).target == ""
+    assert Metric("x", "s", (1, 5, 2), at_most=2).target == "<= 2: yes"
+    assert Metric("x", "s", (1, 5, 2), at_least=3).target == ">= 3: no"
+    assert Metric("x", "s", (1,)).target == ""
 
 
 def test_labels_of_lines_do_not_overlap() -> None:
-    assert apart([100.0, 101.0, 40.0, 100.0], 13) == [100.0, 126.0, 40.0, 113.0]
-    assert apart([], 13) == []
+    assert spread_positions([100.0, 101.0, 40.0, 100.0], 13) == [100.0, 126.0, 40.0, 113.0]
+    assert spread_positions([], 13) == []
 
 
 def test_an_unknown_measurement_is_bad_usage() -> None:

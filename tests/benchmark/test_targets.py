@@ -10,11 +10,11 @@ def test_the_manual_has_the_targets_of_the_harness():
     page = (ROOT / "docs/maintainers/performance.md").read_text()
     documented = [float(number.replace(",", "")) for number in re.findall(r"\| at (?:most|least) ([\d,.]+)", page)]
     assert documented == [
-        suites.PROCESS_SECONDS,
-        suites.SIM_SECONDS,
-        suites.UNFINISHED_SECONDS,
-        suites.START_RATIO,
-        *start.TARGETS.values(),
-        sim.CALLS_A_SECOND,
-        sim.SEEDS_A_SECOND,
+        suites.TARGET_PROCESS_SECONDS,
+        suites.TARGET_SIM_SECONDS,
+        suites.TARGET_UNFINISHED_SECONDS,
+        suites.TARGET_STARTUP_RATIO,
+        *start.TARGETS_MS.values(),
+        sim.TARGET_CALLS_PER_SECOND,
+        sim.TARGET_SEEDS_PER_SECOND,
     ]

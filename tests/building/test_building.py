@@ -18,10 +18,10 @@ import pytest
 from msgspec.structs import replace
 
 from labs.archives import unpacking
-from labs.building import BuildFailed, NotBuilt, built, folders, sources
+from labs.building import BuildFailed, NotBuilt, build_submission, folders, sources
 from labs.course import read_course
 from labs.course.submission import commands
-from labs.course.tracebacks import own_lines
+from labs.course.tracebacks import filter_traceback
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
@@ -48,7 +48,7 @@ def confined(tmp_path_factory):
 
 @pytest.fixture(params=["plain", "sandbox"])
 def build(request, confined):
-    return built if request.param == "plain" else confined()
+    return build_submission if request.param == "plain" else confined()
 
 
 def submission(script, files=(), shell="sh -c"):
@@ -58,26 +58,26 @@ def submission(script, files=(), shell="sh -c"):
 
 def test_each_version_is_built_once_and_the_submission_stays_as_it_is():
     command, builds = submission(MAKES), []
-    first = built(command, announce=builds.append)
-    assert built(command, announce=builds.append) == first
+    first = build_submission(command, announce=builds.append)
+    assert build_submission(command, announce=builds.append) == first
     Path("mine/source").write_text("#!/bin/sh\n# newer\n")
-    assert "newer" in (built(command, announce=builds.append).folder / "server").read_text()
+    assert "newer" in (build_submission(command, announce=builds.append).folder / "server").read_text()
     assert len(builds) == 2
     assert {file.name for file in Path("mine").iterdir()} == {"source", "lab.toml"}
 
 
 @pytest.mark.slow
 def test_old_builds_are_deleted_unless_a_command_uses_them(tmp_path, monkeypatch):
-    monkeypatch.setattr(folders, "KEPT", 2)
+    monkeypatch.setattr(folders, "MAX_CACHED_BUILDS", 2)
     builds, command = tmp_path / "builds", submission(MAKES)
-    in_use = built(command, builds).folder
-    script = "from labs.building import built; import pickle, sys; print(built(*pickle.load(sys.stdin.buffer)).folder)"
+    in_use = build_submission(command, builds).folder
+    script = "from labs.building import build_submission; import pickle, sys; print(build_submission(*pickle.load(sys.stdin.buffer)).folder)"
     Path("mine/source").write_text("#!/bin/sh\n# for another command\n")
     ended = subprocess.check_output([sys.executable, "-c", script], input=pickle.dumps((command, builds)))
     assert Path(ended.decode().strip(), "server").exists()
     for number in range(3):
         with pytest.raises(BuildFailed):
-            built(submission(f"exit {number + 1}"), builds)
+            build_submission(submission(f"exit {number + 1}"), builds)
     assert (in_use / "server").exists()
     assert not Path(ended.decode().strip()).exists()
     assert len([*builds.glob("*/lock")]) == 3
@@ -87,7 +87,9 @@ def test_an_interrupted_build_leaves_no_process(tmp_path):
     old = signal.signal(signal.SIGUSR1, signal.default_int_handler)
     try:
         with pytest.raises(KeyboardInterrupt):
-            built(submission(f"sleep 600 & echo $! > {tmp_path}/pid; sleep 1; kill -USR1 {os.getpid()}; wait"))
+            build_submission(
+                submission(f"sleep 600 & echo $! > {tmp_path}/pid; sleep 1; kill -USR1 {os.getpid()}; wait")
+            )
     finally:
         signal.signal(signal.SIGUSR1, old)
     with suppress(psutil.NoSuchProcess):
@@ -130,7 +132,7 @@ def test_the_grader_keeps_folders_and_sees_which_generated_file_is_old(archive):
     os.utime("mine/z.out", (1.5e9, 1.5e9))
     os.utime("mine/a.in", (4e9, 4e9))
     source = Path(shutil.make_archive("sent", archive, "mine") if archive else "mine").absolute()
-    unpacking.take(COURSE, source, Path("taken"))
+    unpacking.unpack_submission(COURSE, source, Path("taken"))
     sources.read(command._replace(folder=Path("taken"))).write(Path("copy"))
     times = [os.path.getmtime(name) for name in ("copy/lib.a", "copy/z.out", "copy/a.in", "copy/empty")]
     assert times == sorted(set(times))
@@ -161,18 +163,18 @@ def test_an_error_among_pages_of_warnings_is_shown_with_the_students_path(build)
 def test_what_the_machine_lacks_is_no_verdict(script, files):
     need("make", "cc")
     with pytest.raises(NotBuilt, match=r"because of this machine: .*absent"):
-        built(submission(script, files))
+        build_submission(submission(script, files))
 
 
 @pytest.mark.parametrize("script", ["cd out", "mkdir out && cd out"])
 def test_an_output_folder_is_empty_when_the_build_enters_it(script):
-    code = built(submission(f"{MAKES} && {script}", {"out/CMakeCache.txt": ""})).folder
+    code = build_submission(submission(f"{MAKES} && {script}", {"out/CMakeCache.txt": ""})).folder
     assert not any((code / "out").iterdir())
 
 
 def test_a_product_that_the_build_misses_is_explained():
     with pytest.raises(BuildFailed, match=r"So it lacks a\.o"):
-        built(submission("cat a.o", {"a.o": ELF, "a.c": ""}))
+        build_submission(submission("cat a.o", {"a.o": ELF, "a.c": ""}))
 
 
 @pytest.mark.parametrize("shell", ["", "sh"])
@@ -184,14 +186,14 @@ def test_windows_line_ends_are_named(build, shell):
 
 def test_an_old_program_does_not_hide_that_the_build_makes_none():
     with pytest.raises(BuildFailed, match=r"made no program \./server"):
-        built(submission("true", {"server": ELF}))
+        build_submission(submission("true", {"server": ELF}))
 
 
 def test_a_go_panic_keeps_only_the_lines_of_the_submission():
     own = "panic: no map\n\ngoroutine 5 [running]:\nlabs/paxos.(*Paxos).Start(...)\n\tpaxos/paxos.go:35\n"
     kit = "main.init.2()\n\tkit/main/paxos.go:18 +0x27\nreflect.call({0x54})\n\t/go/src/reflect/value.go:584 +0x8c5"
-    assert own_lines(own + kit) == own
-    assert own_lines(kit) == kit
+    assert filter_traceback(own + kit) == own
+    assert filter_traceback(kit) == kit
 
 
 # --- what a confined build can reach ---------------------------------------------------------------------------------

@@ -10,8 +10,8 @@ from disk_lab.roles import Add, HasDisk, Log
 from labs.cluster import CallFailed, Cluster
 from labs.cluster.attack import Attack
 from labs.cluster.disks import DiskFaults
-from labs.cluster.stored_files import KEPT
-from labs.debugger.inspection import look_into
+from labs.cluster.stored_files import CHANGE_KEPT
+from labs.debugger.inspection import snapshot_run
 from labs.simulation.sim_cluster import SimCluster
 from tests.simulating import run
 
@@ -126,7 +126,7 @@ def test_useless_files_do_not_protect_the_file_with_the_data(play: Callable[[Sce
         await cluster.kill("a")
         for number in range(500):
             cluster.disks["a"].files.write(f"useless-{number}", b"x")
-        cluster.disks["a"].files.die(lambda _: KEPT)
+        cluster.disks["a"].files.die(lambda _: CHANGE_KEPT)
         cluster.flip_bit("a", near="the data")
         await cluster.restart("a")
         assert await cluster.call("a", Log()) != "the data"
@@ -205,7 +205,7 @@ def test_files_are_shown_in_the_debugger_but_do_not_count_as_memory() -> None:
         assert cluster.memory("a") - before < 1000
         await cluster.call("a", Add("y"))
         await cluster.kill("a")
-        (look,) = look_into(cluster, {}).servers
+        (look,) = snapshot_run(cluster, {}).servers
         ((name, text),) = look.fields
         assert name == "disk"
         assert text.startswith('{"log": b\'xx')

@@ -6,11 +6,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labs.cluster.episodes import TRAPS, Episode, Step, in_order, routine_steps, word
+from labs.cluster.episodes import TRAP_DESCRIPTIONS, Episode, Step, background_steps, order_by_weight, shell_safe_word
 
-words = st.text(max_size=80).map(word)
+words = st.text(max_size=80).map(shell_safe_word)
 steps = st.builds(Step, words, words, words, st.booleans(), st.integers(1, 5))
-episodes = st.builds(Episode, steps, st.sampled_from(list(TRAPS)), st.sampled_from(["it_rains", "it_snows"]))
+episodes = st.builds(
+    Episode, steps, st.sampled_from(list(TRAP_DESCRIPTIONS)), st.sampled_from(["it_rains", "it_snows"])
+)
 
 
 @given(episodes)
@@ -35,16 +37,16 @@ def test_an_episode_reads_as_a_sentence(snapshot):
 
 @given(st.dictionaries(episodes, st.sampled_from([0, 0.5, 1, 2]), max_size=20), steps)
 def test_a_missing_step_does_not_reorder_the_other_episodes(weights, step):
-    more = {Episode(step, trap, "it_rains"): 1 for trap in TRAPS}
+    more = {Episode(step, trap, "it_rains"): 1 for trap in TRAP_DESCRIPTIONS}
     weights = {episode: weight for episode, weight in weights.items() if episode.step != step}
-    order = in_order(weights, "title")
+    order = order_by_weight(weights, "title")
     assert set(order) == {episode for episode, weight in weights.items() if weight}
-    assert [episode for episode in in_order(more | weights, "title") if episode not in more] == order
+    assert [episode for episode in order_by_weight(more | weights, "title") if episode not in more] == order
 
 
 def test_each_step_comes_once_before_any_comes_twice():
     weights = {Episode(Step("a", "b", method, True), "held", other): 1 for method in "XYZ" for other in "pq"}
-    assert {episode.step.method for episode in in_order(weights, "title")[:3]} == set("XYZ")
+    assert {episode.step.method for episode in order_by_weight(weights, "title")[:3]} == set("XYZ")
 
 
 def requests(text):
@@ -62,13 +64,13 @@ AGREEMENT = requests("ck:a:Put a:b:Prepare a:b:Accept")
 
 @given(st.sets(st.sampled_from(POLLS)), st.sets(st.sampled_from(POLLS), min_size=1))
 def test_a_poll_is_routine_whoever_sends_it_and_whenever(during_the_action, idle):
-    assert routine_steps(AGREEMENT | during_the_action, idle, is_from_a) == during_the_action | idle
+    assert background_steps(AGREEMENT | during_the_action, idle, is_from_a) == during_the_action | idle
 
 
 @given(st.sets(st.sampled_from(EMPTY_AGREEMENTS)), st.sets(st.sampled_from(["a:b", "b:a", "b:c"]), min_size=1))
 def test_idle_agreements_do_not_make_the_steps_of_the_action_routine(during_the_action, idle_links):
     idle = {step for link in idle_links for step in requests(f"{link}:Prepare {link}:Accept")}
-    routine = routine_steps(AGREEMENT | during_the_action, idle, is_from_a)
+    routine = background_steps(AGREEMENT | during_the_action, idle, is_from_a)
     assert routine == (during_the_action | idle) - AGREEMENT
 
 

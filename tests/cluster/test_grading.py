@@ -8,7 +8,7 @@ from types import ModuleType
 
 import pytest
 
-from labs.cluster.grading import GradingInfo, check_appends, expect_equal, grade_of, graded, token
+from labs.cluster.grading import GradingInfo, check_appends, expect_equal, graded, grading_info_of, token
 from labs.course import inherited_course
 from labs.course.manifest import Suite
 from labs.runner.discovery import graded_items
@@ -35,7 +35,7 @@ def functions_in(suite: Suite) -> list[tuple[str, object]]:
 
 def grades_of(suite: Suite) -> Iterator[GradingInfo]:
     for name, test in functions_in(suite):
-        grade = grade_of(test)
+        grade = grading_info_of(test)
         assert grade is not None, f"{name} of {suite.name} has no @graded"
         yield grade
 
@@ -106,7 +106,7 @@ def test_the_title_is_the_first_line_of_the_docstring() -> None:
         What it does.
         """
 
-    assert grade_of(test_it) == GradingInfo("What it is called", "A", 1, 1.0)
+    assert grading_info_of(test_it) == GradingInfo("What it is called", "A", 1, 1.0)
 
 
 def test_a_failure_contains_both_values_and_a_hint() -> None:

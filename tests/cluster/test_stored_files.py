@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from common.disk import CAPACITY, DiskFailed
 from labs.cluster import stored_files
-from labs.cluster.stored_files import KEPT, LOST, Change, DataChange, Fate, StoredFiles
+from labs.cluster.stored_files import CHANGE_KEPT, CHANGE_LOST, Change, ChangeFate, DataChange, StoredFiles
 
 Operation = tuple[Any, ...]
 
@@ -27,7 +27,8 @@ OPERATIONS = st.lists(
     max_size=15,
 )
 FATES = st.one_of(
-    st.sampled_from([KEPT, LOST]), st.tuples(st.sampled_from(["cut", "zeros"]), st.integers(0, 5)).map(list)
+    st.sampled_from([CHANGE_KEPT, CHANGE_LOST]),
+    st.tuples(st.sampled_from(["cut", "zeros"]), st.integers(0, 5)).map(list),
 )
 
 
@@ -61,13 +62,13 @@ def possible(operations: list[Operation]) -> set[tuple[tuple[str, bytes], ...]]:
     return states
 
 
-def _next(fates: Iterator[Fate], change: Change) -> Fate:
+def _next(fates: Iterator[ChangeFate], change: Change) -> ChangeFate:
     return next(fates)
 
 
-def _fates(change: Change) -> list[Fate]:
+def _fates(change: Change) -> list[ChangeFate]:
     parts = range(len(change.data)) if isinstance(change, DataChange) else ()
-    return [KEPT, LOST, *([how, length] for how in ("cut", "zeros") for length in parts)]
+    return [CHANGE_KEPT, CHANGE_LOST, *([how, length] for how in ("cut", "zeros") for length in parts)]
 
 
 def test_an_unsynced_write_can_be_complete_or_partial_or_missing() -> None:
@@ -125,7 +126,7 @@ def test_if_everything_survives_nothing_changes(operations: list[Operation]) -> 
     files = StoredFiles()
     do(files, operations)
     before = contents(files)
-    files.die(lambda _: KEPT)
+    files.die(lambda _: CHANGE_KEPT)
     assert contents(files) == before
 
 
@@ -135,7 +136,7 @@ def test_if_all_changes_are_lost_the_disk_is_as_at_the_last_sync(operations: lis
     do(files, operations)
     syncs = [place for place, operation in enumerate(operations, 1) if operation == ("sync",)]
     do(shorter, operations[: max(syncs, default=0)])
-    files.die(lambda _: LOST)
+    files.die(lambda _: CHANGE_LOST)
     assert contents(files) == contents(shorter)
 
 
@@ -160,7 +161,7 @@ def test_a_sync_covers_only_the_changes_before_it() -> None:
     until = files.changes
     files.append("log", b"2")
     files.sync(until)
-    files.die(lambda _: LOST)
+    files.die(lambda _: CHANGE_LOST)
     assert contents(files) == {"log": b"1"}
 
 
@@ -173,7 +174,7 @@ def test_the_disk_of_a_server_that_never_syncs_fails(monkeypatch: pytest.MonkeyP
         files.append("log", bytes(size))
     with pytest.raises(DiskFailed, match="were not synced"):
         do(files, [("append", "log", bytes(size))] * 100)
-    files.die(lambda _: LOST)
+    files.die(lambda _: CHANGE_LOST)
     assert contents(files) == {}
 
 
@@ -187,7 +188,7 @@ def test_lost_renames_cannot_multiply_a_file_without_limit(
     files.sync(files.changes)
     for number in range(renames):
         files.rename(f"f{number}", f"f{number + 1}")
-    fates = cycle([LOST, KEPT])
+    fates = cycle([CHANGE_LOST, CHANGE_KEPT])
     files.die(lambda _: next(fates))
     assert len(files.names()) == left
 
@@ -215,5 +216,5 @@ def test_a_flipped_bit_stays_flipped() -> None:
     do(files, [("write", "a", b"\0\0"), ("sync",)])
     files.flip("a", 9)
     assert contents(files) == {"a": b"\0\2"}
-    files.die(lambda _: LOST)
+    files.die(lambda _: CHANGE_LOST)
     assert contents(files) == {"a": b"\0\2"}

@@ -9,7 +9,7 @@ import pytest
 from labs import starter
 from labs.archives import unpacking
 from labs.course import read_course
-from labs.course.submission import code_of, commands, packages, unused_changes
+from labs.course.submission import code_folder, commands, packages, unused_changes
 from labs.handout.course_files import add_course
 from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab
@@ -57,7 +57,7 @@ def test_one_file_is_enough(course, tmp_path, name):
 def test_an_untouched_copy_of_the_skeleton_is_not_graded(course, tmp_path, work):
     shutil.copytree(tmp_path / "lab2", tmp_path / "sent/starter")
     write(write(tmp_path / "sent" / work, ["kvpaxos/server_impl.go"], "given"), ["paxos/paxos_impl.go"], "own")
-    unpacking.take(course, tmp_path / "sent", tmp_path / "mine")
+    unpacking.unpack_submission(course, tmp_path / "sent", tmp_path / "mine")
     assert taken(course, tmp_path / "mine", LAB2) == {"paxos/paxos_impl.go"}
 
 
@@ -69,7 +69,7 @@ def test_lab_3_in_python_gets_the_lab_2_that_counts(tmp_path, labs):
     course = read_course(str(write(tmp_path, ["course.toml"], "".join(tables))))
     starter.new(course, "lab3", tmp_path / "mine")
     write(starter.new(course, "lab2", tmp_path / "mine"), ["paxos/server.py", "roles.py"], "own")
-    lab2 = code_of(course, tmp_path / "mine", LAB3) / LAB2
+    lab2 = code_folder(course, tmp_path / "mine", LAB3) / LAB2
     assert (lab2 / "paxos/server.py").read_text() == "own"
     assert ((lab2 / "roles.py").read_text() == "own") == ("lab2" not in labs)
 
@@ -81,7 +81,7 @@ def test_two_copies_are_refused(course, tmp_path):
 
 def test_a_submission_that_keeps_the_rules_runs_in_place(course, tmp_path):
     mine = write(starter.new(course, "lab2", tmp_path / "mine"), ["paxos/paxos_impl.go"], "own")
-    assert code_of(course, mine, LAB2) == mine
+    assert code_folder(course, mine, LAB2) == mine
 
 
 def test_a_handout_has_each_skeleton_and_applies_the_same_rule(course, tmp_path):

@@ -22,7 +22,7 @@ from labs.course.submission import SubmissionCommand, commands, packages
 from labs.processes import cluster_logs
 from labs.processes import process_cluster as process_cluster
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
+from labs.processes.servers import ForkServerClient
 from labs.runner.selection import select_one
 from labs.scoring.results import RunResult
 from labs.support.usage import BadUsage
@@ -204,7 +204,7 @@ def start(tmp_path: Path) -> Iterator[Callable[..., None]]:
     keepers = []
 
     def start(*words: str, then: Callable[[ProcessCluster], object] = lambda _: None) -> None:
-        keeper = ServerStarter("some_lab", f"test-{uuid.uuid4().hex}", command=SubmissionCommand(words, tmp_path))
+        keeper = ForkServerClient("some_lab", f"test-{uuid.uuid4().hex}", command=SubmissionCommand(words, tmp_path))
         keepers.append(keeper)
 
         async def main() -> None:
@@ -244,7 +244,7 @@ def hurry(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str, int
 
     def hurry(name: str, size: int) -> None:
         file = tmp_path / "run" / name
-        clock = Hurried(lambda: file.exists() and file.stat().st_size >= size, process_cluster.LISTEN_LIMIT / 5)
+        clock = Hurried(lambda: file.exists() and file.stat().st_size >= size, process_cluster.LISTEN_TIMEOUT / 5)
         monkeypatch.setattr(process_cluster, "time", clock)
 
     return hurry
@@ -270,11 +270,11 @@ def test_an_invalid_socket_file_is_shown(start: Callable[..., None], hurry: Call
 def test_only_the_end_of_an_endless_output_is_shown(
     start: Callable[..., None], hurry: Callable[[str, int], None]
 ) -> None:
-    hurry("logs/vs.log", 2 * cluster_logs.MAX_LINE)
+    hurry("logs/vs.log", 2 * cluster_logs.MAX_LINE_LENGTH)
     with pytest.raises(NotInTime, match=r"(?s)waited 10 s for vs to listen.*water") as failure:
         start("sh", "-c", "while :; do printf 'water water water water'; done")
     told = str(failure.value).splitlines()
-    assert max(map(len, told)) == len("    ") + cluster_logs.MAX_LINE
+    assert max(map(len, told)) == len("    ") + cluster_logs.MAX_LINE_LENGTH
     # The message shows the end of one endless line. If the log was shortened meanwhile, the message shows two such
     # lines, with a note between them.
     assert len(told) <= 6, told

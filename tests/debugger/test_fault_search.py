@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.debugger.fault_search import LONGEST_RUN, WORK, FaultSearch
+from labs.debugger.fault_search import MAX_RUN_BUDGET_FRACTION, WORK_BUDGET, FaultSearch
 from labs.debugger.random_faults import random_faults
 from labs.scoring.results import Failure
 from labs.simulation.choices import Choice, Choices
@@ -60,14 +60,14 @@ def test_there_is_no_simplest_run_if_the_failure_does_not_repeat():
     assert searched(lambda choices: None)[0].best is None
 
 
-@pytest.mark.parametrize("steps", [WORK // 20, WORK // 4, 100 * WORK])
+@pytest.mark.parametrize("steps", [WORK_BUDGET // 20, WORK_BUDGET // 4, 100 * WORK_BUDGET])
 def test_the_work_is_limited_however_long_the_runs_are(steps):
     _, runs = searched(lambda choices: len(choices) > 320 and WRONG, steps)
-    assert sum(runs) <= (1 + LONGEST_RUN) * WORK
+    assert sum(runs) <= (1 + MAX_RUN_BUDGET_FRACTION) * WORK_BUDGET
 
 
 def test_a_very_long_run_is_not_repeated():
-    search, runs = searched(lambda choices: WRONG, original_steps=WORK)
+    search, runs = searched(lambda choices: WRONG, original_steps=WORK_BUDGET)
     assert (search.best, runs) == (None, [])
 
 

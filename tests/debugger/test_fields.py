@@ -9,8 +9,8 @@ from typing import Any
 
 import msgspec
 
-from labs.debugger.fields import ITEMS, LINES, fields_of, fields_of_disk
-from labs.debugger.messages import Field, ServerLook
+from labs.debugger.fields import MAX_ITEMS, MAX_LINES, fields_of, fields_of_disk
+from labs.debugger.messages import Field, ServerSnapshot
 from labs.debugger.session import differences
 
 
@@ -141,12 +141,12 @@ def test_values_are_readable() -> None:
 def test_long_values_are_cut() -> None:
     assert shown("x" * 1000)["value"] == '"' + "x" * 60 + '…" (1000 characters)'
     many = shown(dict.fromkeys(range(1000), "x" * 50))
-    assert many["value[…]"] == f"{1000 - ITEMS} before these"
+    assert many["value[…]"] == f"{1000 - MAX_ITEMS} before these"
     assert list(many)[-1] == "value[999]"
-    assert len(many) == ITEMS + 1
-    wide = shown([{str(row): ["x" * 50] * ITEMS for row in range(ITEMS)} for _ in range(ITEMS)])
-    assert len(wide) == LINES + 1
-    assert wide["…"] == f"{ITEMS**3 - LINES} more"
+    assert len(many) == MAX_ITEMS + 1
+    wide = shown([{str(row): ["x" * 50] * MAX_ITEMS for row in range(MAX_ITEMS)} for _ in range(MAX_ITEMS)])
+    assert len(wide) == MAX_LINES + 1
+    assert wide["…"] == f"{MAX_ITEMS**3 - MAX_LINES} more"
 
 
 def test_circular_references_are_not_followed_forever() -> None:
@@ -168,8 +168,8 @@ def test_reading_the_state_does_not_change_it() -> None:
 
 
 def test_differences_contain_new_changed_and_removed_fields() -> None:
-    before = ServerLook("a", "echo", "running", [Field("x", "1"), Field("y", "2"), Field("s", "1")])
-    after = ServerLook("a", "echo", "running", [Field("x", "1"), Field("s", "2"), Field("s", "1"), Field("z", "3")])
+    before = ServerSnapshot("a", "echo", "running", [Field("x", "1"), Field("y", "2"), Field("s", "1")])
+    after = ServerSnapshot("a", "echo", "running", [Field("x", "1"), Field("s", "2"), Field("s", "1"), Field("z", "3")])
     assert differences(before, after) == [("s", "1", "2"), ("s (2)", None, "1"), ("z", None, "3"), ("y", "2", None)]
     assert differences(before, before) == []
 

@@ -7,10 +7,10 @@ from typing import Final
 
 import pytest
 
-from labs.debugger.messages import StoppedRun
-from labs.debugger.player import WorkerPlayer
+from labs.debugger.messages import RunSnapshot
+from labs.debugger.player import DebugWorkerClient
 from labs.debugger.session import CommandRefused, DebugSession
-from labs.simulation.choices import NEVER, Choice
+from labs.simulation.choices import INFINITE_DELAY, Choice
 from labs.simulation.job import SimJob
 from labs.simulation.workers import SimWorker
 
@@ -22,22 +22,22 @@ def job(test: str = "test_two_letters", seed: int = 1, **fields) -> SimJob:
     return SimJob("echo_lab", str(HERE / "two_letters.py"), test, [seed], [str(ECHO)], limit=60.0, **fields)
 
 
-def player_of(test: str, seed: int = 1) -> WorkerPlayer:
-    return WorkerPlayer(job(test, seed))
+def player_of(test: str, seed: int = 1) -> DebugWorkerClient:
+    return DebugWorkerClient(job(test, seed))
 
 
 @pytest.fixture(scope="module")
-def player() -> Iterator[WorkerPlayer]:
+def player() -> Iterator[DebugWorkerClient]:
     with player_of("test_two_letters") as player:
         yield player
 
 
-def state(look: StoppedRun, name: str) -> dict[str, str]:
+def state(look: RunSnapshot, name: str) -> dict[str, str]:
     (server,) = (each for each in look.servers if each.name == name)
     return dict(server.fields)
 
 
-def test_recording_a_run_does_not_change_it(player: WorkerPlayer) -> None:
+def test_recording_a_run_does_not_change_it(player: DebugWorkerClient) -> None:
     recording = player.record([])
     with SimWorker() as worker:
         (outcome,) = worker.run(job(note_choices=True))
@@ -49,7 +49,7 @@ def test_recording_a_run_does_not_change_it(player: WorkerPlayer) -> None:
     assert times == sorted(times)
 
 
-def test_the_state_at_a_moment_is_the_same_when_going_forward_and_back(player: WorkerPlayer) -> None:
+def test_the_state_at_a_moment_is_the_same_when_going_forward_and_back(player: DebugWorkerClient) -> None:
     times = list(dict.fromkeys(event.t for event in player.record([]).events))
     onward = [player.look([], time) for time in times]
     assert [look.time for look in onward] == times
@@ -59,7 +59,7 @@ def test_the_state_at_a_moment_is_the_same_when_going_forward_and_back(player: W
     assert list(dict.fromkeys(texts)) == [None, "[]", '["from c"]', '["from c", "from a"]']
 
 
-def test_an_inspection_contains_servers_messages_tasks_and_timers(player: WorkerPlayer) -> None:
+def test_an_inspection_contains_servers_messages_tasks_and_timers(player: DebugWorkerClient) -> None:
     session = DebugSession(player)
     assert session.look.servers == []
     session.find(lambda event: event.kind == "request" and event.method == "Echo", "request")
@@ -84,12 +84,12 @@ def test_an_inspection_contains_servers_messages_tasks_and_timers(player: Worker
     assert all(server.state == "running" for server in session.look.servers)
 
 
-def test_this_process_does_not_import_the_servers(player: WorkerPlayer) -> None:
+def test_this_process_does_not_import_the_servers(player: DebugWorkerClient) -> None:
     player.record([])
     assert not [name for name in sys.modules if "two_letters" in name]
 
 
-def test_a_run_with_a_chosen_delay_can_be_replayed(player: WorkerPlayer) -> None:
+def test_a_run_with_a_chosen_delay_can_be_replayed(player: DebugWorkerClient) -> None:
     late = player.record([Choice("delay of a > b", 0, 0.0, 0.3, 0.0002)]).outcome
     assert late.status == "passed"
     assert late.digest != player.record([]).outcome.digest
@@ -98,7 +98,7 @@ def test_a_run_with_a_chosen_delay_can_be_replayed(player: WorkerPlayer) -> None
     assert again.digest == late.digest
 
 
-def test_the_user_can_choose_which_message_arrives_first(player: WorkerPlayer) -> None:
+def test_the_user_can_choose_which_message_arrives_first(player: DebugWorkerClient) -> None:
     session = DebugSession(player)
     session.find(lambda event: event.kind == "request" and event.method == "Echo", "request")
     before = session.place, session.timeline.moments[: session.place]
@@ -120,7 +120,7 @@ def test_the_user_can_choose_which_message_arrives_first(player: WorkerPlayer) -
     assert state(session.look, "b")["texts"] == '["from c", "from a"]'
 
 
-def test_a_refused_change_keeps_the_earlier_change_of_the_same_message(player: WorkerPlayer, monkeypatch) -> None:
+def test_a_refused_change_keeps_the_earlier_change_of_the_same_message(player: DebugWorkerClient, monkeypatch) -> None:
     session = DebugSession(player)
     session.find(lambda event: event.kind == "request" and event.method == "Echo", "request")
     label = f"#{session.look.flights[-1].id}"
@@ -137,7 +137,7 @@ def test_a_dropped_message_never_arrives_and_its_call_times_out() -> None:
         session.find(lambda event: event.kind == "request" and event.src == "a", "letter of a")
         (flight,) = (each for each in session.look.flights if each.src == "a")
         change = session.drop(str(flight.id))
-        assert change.choice.value > NEVER
+        assert change.choice.value > INFINITE_DELAY
         assert session.timeline.outcome.status == "failed"
         assert "no reply came to a" in session.timeline.outcome.message
         session.find(lambda event: event.kind == "fail" and event.src == "a", "end of patience")

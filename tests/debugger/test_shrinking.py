@@ -15,12 +15,12 @@ from syrupy.assertion import SnapshotAssertion
 
 from labs.course import inherited_course
 from labs.debugger import shrinking
-from labs.debugger.schedules import VERSION, Schedule, count, describe, listing
+from labs.debugger.schedules import VERSION, Schedule, describe, describe_counts, listing
 from labs.debugger.shrinking import Shrinker
 from labs.runner.selection import select_one
-from labs.simulation.choices import NEVER, Choice
+from labs.simulation.choices import INFINITE_DELAY, Choice
 from labs.simulation.one_run import Outcome
-from labs.support.usage import INTERRUPTED, BadUsage
+from labs.support.usage import EXIT_INTERRUPTED, BadUsage
 from labs.traces.findings import Finding
 from tests.commands import lab, planted, refused
 
@@ -120,7 +120,7 @@ def test_it_ends_after_the_maximum_number_of_runs() -> None:
     [
         (some("storm", 1, ["pause", "kv-1", 0.313], []), "   0.1000 s  storm: pause kv-1 0.31"),
         (some("delay of a > b", 2, 0.0153, 0.0002), "   0.2000 s  a > b: message 2 takes 15.3 ms"),
-        (some("delay of a > b", 2, NEVER + 0.01, 0.0002), "   0.2000 s  a > b: message 2 never arrives"),
+        (some("delay of a > b", 2, INFINITE_DELAY + 0.01, 0.0002), "   0.2000 s  a > b: message 2 never arrives"),
         (
             Choice("delay of a > b", 2, 0.2, 0.01, 0.0002, "", "Get", "reply"),
             "   0.2000 s  a > b: the reply to Get takes 10.0 ms",
@@ -140,8 +140,8 @@ def test_the_description_of_a_choice(choice: Choice, said: str) -> None:
 
 
 def test_choices_are_counted_by_kind() -> None:
-    assert count(MADE) == "300 message delays, 30 message faults, 12 server and link faults, 40 test steps"
-    assert count([]) == "nothing"
+    assert describe_counts(MADE) == "300 message delays, 30 message faults, 12 server and link faults, 40 test steps"
+    assert describe_counts([]) == "nothing"
 
 
 # --- end to end ------------------------------------------------------------------------------------------------------
@@ -187,7 +187,7 @@ def test_an_interruption_saves_the_smallest_run_so_far(
         status = shrinking.shrink(
             inherited_course(), TEST, Schedule.read(small).seed, place / "small.json", place / "mine"
         )
-    assert status == INTERRUPTED
+    assert status == EXIT_INTERRUPTED
     assert "(interrupted)" in console.getvalue()
     (replay,) = re.findall("^replay  (.*)$", console.getvalue(), re.MULTILINE)
     assert lab(*shlex.split(replay)[1:]).returncode == 1

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 from syrupy.assertion import SnapshotAssertion
 
-from labs.debugger.divergence import nearest, owner, partings
+from labs.debugger.divergence import first_divergences, nearest_passing_run, owner
 from labs.debugger.messages import RecordedRun
 from labs.debugger.timeline import Timeline, is_fault, is_operation, message_to
 from labs.simulation.choices import Choice
@@ -93,8 +93,8 @@ def test_each_event_belongs_to_the_process_that_causes_it() -> None:
 
 def test_the_first_difference_of_each_process_is_found() -> None:
     later = [Event(e.t + 1, e.kind, e.src, e.dst, e.id + 7, e.method, e.body, e.text) for e in RUN]
-    assert partings(timeline(RUN), timeline(later)) == []
-    (ck, vs) = partings(timeline([*RUN, Event(0.9, "log", "vs", text="more")]), timeline(RUN[:-1]))
+    assert first_divergences(timeline(RUN), timeline(later)) == []
+    (ck, vs) = first_divergences(timeline([*RUN, Event(0.9, "log", "vs", text="more")]), timeline(RUN[:-1]))
     assert (vs.owner, vs.place, vs.event, vs.other_event) == ("vs", 9, Event(0.9, "log", "vs", text="more"), None)
     assert (ck.owner, ck.place, ck.event, ck.other_place) == ("ck-1", 8, RUN[-1], 7)
 
@@ -109,7 +109,7 @@ def test_the_nearest_run_that_passes_lacks_one_choice(needed: int) -> None:
             Outcome(1, "failed" if failed else "passed", choices=list(kept)), [] if outcome_only else RUN
         )
 
-    found = nearest(choices, play)
+    found = nearest_passing_run(choices, play)
     assert found is not None
     assert found.choice == choices[needed]
     assert found.alone
@@ -124,14 +124,14 @@ def test_sometimes_all_later_choices_must_be_left_out_as_well() -> None:
     def play(kept: Sequence[Choice], outcome_only: bool) -> RecordedRun:
         return RecordedRun(Outcome(1, "failed" if len(kept) > 4 else "passed", choices=list(kept)))
 
-    found = nearest(choices, play)
+    found = nearest_passing_run(choices, play)
     assert found is not None
     assert (found.choice.number, found.alone) == (4, False)
     assert found.timeline.outcome.choices == choices[:4]
 
 
 def test_a_run_that_fails_without_any_choice_has_no_nearest_run() -> None:
-    assert nearest([], lambda kept, outcome_only: RecordedRun(Outcome(1, "failed"))) is None
+    assert nearest_passing_run([], lambda kept, outcome_only: RecordedRun(Outcome(1, "failed"))) is None
 
 
 def test_a_search_finds_what_is_encoded_in_a_message_even_if_the_line_is_cut() -> None:

@@ -15,7 +15,7 @@ from signal import SIGKILL
 import pytest
 
 from labs import starter
-from labs.course import built_in, read_course
+from labs.course import built_in_labs, read_course
 from labs.go import go_submission
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
@@ -98,10 +98,10 @@ def create(place, project):
     """Copy the checkout, or make a handout in this language with all labs and one from `lab new-lab`."""
     if place == "checkout":
         shutil.copytree(ROOT, project, ignore=shutil.ignore_patterns(".venv", ".git", ".*_cache", "runs", "mine"))
-        for lab in built_in():
+        for lab in built_in_labs():
             starter.new(read_course(""), lab.name, project / "mine")
     else:
-        names = [*(lab.name for lab in built_in()), new_lab(project.with_name("lock"))]
+        names = [*(lab.name for lab in built_in_labs()), new_lab(project.with_name("lock"))]
         project.with_name("course.toml").write_text(f"labs = {names}")
         handout(read_course(str(project.parent)), project.with_name("published"), language=place)
         shutil.copytree(project.with_name("published"), project)

@@ -26,7 +26,7 @@ from common.wire import (
 from labs.course import inherited_course
 from labs.course.submission import commands
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
+from labs.processes.servers import ForkServerClient
 from labs.support.paths import packages_folder
 from tests.docs.contract_page import TEXT, Block, Frame, blocks, exchanges
 
@@ -97,15 +97,15 @@ def test_the_arguments_of_all_roles_are_json() -> None:
 
 
 @pytest.fixture(params=["reference", "lab1-node"])
-def keeper(request: pytest.FixtureRequest) -> Iterator[ServerStarter]:
+def keeper(request: pytest.FixtureRequest) -> Iterator[ForkServerClient]:
     """The keeper of lab 1, for the reference solution and for the example in JavaScript."""
     run, package = f"test-{uuid.uuid4().hex}", "lab1_pbservice"
     if request.param == "reference":
-        keeper = ServerStarter(package, run, [packages_folder()])
+        keeper = ForkServerClient(package, run, [packages_folder()])
     else:
         if shutil.which("node") is None:
             pytest.skip("node is not installed, so no server in JavaScript can be started")
-        keeper = ServerStarter(package, run, command=commands(inherited_course(), NODE)[package])
+        keeper = ForkServerClient(package, run, command=commands(inherited_course(), NODE)[package])
     yield keeper
     keeper.close()
 
@@ -145,7 +145,7 @@ class Connection:
 @pytest.mark.anyio
 @pytest.mark.parametrize("block", [block for block in blocks("frames", "refused") if block.role], ids=lambda b: b.role)
 @pytest.mark.slow
-async def test_a_real_server_answers_with_these_bytes(block: Block, keeper: ServerStarter, tmp_path: Path) -> None:
+async def test_a_real_server_answers_with_these_bytes(block: Block, keeper: ForkServerClient, tmp_path: Path) -> None:
     async with ProcessCluster(keeper.package, keeper, folder=tmp_path) as cluster:
         connection = Connection(*await asyncio.open_connection(*await start(cluster, block.role)))
         with closing(connection.writer):

@@ -131,7 +131,7 @@ def test_an_update_replaces_the_page_of_rules_that_differ(published, tmp_path):
     for package in ("lab1_pbservice", "lab2_kvpaxos"):
         (old / "mine" / package / "README.md").write_text("Read [RULES.md](RULES.md), too.")
         (old / "mine" / package / "RULES.md").write_text("| B12 | Does not apply |")
-    update.write_list(old)
+    update.write_checksums(old)
     notes = old / "mine/lab2_kvpaxos/README.md"
     notes.write_text(notes.read_text() + " My notes.")
     code = old / "mine/lab1_pbservice/viewservice/server.py"

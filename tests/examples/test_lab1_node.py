@@ -25,7 +25,7 @@ from labs.cluster import ServerStopped
 from labs.course import inherited_course
 from labs.course.submission import commands
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
+from labs.processes.servers import ForkServerClient
 from tests.commands import LIMIT, ROOT, lab
 
 NODE: Final = ROOT / "examples" / "lab1-node"
@@ -95,7 +95,7 @@ def test_the_codec_explains_errors(data: bytes, complaint: str) -> None:
 @pytest.fixture
 async def cluster(tmp_path: Path) -> AsyncIterator[ProcessCluster]:
     """A cluster of servers in JavaScript."""
-    keeper = ServerStarter(
+    keeper = ForkServerClient(
         "lab1_pbservice", f"test-{uuid.uuid4().hex}", command=commands(inherited_course(), NODE)["lab1_pbservice"]
     )
     async with ProcessCluster("lab1_pbservice", keeper, folder=tmp_path) as cluster:

@@ -41,14 +41,14 @@ def test_no_handout_has_the_solution_in_go(tmp_path):
 
 def test_no_hint_for_go_has_the_words_of_python():
     hints = [item.grade.hint for item in select(COURSE, ["lab1", "lab2", "lab3"])]
-    assert all(any(python in hint for hint in hints) for python in words.WORDS)
+    assert all(any(python in hint for hint in hints) for python in words.GO_TERMS)
     of_python = re.compile(r"\b(await|asyncio|coroutine|host\.\w+|CallFailed|dict|tuple|None|exception)\b")
-    assert not [hint for hint in hints if of_python.search(words.in_words_of("go", hint))]
+    assert not [hint for hint in hints if of_python.search(words.translate_hint("go", hint))]
 
 
 def test_the_language_of_a_course_or_of_existing_code_is_kept(tmp_path):
     (tmp_path / "course.toml").write_text('language = "go"')
-    assert starter.usual_language(read_course(str(tmp_path)), tmp_path / "mine") == "go"
-    assert starter.usual_language(COURSE, tmp_path / "mine") == "python"
+    assert starter.default_language(read_course(str(tmp_path)), tmp_path / "mine") == "go"
+    assert starter.default_language(COURSE, tmp_path / "mine") == "python"
     starter.new(COURSE, "lab1", tmp_path / "mine", "go")
-    assert starter.usual_language(COURSE, tmp_path / "mine") == "go"
+    assert starter.default_language(COURSE, tmp_path / "mine") == "go"

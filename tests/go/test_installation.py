@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from labs import starter
-from labs.building import Build, NotBuilt, built
+from labs.building import Build, NotBuilt, build_submission
 from labs.building.for_simulation import toolchain
 from labs.course import read_course
-from labs.course.submission import check_offered, commands
+from labs.course.submission import check_runnable, commands
 from labs.go import installation
 from tests.commands import lab
 
@@ -70,7 +70,7 @@ def test_go_switches_its_toolchain_at_home_but_not_for_the_sandbox(mine, shim, m
 def test_the_sandbox_never_asks_in_the_submission(mine, shim, monkeypatch):
     shim(f"[ -f go.mod ] && touch asked; {answers('1.22.0')}")
     monkeypatch.chdir(mine)
-    check_offered(COURSE, mine, PACKAGE, "process", sandbox=True)
+    check_runnable(COURSE, mine, PACKAGE, "process", sandbox=True)
     Build.of(commands(COURSE, mine)[PACKAGE])
     assert not (mine / "asked").exists()
 
@@ -93,13 +93,13 @@ def test_a_build_has_the_go_of_the_folder_and_the_cache_of_go_env(compiler, mine
     monkeypatch.setenv("GOENV", str(tmp_path / "settings"))
     monkeypatch.setenv("XDG_CACHE_HOME", os.devnull)
     monkeypatch.delenv("GOCACHE", raising=False)
-    assert Path(built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds").folder, "lab-server").is_file()
+    assert Path(build_submission(commands(COURSE, mine)[PACKAGE], tmp_path / "builds").folder, "lab-server").is_file()
 
 
 def test_a_broken_cache_is_blamed_neither_on_the_code_nor_on_the_version(compiler, mine, tmp_path, monkeypatch):
     monkeypatch.setenv("GOCACHE", str(mine / "go.mod/cache"))
     with pytest.raises(NotBuilt, match="build cache"):
-        built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
+        build_submission(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
     with pytest.raises(NotBuilt, match="build cache") as failed:
         toolchain(tmp_path / "builds")
     assert "older Go" not in str(failed.value)

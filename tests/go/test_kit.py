@@ -31,13 +31,13 @@ from common.protocol import (
 )
 from labs import building
 from labs.archives.pack import pack
-from labs.building import BuildFailed, built
+from labs.building import BuildFailed, build_submission
 from labs.cluster import stuck
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.go import go_build, go_submission
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
+from labs.processes.servers import ForkServerClient
 from labs.testing import ServerStopped
 
 pytestmark = pytest.mark.usefixtures("compiler")
@@ -49,7 +49,7 @@ PACKAGE = "lab2_kvpaxos"
 
 @pytest.fixture(scope="module")
 def toy(compiler, tmp_path_factory):
-    return built(commands(COURSE, HERE / "toy")[PACKAGE], tmp_path_factory.mktemp("builds"))
+    return build_submission(commands(COURSE, HERE / "toy")[PACKAGE], tmp_path_factory.mktemp("builds"))
 
 
 @pytest.fixture
@@ -63,7 +63,7 @@ def mine(tmp_path):
 
 @asynccontextmanager
 async def peers(command, folder):
-    with closing(ServerStarter(PACKAGE, f"test-{uuid.uuid4().hex}", command=command)) as starter:
+    with closing(ForkServerClient(PACKAGE, f"test-{uuid.uuid4().hex}", command=command)) as starter:
         async with ProcessCluster(PACKAGE, starter, folder=folder) as cluster:
             for name in "ab":
                 await cluster.start("paxos", name, peers=["a", "b"])
@@ -128,7 +128,7 @@ def test_the_skeleton_is_an_ordinary_module(mine):
 )
 @pytest.mark.slow
 def test_the_skeleton_says_what_to_write(mine, tmp_path, package, role, arguments, todo):
-    command = built(commands(COURSE, mine)[package], tmp_path / "builds")
+    command = build_submission(commands(COURSE, mine)[package], tmp_path / "builds")
     words = [*command.words, role, "a", tmp_path / "network", arguments]
     done = subprocess.run(words, cwd=command.folder, capture_output=True, text=True, timeout=60)
     assert f"is still to be written: {todo}" in done.stderr
@@ -137,14 +137,14 @@ def test_the_skeleton_says_what_to_write(mine, tmp_path, package, role, argument
 def test_a_compiler_error_names_the_students_line(mine, tmp_path):
     (mine / "paxos/more.go").write_text('package paxos\n\nimport "net/rpc"\n\nvar _ = rpc.NewServer(missing)\n')
     with pytest.raises(BuildFailed, match=r"mine/paxos/more.go:5:23: "):
-        built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
+        build_submission(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
 
 
 @pytest.mark.slow
 def test_a_parameter_of_the_wrong_type_is_named(mine, tmp_path):
     file = mine / "pbservice/client.go"
     file.write_text(re.sub(r"func MakeClerk\((\w+) string", r"func MakeClerk(\1 string, n int", file.read_text()))
-    command = built(commands(COURSE, mine)["lab1_pbservice"], tmp_path / "builds")
+    command = build_submission(commands(COURSE, mine)["lab1_pbservice"], tmp_path / "builds")
     words = [*command.words, "clerk", "a", tmp_path / "network", '{"viewserver": "vs"}']
     done = subprocess.run(words, cwd=command.folder, capture_output=True, text=True, timeout=60)
     assert "parameter 2 of pbservice.MakeClerk has the type int, but must be a string" in done.stderr
@@ -154,7 +154,7 @@ def test_a_missing_function_is_not_reported_as_an_error_in_our_files(mine, tmp_p
     file = mine / "kvpaxos/client.go"
     file.write_text(file.read_text().replace("func MakeClerk(", "func NewClerk("))
     with pytest.raises(BuildFailed, match=r"(?s)^your code lacks a name .*undefined: kvpaxos.MakeClerk$") as failed:
-        built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
+        build_submission(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
     assert "kit/" not in str(failed.value)
 
 
@@ -163,7 +163,7 @@ def test_a_missing_function_is_not_reported_as_an_error_in_our_files(mine, tmp_p
 async def test_the_skeleton_of_2014_runs_without_append(tmp_path):
     command = commands(COURSE, HERE / "of_2014")[PACKAGE]
     assert "skeleton of 2014" in command.edition_hint(COURSE)
-    async with peers(built(command, tmp_path / "builds"), tmp_path) as cluster:
+    async with peers(build_submission(command, tmp_path / "builds"), tmp_path) as cluster:
         assert await cluster.call("a", Status(0)) == Pending()
         assert await tell(cluster, "x") == "x"
         await cluster.call("a", DoneUpTo(0))
@@ -253,7 +253,7 @@ async def test_a_panic_names_the_students_line(toy, tmp_path):
 @pytest.mark.anyio
 @pytest.mark.slow
 async def test_a_race_ends_the_server(tmp_path):
-    command = built(commands(COURSE, HERE / "toy")[PACKAGE], tmp_path / "builds", race=True)
+    command = build_submission(commands(COURSE, HERE / "toy")[PACKAGE], tmp_path / "builds", race=True)
     async with peers(command, tmp_path) as cluster:
         await last_words(cluster, "race")
         assert "DATA RACE" in cluster.log("a")
@@ -268,8 +268,8 @@ def test_a_packed_lab_has_all_its_packages_and_no_others(mine, tmp_path, monkeyp
 
 @asynccontextmanager
 async def michigan(package, folder):
-    command = built(commands(COURSE, HERE / "michigan")[package], folder.parent / "michigan-builds")
-    with closing(ServerStarter(package, f"test-{uuid.uuid4().hex}", command=command)) as starter:
+    command = build_submission(commands(COURSE, HERE / "michigan")[package], folder.parent / "michigan-builds")
+    with closing(ForkServerClient(package, f"test-{uuid.uuid4().hex}", command=command)) as starter:
         async with ProcessCluster(package, starter, folder=folder) as cluster:
             yield cluster
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from labs.building import BuildFailed, built
-from labs.building.for_simulation import built_for_simulation
+from labs.building import BuildFailed, build_submission
+from labs.building.for_simulation import build_for_simulation
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.go import go_build, installation
@@ -61,9 +61,9 @@ def test_both_worlds_have_the_rules_of_go_test_and_the_students_lines(tmp_path, 
     submission(tmp_path / "src", files)
     command = with_import(tmp_path, "caller")
     monkeypatch.setenv("GOMODCACHE", str(installed.root.parent))  # as if Go had downloaded this toolchain
-    real, simulated = built(command, builds), built_for_simulation(command, builds)
+    real, simulated = build_submission(command, builds), build_for_simulation(command, builds)
 
-    words = ["go", "test", "-vet=off", go_build.TAGS]
+    words = ["go", "test", "-vet=off", go_build.BUILD_TAGS]
     own = subprocess.run(words, cwd=tmp_path / "src/caller", env=environment, capture_output=True, text=True)
     (rules,) = re.findall("rules: .*", own.stdout + own.stderr)
     in_process = subprocess.run(real.words, cwd=real.folder, capture_output=True, text=True).stderr
@@ -73,12 +73,12 @@ def test_both_worlds_have_the_rules_of_go_test_and_the_students_lines(tmp_path, 
         assert {f"src/meaning/meaning.go:{LINE_OF_PANIC}", "src/caller/a.go:3"} <= set(output.split()), output
 
     # Only some compilers change a loop after a line directive. This check finds the cause with each of them.
-    copies = [*real.folder.rglob("*.go"), *Path(simulated.folder, go_build.CHANGED, "src").rglob("*.go")]
+    copies = [*real.folder.rglob("*.go"), *Path(simulated.folder, go_build.OVERLAY_FOLDER, "src").rglob("*.go")]
     assert not [file for file in copies if re.search(r"/[/*]line ", file.read_text())]
 
 
 def test_another_module_is_refused_without_the_advice_to_get_it(tmp_path, builds):
     submission(tmp_path, {"src/go.mod": "module mine", "src/vendor/example.org/uuid/a.go": "package uuid"})
     with pytest.raises(BuildFailed, match=r"(?s)more.go:2:8: example.org/uuid .*standard library") as failed:
-        built(with_import(tmp_path, "example.org/uuid"), builds)
+        build_submission(with_import(tmp_path, "example.org/uuid"), builds)
     assert "go get" not in str(failed.value)

@@ -14,12 +14,12 @@ import pytest
 from common.protocol import GetView, Ping
 from labs import building, doctor
 from labs.building import BuildFailed, NotBuilt
-from labs.building.for_simulation import built_for_simulation, toolchain
+from labs.building.for_simulation import build_for_simulation, toolchain
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.go import installation, overlay
 from labs.simulation import go_child
-from labs.simulation.choices import LOCK
+from labs.simulation.choices import LOCK_PREFIX
 from tests import simulating
 from tests.go.restless import races
 
@@ -55,7 +55,7 @@ def build(version, builds, tmp_path_factory):
         folder = shutil.copytree(RESTLESS, tmp_path_factory.mktemp("go") / "mine")
         (folder / "go.mod").write_text(f"module mine\ngo 1.{version}\n")  # from 1.24 on, rand.Seed does nothing
         edit(folder)
-        return built_for_simulation(commands(read_course(""), folder)[PACKAGE], builds)
+        return build_for_simulation(commands(read_course(""), folder)[PACKAGE], builds)
 
     return build
 
@@ -164,7 +164,7 @@ def test_a_race_around_an_unlock_is_found_and_is_a_recorded_choice(run, build):
 
     outcomes = (run(races.test_counter, seed, note_choices=True) for seed in range(1, 21))
     failed = next(each for each in outcomes if each.status == "failed")
-    assert all(choice.of.startswith(f"{LOCK}vs in viewservice.ViewServer.") for choice in failed.choices)
+    assert all(choice.of.startswith(f"{LOCK_PREFIX}vs in viewservice.ViewServer.") for choice in failed.choices)
     assert line_of("count").removesuffix(" in ") in {choice.place for choice in failed.choices}
     assert run(races.test_counter, failed.seed, schedule=[]).status == "passed"
     edited = build(add_a_line)
@@ -276,7 +276,7 @@ def test_the_watchdog_stops_a_server_that_never_rests(run, monkeypatch, trick):
         await cluster.call("vs", Ping(trick, 0), timeout=None)
 
     if "flood" not in trick:  # the kit itself stops that
-        monkeypatch.setattr(go_child, "MOST_BUSY", 0.3)
+        monkeypatch.setattr(go_child, "MAX_BUSY_CPU_SECONDS", 0.3)
     outcome = run(scenario, limit=1e6)
     assert outcome.runaway
     assert re.search(r"vs .* while it handles Ping\n  at src/viewservice/tricks.go:", outcome.message)
@@ -291,7 +291,7 @@ def test_a_loop_has_the_same_report_whether_the_watchdog_or_the_time_limit_comes
         await cluster.start("viewserver", "endless")
 
     by_limit = run(scenario, limit=1.5)
-    monkeypatch.setattr(go_child, "MOST_BUSY", 0.1)
+    monkeypatch.setattr(go_child, "MAX_BUSY_CPU_SECONDS", 0.1)
     by_watchdog = run(scenario, limit=1e6)
     assert f"is in a busy loop\n  at {line_of('endless')}" in by_limit.message
     assert (by_limit.message, by_limit.digest) == (by_watchdog.message, by_watchdog.digest)
@@ -308,8 +308,8 @@ def test_the_watchdog_does_not_count_the_time_without_a_processor(run, monkeypat
         with go_child.guard.suspended():
             later.wait()
 
-    monkeypatch.setattr(go_child, "MOST_BUSY", 0.3)
-    monkeypatch.setattr(go_child, "LOOK_EVERY", 0.02)
+    monkeypatch.setattr(go_child, "MAX_BUSY_CPU_SECONDS", 0.3)
+    monkeypatch.setattr(go_child, "WATCHDOG_INTERVAL", 0.02)
     outcome = run(scenario)
     assert outcome.status == "passed", outcome.message
 
@@ -373,31 +373,31 @@ last: goto last
 @pytest.mark.parametrize(
     ("edit", "why"),
     [
-        (overlay.LibraryEdit("runtime/proc.go", "no such line", ""), "its runtime/proc.go has changed"),
-        (overlay.LibraryEdit("runtime/gone.go", "", ""), "its runtime/gone.go cannot be read"),
-        (overlay.LibraryEdit("go/ast/walk.go", r"\Z", "var _ = gone"), "does not compile with our changes"),
-        (overlay.LibraryEdit("go/ast/walk.go", r"\Z", "func init() { panic(1) }"), "a small test program does not run"),
+        (overlay.StdlibPatch("runtime/proc.go", "no such line", ""), "its runtime/proc.go has changed"),
+        (overlay.StdlibPatch("runtime/gone.go", "", ""), "its runtime/gone.go cannot be read"),
+        (overlay.StdlibPatch("go/ast/walk.go", r"\Z", "var _ = gone"), "does not compile with our changes"),
+        (overlay.StdlibPatch("go/ast/walk.go", r"\Z", "func init() { panic(1) }"), "a small test program does not run"),
         (
-            overlay.LibraryEdit("hash/fnv/fnv.go", r"Sum64\(\) uint64 +\{", r"\g<0> return 7;"),
+            overlay.StdlibPatch("hash/fnv/fnv.go", r"Sum64\(\) uint64 +\{", r"\g<0> return 7;"),
             "the seed does not decide",
         ),
     ],
 )
 def test_a_go_that_does_not_fit_is_refused(monkeypatch, builds, edit, why):
-    monkeypatch.setattr(overlay, "EDITS", (*overlay.EDITS, edit))
+    monkeypatch.setattr(overlay, "PATCHES", (*overlay.PATCHES, edit))
     with pytest.raises(NotBuilt, match=rf"the simulation does not work with go1\..*{why}.*Use --world process"):
         toolchain(builds)
 
 
 def test_the_doctor_tries_the_simulation_and_shows_progress(monkeypatch, version):
-    monkeypatch.setattr(building, "PROGRESS_EVERY", 0.05)
+    monkeypatch.setattr(building, "PROGRESS_INTERVAL", 0.05)
     lines = []
     (finding,) = doctor._go_simulation(lines.append)
     assert finding.good
     assert finding.found.startswith(f"works with go1.{version}")
     assert lines[0].startswith(f"Preparing go1.{version}")
     assert re.fullmatch(r"  \d+ packages? so far", lines[1])
-    monkeypatch.setattr(overlay, "EDITS", [overlay.LibraryEdit("runtime/proc.go", "no such line", "")])
+    monkeypatch.setattr(overlay, "PATCHES", [overlay.StdlibPatch("runtime/proc.go", "no such line", "")])
     (finding,) = doctor._go_simulation(str)
     assert not finding.good
     assert "Use --world process" in finding.follows

@@ -51,7 +51,7 @@ def test_own_files_are_the_packages_that_the_lab_imports(tmp_path):
         "util/a.go": 'package util\nimport "mine/paxos"',
     }
     others = dict.fromkeys(["paxos/a_test.go", "paxos/._a.go", "log/a.go", "kit/kit.go", "pbservice/a.go"], "package x")
-    assert go_submission.own_files(LAB2, submission(tmp_path, needed | others)) == sorted(map(Path, needed))
+    assert go_submission.submission_files(LAB2, submission(tmp_path, needed | others)) == sorted(map(Path, needed))
     assert b"func Call(" in go_submission.sources(LAB2, tmp_path)[Path("kit/kit.go")]
 
 
@@ -85,7 +85,7 @@ def test_the_nearest_go_mod_or_else_the_compiler_chooses_the_language(tmp_path, 
     assert go_submission.language_flags(LAB2, tmp_path, installed=25) == (
         f"-gcflags=labs/src/paxos=-lang=go1.{language}",
     )
-    assert set(go_submission.own_files(LAB2, tmp_path)) >= set(map(Path, go_mods))
+    assert set(go_submission.submission_files(LAB2, tmp_path)) >= set(map(Path, go_mods))
 
 
 @pytest.mark.parametrize(
@@ -104,12 +104,12 @@ def test_links_pipes_and_folders_outside_are_not_read(tmp_path):
     (mine / "src/linked").symlink_to(tmp_path / "other")
     (mine / "src/paxos/b.go").symlink_to(tmp_path / "other/a.go")
     os.mkfifo(mine / "src/paxos/c.go")
-    assert go_submission.own_files(LAB2, mine) == [Path("src/paxos/a.go")]
+    assert go_submission.submission_files(LAB2, mine) == [Path("src/paxos/a.go")]
 
 
 def test_a_submission_offers_only_the_labs_that_it_has(tmp_path):
     submission(tmp_path, {"src/paxos/a.go": "package paxos", "src/pbservice/a_test.go": "package pbservice"})
-    assert [lab.name for lab in COURSE.labs if go_submission.offers(lab, tmp_path)] == ["lab2"]
+    assert [lab.name for lab in COURSE.labs if go_submission.has_lab(lab, tmp_path)] == ["lab2"]
     assert go_submission.is_root(tmp_path)
     assert not go_submission.is_root(tmp_path / "src")
 
@@ -128,6 +128,6 @@ def test_a_package_with_another_interface_is_left_out(tmp_path):
     [('import "paxos"', "lab3 builds on lab2"), ('import "C"', "Use only Go"), (" " * 2000, "Remove generated files")],
 )
 def test_what_cannot_be_built_is_explained(tmp_path, monkeypatch, source, message):
-    monkeypatch.setattr(go_submission, "LARGEST", 1000)
+    monkeypatch.setattr(go_submission, "MAX_SOURCE_BYTES", 1000)
     with pytest.raises(BadUsage, match=message):
         go_submission.sources(LAB3, submission(tmp_path, {"src/shardmaster/a.go": f"package shardmaster\n{source}"}))

@@ -28,7 +28,7 @@ def test_only_the_lines_of_the_solution_are_kept():
 
 
 def test_a_message_begins_with_the_innermost_line():
-    text = stacks.where(stacks.goroutines(TEXT))
+    text = stacks.format_top_frames(stacks.goroutines(TEXT))
     assert text.endswith("\n  called from src/paxos/paxos.go:9 in first[...]")
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from labs.course.submission import commands
 from labs.go import go_submission
-from labs.go.go_build import TAGS
+from labs.go.go_build import BUILD_TAGS
 from tests.go.test_kit import COURSE, HERE, run
 
 pytestmark = [pytest.mark.usefixtures("compiler"), pytest.mark.slow]
@@ -24,7 +24,7 @@ def vet(folder, files, packages):
     for name, content in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(content)
-    run(folder, "go", "vet", TAGS, packages)
+    run(folder, "go", "vet", BUILD_TAGS, packages)
 
 
 @pytest.mark.parametrize(

@@ -24,7 +24,7 @@ QUICK: Final = ("--lab", "viewservice", "-k", "first_primary or first_backup or 
 def probed() -> dict[str, str]:
     """Return the variable that tells a command the layers of this machine's sandbox, so that it need not try them."""
     with TemporaryDirectory() as results, suppress(layers.NoSandbox):
-        return {layers.FOUND: msgspec.json.encode(layers.probe(Path(results))).decode()}
+        return {layers.PROBE_RESULT_ENV_VAR: msgspec.json.encode(layers.probe(Path(results))).decode()}
     return {}
 
 

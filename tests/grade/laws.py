@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import pytest
 
-from labs.support.usage import INTERRUPTED, BadUsage
+from labs.support.usage import EXIT_INTERRUPTED, BadUsage
 
 OUT = Path("out")
 
@@ -55,7 +55,7 @@ def checked(run, line):
     except BadUsage:
         assert (seen(), _journal()) == (before, journal), "a refused command changes nothing"
         raise
-    if status == INTERRUPTED:
+    if status == EXIT_INTERRUPTED:
         _check_list(before, seen(), said)
         before |= seen()
         status, said = run(_go_on(said) or line)

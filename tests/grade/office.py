@@ -76,12 +76,12 @@ class Office:
         self.stack = ExitStack()
         self.stack.enter_context(chdir(self.stack.enter_context(tempfile.TemporaryDirectory())))
         for module, name, value in (
-            (grader, "Running", self.run_job),
+            (grader, "RunningJob", self.run_job),
             (scale, "catalogue", lambda *_: self.catalogue()),
             (regrade, "catalogue", lambda *given: [test for test in self.catalogue() if given[-1] in test.test]),
             (paths, "command", lambda: "lab"),
-            (local, "LOOK_EVERY", 0),
-            *((module, "apart", in_this_process) for module in (submissions, finding, downloads)),
+            (local, "POLL_INTERVAL", 0),
+            *((module, "run_with_limits", in_this_process) for module in (submissions, finding, downloads)),
         ):
             self.stack.enter_context(patch.object(module, name, value))
         self.points_today = [4, 3, 2, 1]

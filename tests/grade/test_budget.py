@@ -35,15 +35,15 @@ def test_submissions_run_in_parallel_before_tests_do(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(quota, "cores", lambda: 4)
     monkeypatch.setattr(quota, "memory", lambda: 2**40)
     monkeypatch.setattr(budget, "SUBMISSIONS_PER_CORE", 6)
-    assert budget.share(30, None, None) == Parallelism(24, 1)
-    assert budget.share(12, None, None) == Parallelism(12, 1)
-    assert budget.share(5, None, None) == Parallelism(5, 3)
-    assert budget.share(1, None, None) == Parallelism(1, 16)
-    assert budget.share(0, None, None) == Parallelism(1, 16)
-    assert budget.share(30, 3, None) == Parallelism(3, 5)
-    assert budget.share(30, None, 4) == Parallelism(4, 4)
-    assert budget.share(30, None, 99) == Parallelism(1, 99)
-    assert budget.share(2, 8, 5) == Parallelism(2, 5)
+    assert budget.choose_parallelism(30, None, None) == Parallelism(24, 1)
+    assert budget.choose_parallelism(12, None, None) == Parallelism(12, 1)
+    assert budget.choose_parallelism(5, None, None) == Parallelism(5, 3)
+    assert budget.choose_parallelism(1, None, None) == Parallelism(1, 16)
+    assert budget.choose_parallelism(0, None, None) == Parallelism(1, 16)
+    assert budget.choose_parallelism(30, 3, None) == Parallelism(3, 5)
+    assert budget.choose_parallelism(30, None, 4) == Parallelism(4, 4)
+    assert budget.choose_parallelism(30, None, 99) == Parallelism(1, 99)
+    assert budget.choose_parallelism(2, 8, 5) == Parallelism(2, 5)
 
 
 def grade(name: str, seconds: float) -> Grade:
@@ -65,4 +65,4 @@ def grade(name: str, seconds: float) -> Grade:
 )
 def test_the_bottleneck_is_explained(busy: float | None, seconds: list[float], expected: str) -> None:
     done = [grade(f"s{number}", each) for number, each in enumerate(seconds)]
-    assert re.match(expected, budget.limit(100.0, Parallelism(2, 1), busy, done))
+    assert re.match(expected, budget.describe_bottleneck(100.0, Parallelism(2, 1), busy, done))

@@ -48,9 +48,9 @@ def today(lab1, tmp_path, monkeypatch):
         result = GradingResult("graded", "", grades.test_grades(job.tests, attempts, {}, ""), 1.0)
         return Mock(attempts=attempts[:9], poll=Mock(side_effect=[None, result, result]))
 
-    monkeypatch.setattr(grader, "Running", run)
+    monkeypatch.setattr(grader, "RunningJob", run)
     monkeypatch.setattr(scale, "catalogue", lambda *_: [replace(test) for test in tests])
-    monkeypatch.setattr(local, "LOOK_EVERY", 0)
+    monkeypatch.setattr(local, "POLL_INTERVAL", 0)
     monkeypatch.chdir(tmp_path)
     right(Path("class/ann"))
     return tests
@@ -101,7 +101,7 @@ def test_only_a_full_regrade_changes_the_maximum(today, capsys):
 @pytest.mark.slow
 def test_limits_and_seconds_are_each_remembered(monkeypatch):
     monkeypatch.setattr(grader.Grader, "_why_one_by_one", lambda _: "")  # it would prepare the sandbox
-    monkeypatch.setattr(grader, "Running", running := Mock(wraps=grader.Running))
+    monkeypatch.setattr(grader, "RunningJob", running := Mock(wraps=grader.RunningJob))
     calls = [("files=9", None), (None, 50), ("files=7", None), (None, None), ("files=7,seconds=60", None)]
     for number, (limits, seconds) in enumerate(calls):
         options = {"limits": limits, "seconds": seconds, "sandbox": True, "at_once": 1, "workers": 1, "cluster": None}
@@ -114,7 +114,7 @@ def test_limits_and_seconds_are_each_remembered(monkeypatch):
 
 @pytest.mark.parametrize(("at_once", "is_paced"), [(None, True), (8, False)])
 def test_jobs_wait_for_room_unless_the_user_says_how_many_run_at_once(monkeypatch, at_once, is_paced):
-    monkeypatch.setattr(local, "Pace", pace := Mock(wraps=local.Pace))
+    monkeypatch.setattr(local, "JobThrottle", pace := Mock(wraps=local.JobThrottle))
     grade(GradeOptions(inherited_course(), (Path("class"),), OUT, grader.GradingResources(at_once), None, ("lab1",)))
     assert (pace.called, points()) == (is_paced, {"ann": 100})
 
@@ -148,7 +148,7 @@ def test_mixed_maxima_from_a_release_are_corrected(today, capsys):
     lab_grade()
     doubled = [replace(test, points=2 * test.points) for test in today]
     old = Journal(inherited_course(), OUT).grades["ann"]
-    old = replace(old, tests=grades.on_scale(old.tests, doubled, "all"), points=200, max_points=200)
+    old = replace(old, tests=grades.rescale(old.tests, doubled, "all"), points=200, max_points=200)
     Journal(inherited_course(), OUT).add(Graded(old, 0.0))
     lab_grade()
     assert points()["ann"] == the_scale()[1] == 100
@@ -163,7 +163,7 @@ def test_reweighting_follows_the_policy_and_the_essential_marks(today, policy, e
     old = Journal(inherited_course(), OUT).grades["ann"]
     old.tests[0] = replace(old.tests[0], status="failed", pass_rate=0.25, points=0, max_points=0)
     tests = [replace(today[0], points=4, essential=essential), replace(today[1], points=6)]
-    assert grades.points(grades.on_scale(old.tests, tests, policy)) == total
+    assert grades.points(grades.rescale(old.tests, tests, policy)) == total
 
 
 def test_a_team_has_one_run_and_each_member_their_own_corrections():
@@ -228,8 +228,8 @@ def test_the_median_leaves_out_missing_students(capsys):
 
 
 def test_piped_output_shows_progress_before_a_submission_is_finished(today, monkeypatch, capsys):
-    monkeypatch.setattr(local, "PROGRESS_EVERY", 0)
-    monkeypatch.setattr(progress, "LINE_EVERY", 0)
+    monkeypatch.setattr(local, "PROGRESS_INTERVAL", 0)
+    monkeypatch.setattr(progress, "PROGRESS_LINE_INTERVAL", 0)
     lab_grade("id\nann\n")
     assert f"0 of 1 submissions, {9 / len(today):.0%} of the tests" in capsys.readouterr().out
 
@@ -237,7 +237,9 @@ def test_piped_output_shows_progress_before_a_submission_is_finished(today, monk
 def test_a_full_disk_stops_the_grading_and_costs_no_points(monkeypatch):
     right(Path("class/bob"))
     run = OUT / "runs/bob/1"
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: Mock(total=2**30, free=0 if run.exists() else space.LEAST))
+    monkeypatch.setattr(
+        shutil, "disk_usage", lambda _: Mock(total=2**30, free=0 if run.exists() else space.MIN_FREE_BYTES)
+    )
     with pytest.raises(BadUsage, match="the disk is full"):
         lab_grade()
     assert "bob" not in Journal(inherited_course(), OUT).grades
@@ -281,7 +283,7 @@ def test_late_work_leaves_two_teams_with_similar_names_alone():
 
 def test_work_that_waits_for_its_tests_needs_attention(monkeypatch, capsys):
     lab_grade()
-    monkeypatch.setattr(grader, "Running", Mock(side_effect=KeyboardInterrupt))
+    monkeypatch.setattr(grader, "RunningJob", Mock(side_effect=KeyboardInterrupt))
     assert late_work("bob") == 130
     assert lab_regrade(students=("ann",), add=-1, reason="late") == 3
     assert "Not graded yet, and so in none of the files: bob" in capsys.readouterr().out
@@ -342,7 +344,7 @@ def test_only_the_cause_of_a_failure_stops_a_regrade_and_not_its_text(today, mon
     failure = Failure("shard 3 cannot be imported:", 1, "", "", logs={"vs": "x cannot be imported:"}, cause=cause)
     attempts = [replace(test, status="failed", runs=1, failed_seeds=[1], failure=failure) for test in today]
     result = GradingResult("graded", "", grades.test_grades(today, attempts, {}, ""), 1.0)
-    monkeypatch.setattr(grader, "Running", lambda *_: Mock(poll=lambda: result))
+    monkeypatch.setattr(grader, "RunningJob", lambda *_: Mock(poll=lambda: result))
     with pytest.raises(BadUsage, match="loaded before") if cause else nullcontext():
         lab_regrade()
     assert points()["ann"] == (100 if cause else 0)

@@ -17,7 +17,7 @@ import pytest
 from labs.archives import unpacking
 from labs.grade.running import dask_cluster
 from labs.grade.running.job import GradingJob, GradingResult
-from labs.sandbox.layers import Layer, Name
+from labs.sandbox.layers import Layer, LayerName
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
 from tests.commands import LIMIT, lab
@@ -159,7 +159,7 @@ def test_workers_stop_when_the_grader_is_killed(tmp_path: Path, cluster: Cluster
 
 @pytest.mark.parametrize(("layer", "is_safe"), [("user", False), ("links", True), ("network", True)])
 def test_submissions_on_a_worker_cannot_reach_the_scheduler(
-    monkeypatch: pytest.MonkeyPatch, layer: Name, is_safe: bool
+    monkeypatch: pytest.MonkeyPatch, layer: LayerName, is_safe: bool
 ) -> None:
     """The scheduler runs the code of anybody who can connect to it, outside of the sandbox."""
     monkeypatch.setattr(dask_cluster, "_sandbox", lambda: Sandbox([Layer(layer, True, "")], Limits()))
@@ -168,7 +168,7 @@ def test_submissions_on_a_worker_cannot_reach_the_scheduler(
 
 @pytest.mark.parametrize(("layer", "is_safe"), [("user", False), ("landlock", True), ("processes", True)])
 def test_submissions_on_a_worker_cannot_read_each_other(
-    monkeypatch: pytest.MonkeyPatch, layer: Name, is_safe: bool
+    monkeypatch: pytest.MonkeyPatch, layer: LayerName, is_safe: bool
 ) -> None:
     layers = [Layer("links", True, ""), Layer(layer, True, "")]
     monkeypatch.setattr(dask_cluster, "_sandbox", lambda: Sandbox(layers, Limits()))

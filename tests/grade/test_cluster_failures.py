@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from distributed import LocalCluster
 
-from labs.course import VARIABLE, inherited_course
+from labs.course import ENVIRONMENT_VARIABLE, inherited_course
 from labs.grade import running
 from labs.grade.running import dask_cluster, grader
 from labs.grade.running.job import GradingJob, GradingResult
@@ -74,9 +74,9 @@ def grading(tmp_path, monkeypatch):
     status_pages = {"scheduler_kwargs": {"dashboard_address": "127.0.0.1:0"}, "worker_dashboard_address": None}
     with LocalCluster(n_workers=1, threads_per_worker=1, processes=False, **loopback, **status_pages) as cluster:
         grading = Grading(cluster, tmp_path)
-        monkeypatch.setattr(dask_cluster, "Running", grading.start)
+        monkeypatch.setattr(dask_cluster, "RunningJob", grading.start)
         monkeypatch.setattr(dask_cluster, "identity", lambda _course: grading.version)
-        monkeypatch.setattr(dask_cluster, "LOOK_EVERY", 0.02)
+        monkeypatch.setattr(dask_cluster, "POLL_INTERVAL", 0.02)
         yield grading
 
 
@@ -93,7 +93,7 @@ def test_a_worker_that_joins_with_other_tests_gives_no_grade(grading):
 
 
 def test_the_loss_of_all_workers_ends_the_grading(grading, monkeypatch):
-    monkeypatch.setattr(dask_cluster, "WORKER_SECONDS", 0.1)
+    monkeypatch.setattr(dask_cluster, "WORKER_TIMEOUT", 0.1)
     with pytest.raises(BadUsage, match=r"has no workers.* the same command again"):
         grading.run(grading.lose_worker)
     assert len(grading.graded) == 1
@@ -124,8 +124,8 @@ def test_a_worker_notices_that_its_course_changes_during_a_job(tmp_path, monkeyp
         return GradingResult("graded", "", [], 0.0)
 
     new_lab(tmp_path / "queue")
-    monkeypatch.setenv(VARIABLE, str(tmp_path / "queue"))
-    monkeypatch.setattr(dask_cluster, "Running", lambda *_: SimpleNamespace(poll=poll))
+    monkeypatch.setenv(ENVIRONMENT_VARIABLE, str(tmp_path / "queue"))
+    monkeypatch.setattr(dask_cluster, "RunningJob", lambda *_: SimpleNamespace(poll=poll))
     monkeypatch.setattr(dask_cluster, "_is_wanted", lambda: None)
     shutil.make_archive(tmp_path / "sent", "gztar", tmp_path / "queue/solution")
     archive = (tmp_path / "sent.tar.gz").read_bytes()

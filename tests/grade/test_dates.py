@@ -30,7 +30,7 @@ NOON = "2026-03-09 12:00"
     ],
 )
 def test_a_date_with_one_meaning_is_read(text, iso):
-    assert dates.read(text).iso == iso
+    assert dates.parse_time(text).iso == iso
 
 
 @pytest.mark.parametrize(
@@ -56,15 +56,15 @@ def test_a_date_with_one_meaning_is_read(text, iso):
     ],
 )
 def test_an_unclear_date_is_refused_with_its_cause(text, cause):
-    with pytest.raises(dates.UnclearTime, match=cause):
-        dates.read(text)
+    with pytest.raises(dates.TimeParseError, match=cause):
+        dates.parse_time(text)
 
 
 @pytest.mark.parametrize(
     ("text", "days"), [("2", 2), ("+1,5", 1.5), ("2 Days", 2), ("3 Tage", 3), ("36h", 1.5), ("1 week", 7), ("none", 0)]
 )
 def test_an_extension_may_have_a_unit(text, days):
-    assert dates.extension(text) == (days, "")
+    assert dates.parse_extension(text) == (days, "")
 
 
 @pytest.mark.parametrize(

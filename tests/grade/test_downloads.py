@@ -7,7 +7,7 @@ import zipfile
 import pytest
 
 from labs.archives import unpacking
-from labs.archives.apart import apart
+from labs.archives.apart import run_with_limits
 from labs.course import inherited_course
 from labs.grade.intake import finding
 from labs.support.usage import BadUsage
@@ -50,7 +50,9 @@ class Course:
         if entry.unmatched or entry.source is None:
             return UNMATCHED if entry.unmatched else None
         target = self.folder / "out" / entry.folder
-        apart(unpacking.take, inherited_course(), entry.source, target, entry.only, entry.trusted)
+        run_with_limits(
+            unpacking.unpack_submission, inherited_course(), entry.source, target, entry.only, entry.trusted
+        )
         return (target / ROLES).read_text()
 
 
@@ -291,7 +293,7 @@ def test_ids_match_in_other_spellings_if_only_one_row_fits(folder):
 )
 def test_a_second_copy_of_a_lab_is_mentioned(tmp_path, others, remark):
     (tmp_path / "ann.zip").write_bytes(zipped(dict.fromkeys([f"mine/{ROLES}", *others], "")))
-    assert unpacking.take(inherited_course(), tmp_path / "ann.zip", tmp_path / "out") == remark
+    assert unpacking.unpack_submission(inherited_course(), tmp_path / "ann.zip", tmp_path / "out") == remark
 
 
 def test_a_download_is_not_listed_again_for_each_student(course, monkeypatch):
@@ -300,4 +302,4 @@ def test_a_download_is_not_listed_again_for_each_student(course, monkeypatch):
     with monkeypatch.context() as patch:
         patch.delattr(zipfile, "ZipFile")
         patch.delattr(os, "listdir")
-        assert [item.name for item in unpacking.items(entry.source, entry.only)] == ["bo_2_50002_lab.zip"]
+        assert [item.name for item in unpacking.file_entries(entry.source, entry.only)] == ["bo_2_50002_lab.zip"]

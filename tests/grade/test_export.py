@@ -11,7 +11,7 @@ import pytest
 from labs.grade.intake import export, roster
 from labs.grade.ledger import grades as shapes
 from labs.grade.ledger.gradebook import CellHistory, ExportedGrade
-from labs.grade.ledger.grades import VERSION, ClassResult, Grade
+from labs.grade.ledger.grades import FORMAT_VERSION, ClassResult, Grade
 from labs.grade.output import result_files
 from labs.support.usage import BadUsage
 
@@ -41,7 +41,7 @@ def ran(status, title="a", suite="s", essential=False):
 
 
 def result(*grades):
-    return ClassResult(VERSION, "lab1", 0, 8, "all", [], list(grades))
+    return ClassResult(FORMAT_VERSION, "lab1", 0, 8, "all", [], list(grades))
 
 
 def exported(*numbers, student="11"):

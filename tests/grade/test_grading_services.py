@@ -97,7 +97,7 @@ def test_the_time_limit_fits_into_the_longest_timeout(tmp_path, capsys):
 
 @pytest.mark.slow
 def test_a_grader_that_hangs_is_stopped_and_its_results_count(tmp_path, monkeypatch):
-    monkeypatch.setattr(autograders, "OVERTIME", 0)
+    monkeypatch.setattr(autograders, "GRACE_PERIOD", 0)
     script = run_autograder(tmp_path, 1)
     program(tmp_path / "source/project/lab", "exec sleep 1000")
     assert run_script(script, tmp_path).returncode == 124

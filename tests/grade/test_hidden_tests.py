@@ -14,7 +14,7 @@ from labs.grade.running import dask_cluster
 from labs.grade.running.job import GradingJob
 from labs.runner.selection import catalogue
 from labs.sandbox.limits import Limits
-from labs.scoring.results import ATTEMPTS, read_attempts
+from labs.scoring.results import ATTEMPTS_FILE, read_attempts
 from tests.commands import lab
 from tests.grade.classes import results, right
 
@@ -83,7 +83,7 @@ def test_students_do_not_see_how_long_the_hidden_tests_took(graded: Path) -> Non
 
 def test_hidden_tests_run_when_all_public_tests_are_over(graded: Path) -> None:
     """Otherwise, their servers could tell those of a public test what to write into a log that students see."""
-    runs = [read_attempts(graded / "runs" / "alice" / str(number) / ATTEMPTS) for number in (1, 2)]
+    runs = [read_attempts(graded / "runs" / "alice" / str(number) / ATTEMPTS_FILE) for number in (1, 2)]
     assert [[attempt.test.partition("::")[2] for attempt in run] for run in runs] == [
         ["test_first_primary"],
         ["test_hidden"],
@@ -114,7 +114,7 @@ def test_hidden_tests_are_added_to_a_graded_folder(graded: Path, tmp_path: Path)
     assert "To add them" in lab(*first, *hidden, status=2).stderr
     lab("regrade", tmp_path / "out", *hidden, status=0)
     assert results(tmp_path / "out")["ann"]["max_points"] == 7
-    assert len(read_attempts(tmp_path / "out/runs/ann/2" / ATTEMPTS)) == 1
+    assert len(read_attempts(tmp_path / "out/runs/ann/2" / ATTEMPTS_FILE)) == 1
 
 
 def test_a_dask_worker_gets_the_hidden_tests_with_its_job(graded: Path, tmp_path: Path, monkeypatch) -> None:

@@ -169,7 +169,7 @@ def test_all_students_in_a_download_are_found(
         found = finding.find(inherited_course(), [source], None)
         assert {entry.id: entry.name for entry in found} == students
         assert [entry.id for entry in found if entry.late] == (["101"] if files is CANVAS else [])
-        theirs = [{item.name for item in unpacking.items(source, entry.only)} for entry in found]
+        theirs = [{item.name for item in unpacking.file_entries(source, entry.only)} for entry in found]
         assert all(theirs)
         assert sum(map(len, theirs)) == len(files)
     platform = "Canvas" if files is CANVAS else "Moodle"
@@ -386,7 +386,7 @@ def test_a_backslash_in_a_download_does_not_change_the_owner(tmp_path: Path, sou
         archive.extractall(tmp_path / "class")
     entry = finding.find(inherited_course(), [tmp_path / source], None)[0]
     assert (entry.id, entry.refused) == ("7", "")
-    assert [item.name for item in unpacking.items(tmp_path / source, entry.only)] == [ann]
+    assert [item.name for item in unpacking.file_entries(tmp_path / source, entry.only)] == [ann]
 
 
 def test_a_file_that_was_on_time_does_not_hide_lateness(tmp_path: Path) -> None:

@@ -11,10 +11,10 @@ import psutil
 import pytest
 
 from labs.course import inherited_course
-from labs.grade.running.job import CRASHED, ENDED, GradingJob, Running, read_results
+from labs.grade.running.job import CRASHED_MESSAGE, TERMINATED_MESSAGE, GradingJob, RunningJob, read_results
 from labs.processes import logs
-from labs.processes.leftovers import KEEPERS
-from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status
+from labs.processes.leftovers import FORK_SERVER_MODULES
+from labs.scoring.results import ATTEMPTS_FILE, Attempt, Failure, Status
 from labs.support import jsonlines
 from tests.grade.classes import right, runs_of, until
 
@@ -46,7 +46,9 @@ def without_failure_detection(folder: Path) -> Path:
 @pytest.mark.slow
 def test_finished_tests_count_after_a_timeout(tmp_path: Path) -> None:
     waits = job(FIRST, attempt("test_backup_takes_over"), attempt("test_first_backup"), patience=1000.0)
-    running = Running(inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1")
+    running = RunningJob(
+        inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1"
+    )
     try:
         until(lambda: running.attempts, "the first test to be over")
         assert running.poll() is None
@@ -68,12 +70,14 @@ def test_finished_tests_count_after_a_timeout(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_path: Path) -> None:
     waits = job(attempt("test_backup_takes_over"), patience=1000.0)
-    running = Running(inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1")
+    running = RunningJob(
+        inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1"
+    )
     assert running._process is not None
     harness = psutil.Process(running._process.pid)
     try:
         until(lambda: any(tmp_path.glob("runs/1/*/*/net/vs*/vs*")), "the view service to listen")
-        (keeper,) = (child for child in harness.children() if KEEPERS & set(child.cmdline()))
+        (keeper,) = (child for child in harness.children() if FORK_SERVER_MODULES & set(child.cmdline()))
         keeper.suspend()
     finally:
         running.kill()
@@ -86,7 +90,9 @@ def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_pat
 
 @pytest.mark.slow
 def test_a_repeated_test_gives_no_points_until_all_its_runs_are_over(tmp_path: Path) -> None:
-    running = Running(inherited_course(), job(FIRST, repeat=1000), right(tmp_path / "alice"), tmp_path / "runs" / "1")
+    running = RunningJob(
+        inherited_course(), job(FIRST, repeat=1000), right(tmp_path / "alice"), tmp_path / "runs" / "1"
+    )
     try:
         until(lambda: read_results(tmp_path / "runs" / "1"), "the first run to be over")
         running.stop()
@@ -101,14 +107,14 @@ def earlier_run(folder: Path, status: Status, *tests: Attempt) -> Path:
     folder.mkdir()
     failed = [1] if status == "failed" else []
     results = [msgspec.structs.replace(test, status=status, runs=1, failed_seeds=failed) for test in tests]
-    jsonlines.write(folder / ATTEMPTS, results)
+    jsonlines.write(folder / ATTEMPTS_FILE, results)
     return folder
 
 
 @pytest.mark.slow
 def test_the_first_result_of_earlier_runs_is_kept(tmp_path: Path) -> None:
     earlier = [earlier_run(tmp_path / "1", "failed", FIRST), earlier_run(tmp_path / "2", "passed", FIRST)]
-    came = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "3", earlier).wait()
+    came = RunningJob(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "3", earlier).wait()
     assert (came.outcome, came.tests[0].status, came.tests[0].points) == ("graded", "failed", 0)
     assert not (tmp_path / "3").exists()
 
@@ -117,21 +123,23 @@ def test_the_first_result_of_earlier_runs_is_kept(tmp_path: Path) -> None:
 def test_earlier_results_of_other_tests_are_ignored(tmp_path: Path) -> None:
     """If the grading was interrupted during the hidden tests, the job for the public tests finds their results."""
     earlier = [earlier_run(tmp_path / "1", "passed", FIRST, attempt("test_hidden"))]
-    came = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "2", earlier).wait()
+    came = RunningJob(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "2", earlier).wait()
     assert (came.outcome, came.points) == ("graded", 2)
 
 
 @pytest.mark.slow
 def test_a_repeated_test_runs_again_if_only_some_of_its_runs_are_known(tmp_path: Path) -> None:
     earlier = [earlier_run(tmp_path / "1", "failed", FIRST)]
-    came = Running(inherited_course(), job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path / "2", earlier).wait()
+    came = RunningJob(
+        inherited_course(), job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path / "2", earlier
+    ).wait()
     assert (came.tests[0].runs, came.tests[0].status) == (2, "passed")
 
 
 @pytest.mark.slow
 def test_a_missing_lab_is_named(tmp_path: Path) -> None:
     paxos = attempt("test_basic", "paxos", "lab2")
-    came = Running(inherited_course(), job(FIRST, paxos), right(tmp_path / "alice"), tmp_path / "1").wait()
+    came = RunningJob(inherited_course(), job(FIRST, paxos), right(tmp_path / "alice"), tmp_path / "1").wait()
     assert (came.outcome, came.note) == ("graded", "lab2_kvpaxos is not in the submission")
     assert [(test.status, test.points, test.max_points) for test in came.tests] == [("passed", 2, 2), ("skipped", 0, 2)]
 
@@ -139,21 +147,21 @@ def test_a_missing_lab_is_named(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_a_missing_optional_lab_is_no_failure_of_the_harness(tmp_path: Path) -> None:
     optional = attempt("test_basic_persistence", "durability", "durability")
-    came = Running(inherited_course(), job(optional), right(tmp_path / "alice"), tmp_path / "runs" / "1").wait()
+    came = RunningJob(inherited_course(), job(optional), right(tmp_path / "alice"), tmp_path / "runs" / "1").wait()
     assert (came.outcome, came.note) == ("graded", "lab2_kvpaxos is not in the submission")
 
 
 @pytest.mark.slow
 def test_an_invalid_lab_toml_is_refused(tmp_path: Path) -> None:
     (tmp_path / "lab.toml").write_text("[lab1_pbservice]\ncommand = 7\n")
-    came = Running(inherited_course(), job(FIRST), tmp_path, tmp_path / "1").wait()
+    came = RunningJob(inherited_course(), job(FIRST), tmp_path, tmp_path / "1").wait()
     assert came.outcome == "refused"
     assert came.note.startswith("lab.toml, [lab1_pbservice]: ")
 
 
 @pytest.mark.slow
 def test_a_run_whose_files_were_deleted_is_reported_as_broken(tmp_path: Path) -> None:
-    running = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "runs" / "1")
+    running = RunningJob(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "runs" / "1")
     running.kill()
     shutil.rmtree(tmp_path / "runs")
     came = running.wait()
@@ -163,13 +171,13 @@ def test_a_run_whose_files_were_deleted_is_reported_as_broken(tmp_path: Path) ->
 
 def test_damaged_results_are_ignored(tmp_path: Path) -> None:
     for content in (b"no JSON\n", b"\xff\n", b"{}\n"):
-        (tmp_path / ATTEMPTS).write_bytes(content)
+        (tmp_path / ATTEMPTS_FILE).write_bytes(content)
         assert read_results(tmp_path) == []
 
 
 @pytest.mark.slow
 def test_a_run_that_is_killed_before_its_first_test_is_reported_as_broken(tmp_path: Path) -> None:
-    running = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "1")
+    running = RunningJob(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "1")
     running.kill()
     came = running.wait()
     assert came.outcome == "broken"
@@ -183,18 +191,21 @@ def test_a_test_during_which_the_harness_is_killed_has_no_verdict_and_the_others
     """If the test simply ran again, a server that uses up the machine's memory could get another try."""
     killed = msgspec.structs.replace(attempt("test_backup_takes_over"), policy="weighted")  # this policy counts runs
     waits = job(killed, FIRST, patience=1000.0, policy="weighted")
-    running = Running(inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "1")
+    running = RunningJob(inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "1")
     try:
         until(lambda: any(tmp_path.glob("1/*/test_backup_takes_over/net/vs*/vs*")), "the view service to listen")
         log = next(tmp_path.glob("1/*/test_backup_takes_over/logs/vs*.log"))
-        logs.append(log, "line\n" * logs.MOST_KEPT)
+        logs.append(log, "line\n" * logs.MAX_SAVED_LOG_BYTES)
         running.kill()
         came = running.wait()
     finally:
         running.kill()
     assert came.outcome == "graded"
-    assert [(test.status, test.message) for test in came.tests] == [("inconclusive", ENDED), ("passed", "")]
-    assert logs.size_of(log) < 2 * logs.MOST_KEPT
+    assert [(test.status, test.message) for test in came.tests] == [
+        ("inconclusive", TERMINATED_MESSAGE),
+        ("passed", ""),
+    ]
+    assert logs.size_of(log) < 2 * logs.MAX_SAVED_LOG_BYTES
 
 
 @pytest.mark.slow
@@ -202,10 +213,10 @@ def test_a_test_is_not_reported_before_all_its_repeats_are_over(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Gradescope counts the results so far if it stops the autograder."""
-    monkeypatch.setattr(Running, "_start", lambda _: None)
-    running = Running(inherited_course(), job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path)
+    monkeypatch.setattr(RunningJob, "_start", lambda _: None)
+    running = RunningJob(inherited_course(), job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path)
     for reported in (0, 2):
-        jsonlines.append(tmp_path / ATTEMPTS, msgspec.structs.replace(FIRST, status="passed"))
+        jsonlines.append(tmp_path / ATTEMPTS_FILE, msgspec.structs.replace(FIRST, status="passed"))
         assert len(running.attempts) == reported
 
 
@@ -214,7 +225,7 @@ def test_a_test_is_not_reported_before_all_its_repeats_are_over(
 def test_a_crash_of_the_harness_gives_no_test_another_try(tmp_path: Path, repeat: int | None) -> None:
     waits = job(attempt("test_backup_takes_over"), attempt("test_dead_backup_is_removed"), repeat=repeat, patience=1e3)
     alice = without_failure_detection(tmp_path / "alice")
-    running = Running(inherited_course(), waits, alice, tmp_path / "1")
+    running = RunningJob(inherited_course(), waits, alice, tmp_path / "1")
 
     def crash(part: str) -> None:
         until(lambda: running.poll() or any(tmp_path.glob(f"{part}/*/*/net/vs*/vs*")), "the view service to listen")
@@ -228,8 +239,11 @@ def test_a_crash_of_the_harness_gives_no_test_another_try(tmp_path: Path, repeat
         came = running.wait()
     finally:
         running.kill()
-    assert (came.outcome, [(test.status, test.message) for test in came.tests]) == ("graded", [("error", CRASHED)] * 2)
-    assert Running(
+    assert (came.outcome, [(test.status, test.message) for test in came.tests]) == (
+        "graded",
+        [("error", CRASHED_MESSAGE)] * 2,
+    )
+    assert RunningJob(
         inherited_course(), waits, alice, tmp_path / "2", [tmp_path / "1"]
     ).poll()  # a later run has nothing left to do
 
@@ -242,8 +256,8 @@ def test_a_crash_during_a_hidden_test_counts_too(tmp_path: Path) -> None:
         "    'It crashes.'\n    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))\n    os.abort()"
     )
     hidden = msgspec.structs.replace(FIRST, test=f"{tmp_path}/test_secret.py::test_crash")
-    came = Running(inherited_course(), job(hidden), right(tmp_path / "alice"), tmp_path / "1").wait()
-    assert (came.outcome, came.tests[0].message) == ("graded", CRASHED)
+    came = RunningJob(inherited_course(), job(hidden), right(tmp_path / "alice"), tmp_path / "1").wait()
+    assert (came.outcome, came.tests[0].message) == ("graded", CRASHED_MESSAGE)
 
 
 def test_the_texts_of_a_failure_stay_short_if_they_have_to_be_escaped() -> None:

@@ -135,13 +135,15 @@ def test_the_choices_of_an_earlier_release_stay_but_need_attention(office, monke
     [("2026-03-07 23:59:59", 0), ("2026-03-08T04:59Z", 0), ("2026-03-08 12:00 am", 1), ("2026-03-09 04:30 UTC", 2)],
 )
 def test_days_follow_the_calendar_of_the_due_date_into_summer_time(time, days):
-    assert deadlines.days_late(dates.read(time).iso, Deadline("2026-03-07 23:59", "America/Detroit"), None) == days
+    assert (
+        deadlines.days_late(dates.parse_time(time).iso, Deadline("2026-03-07 23:59", "America/Detroit"), None) == days
+    )
 
 
 @pytest.mark.parametrize("written", ["2026-03-02 21:14:03.123456000 -08:00", "{utc: 2026-03-03 05:14:03.000000000 Z}"])
 def test_gradescopes_times_keep_their_zone(written):
     metadata = f"submission_1:\n  :created_at: {written}\n".encode()
-    _, part = gradescope.read(["submission_1", gradescope.METADATA], lambda _: metadata)
+    _, part = gradescope.read(["submission_1", gradescope.METADATA_FILE], lambda _: metadata)
     assert part.time == "2026-03-03 05:14:03+00:00"
 
 

@@ -38,6 +38,6 @@ def test_the_number_of_jobs_follows_the_room_on_two_cores(monkeypatch, room, is_
     machine = SimulatedMachine(room)
     monkeypatch.setattr(local, "time", SimpleNamespace(monotonic=lambda: machine.now, sleep=machine.sleep))
     monkeypatch.setattr(local, "cores", lambda: 2)
-    monkeypatch.setattr(local, "is_crowded", lambda: machine.running >= machine.room)
-    local.run([(None, None)] * 30, 12, machine, local.Pace() if is_paced else None)
+    monkeypatch.setattr(local, "is_overloaded", lambda: machine.running >= machine.room)
+    local.run([(None, None)] * 30, 12, machine, local.JobThrottle() if is_paced else None)
     assert (machine.most, machine.finished) == (most, 30)

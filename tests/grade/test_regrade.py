@@ -20,14 +20,14 @@ import pytest
 from labs.course import inherited_course
 from labs.course.version import version
 from labs.grade.intake import finding
-from labs.grade.ledger.facts import HandedIn, JournalHeader, Settings, Work
+from labs.grade.ledger.facts import GradingSettings, HandedIn, JournalHeader, Work
 from labs.grade.ledger.journal import GradingStarted, Journal, now
 from labs.grade.ledger.rules import GradingStage, Ledger, PlannedRun
-from labs.grade.names import Names
+from labs.grade.names import NameResolver
 from labs.grade.output import result_files
 from labs.grade.running.grader import Grader, GradingResources
 from labs.grade.running.job import GradingResult
-from labs.runner.in_processes import PROOF
+from labs.runner.in_processes import REQUIRED_PASSES
 from labs.runner.selection import catalogue
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
@@ -249,17 +249,17 @@ def test_a_student_can_be_named_by_id_login_or_name(tmp_path: Path, student: str
     names = {"bob": "Lee, Bo", "alice": "Lee, Al", "al2": "Lee, Al"}
     grades = {name: msgspec.structs.replace(grade(), id=name, name=full) for name, full in names.items()}
     if found in grades:
-        assert Names(grades, tmp_path).ids([student, student]) == (found,)
+        assert NameResolver(grades, tmp_path).ids([student, student]) == (found,)
     else:
         with pytest.raises(BadUsage, match=found):
-            Names(grades, tmp_path).ids([student])
+            NameResolver(grades, tmp_path).ids([student])
 
 
 def test_a_submission_that_is_not_in_the_class_list_takes_no_login(tmp_path: Path) -> None:
     """Otherwise, it would get the corrections that are meant for the student with this login."""
     (tmp_path / "roster.csv").write_text("id,username\n101,ann\n102,bob\n104,eve\n")
     grades = {name: msgspec.structs.replace(grade(), id=name, name=name) for name in ("101", "102", "104", "eve", "x")}
-    assert Names(grades, tmp_path).ids(["eve", "x"]) == ("104", "x")
+    assert NameResolver(grades, tmp_path).ids(["eve", "x"]) == ("104", "x")
 
 
 @pytest.mark.slow
@@ -302,7 +302,7 @@ A_TEST: Final = Attempt("a", "a", "A", "viewservice", "lab1", "process", 2)
 
 def new_grader(out: Path, tests=(A_TEST,), reference=None) -> Grader:
     """Make a grader that has one submission, and 100 seconds for it."""
-    ledger = Ledger(JournalHeader(Settings((), None, False, "all", 1.0, reference), list(tests), 0.0))
+    ledger = Ledger(JournalHeader(GradingSettings((), None, False, "all", 1.0, reference), list(tests), 0.0))
     ledger.note(HandedIn([WORK], 0.0))
     return Grader(
         out,
@@ -316,7 +316,7 @@ def test_a_repetition_gets_only_the_remaining_time(tmp_path: Path) -> None:
     """Gradescope stops autograders that take longer, and then shows no results."""
     job = new_grader(tmp_path)._job(PlannedRun([WORK], [A_TEST], spent=30.0, must_prove=True), 1)
     assert job.seconds == 70.0
-    assert job.repeat == PROOF, "otherwise, a test that fails now and then could pass by luck"
+    assert job.repeat == REQUIRED_PASSES, "otherwise, a test that fails now and then could pass by luck"
 
 
 @pytest.mark.parametrize("has_lab_2", [False, True])

@@ -9,7 +9,7 @@ import pytest
 
 from labs.course import inherited_course
 from labs.grade.intake import export, finding, matching, roster
-from labs.grade.ledger.grades import VERSION, ClassResult, Grade
+from labs.grade.ledger.grades import FORMAT_VERSION, ClassResult, Grade
 from labs.support.usage import BadUsage
 
 CANVAS: Final = """\
@@ -50,7 +50,7 @@ def result(**points: float) -> ClassResult:
         Grade(id=name, name=name, points=each, folder="", source="", outcome="graded", max_points=100, tests=[])
         for name, each in points.items()
     ]
-    return ClassResult(VERSION, "lab1", 0, 100, "all", [], grades)
+    return ClassResult(FORMAT_VERSION, "lab1", 0, 100, "all", [], grades)
 
 
 def with_points(table, grades):
@@ -180,7 +180,7 @@ def test_files_without_a_name_do_not_match_an_empty_column(tmp_path: Path) -> No
 def test_a_long_cell_is_not_normalized() -> None:
     """With a million of these accents, that would take hours."""
     cell = "a" + "\u0301" * 1000 + "\u0323" * 1000
-    assert roster.canonical(cell) == cell
+    assert roster.canonical_id(cell) == cell
 
 
 @pytest.mark.parametrize("cell", ["x;id;;;;;;;;;;", "x" * 200_000, "Points Possible"], ids=["head", "long", "points"])
@@ -263,11 +263,11 @@ def test_only_lateness_in_the_lab_counts_in_gradescopes_list_of_a_course(tmp_pat
     head = "".join(f",{name},{name} - Lateness (H:M:S)" for name in assignments)
     cells = ",,13:00:00" + ",,00:00:00" * (len(assignments) - 1)
     file = written(tmp_path / "class.csv", f"SID{head},Total Lateness (H:M:S)\n7{cells},13:00:00")
-    assert [entry.late for entry in matching.listed(file, [], [], lab, column)] == [late]
+    assert [entry.late for entry in matching.match_roster(file, [], [], lab, column)] == [late]
 
 
 def test_another_spelling_of_an_id_matches_only_if_it_is_unambiguous():
-    index = roster.Index([("#ALee", 1), ("0042", 2), ("07", 3), ("007", 4), ("", 5)])
+    index = roster.IdIndex([("#ALee", 1), ("0042", 2), ("07", 3), ("007", 4), ("", 5)])
     assert list(map(index.find, ("alee", "42", "07", "7", ""))) == [1, 2, 3, None, None]
 
 

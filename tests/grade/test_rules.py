@@ -10,17 +10,17 @@ from labs.grade.ledger.facts import (
     Adjustment,
     Corrected,
     Graded,
+    GradingSettings,
     HandedIn,
     JournalHeader,
     Regraded,
-    Results,
-    Settings,
     Work,
+    WorkResults,
 )
 from labs.grade.ledger.facts import Tested as Ran  # pytest would take this name for a class of tests
 from labs.grade.ledger.grades import Correction, Grade
 from labs.grade.ledger.rules import GradingStage, Ledger
-from labs.scoring.results import Attempt, assume
+from labs.scoring.results import Attempt, result_with_status
 
 WORK = Work("x", "x", "x", "class/x", "digest")
 HIDDEN = "/staff/test_hidden.py::test_h"
@@ -32,7 +32,7 @@ def blank(name, points=2, essential=False):
 
 def entry(name, points, ran=True, status=None):
     """Make the result of a test that is worth two points."""
-    result = assume(blank(name), status or ("passed" if points else "failed" if ran else "skipped"))
+    result = result_with_status(blank(name), status or ("passed" if points else "failed" if ran else "skipped"))
     return shapes.TestGrade(**msgspec.structs.asdict(result) | {"points": points, "seconds": 1.0}, part="A", ran=ran)
 
 
@@ -47,11 +47,11 @@ def grade(*tests, outcome="graded", note=""):
 
 def header(*tests):
     catalogue = [blank(test) if isinstance(test, str) else test for test in tests]
-    return JournalHeader(Settings((), None, False, "all", 1.0), catalogue, 0.0)
+    return JournalHeader(GradingSettings((), None, False, "all", 1.0), catalogue, 0.0)
 
 
 def results(*tests, outcome="graded", repeated=False):
-    return Results(outcome, "" if outcome == "graded" else "out of time", [*tests], 5.0, repeated=repeated)
+    return WorkResults(outcome, "" if outcome == "graded" else "out of time", [*tests], 5.0, repeated=repeated)
 
 
 def ran(*tests, **options):
@@ -76,7 +76,9 @@ def points(came):
 
 
 def due(facts):
-    return {stage: [test.test for run in rules.to_run(facts, stage) for test in run.tests] for stage in GradingStage}
+    return {
+        stage: [test.test for run in rules.pending_runs(facts, stage) for test in run.tests] for stage in GradingStage
+    }
 
 
 def test_there_is_no_grade_until_all_stages_have_run():
@@ -86,7 +88,7 @@ def test_there_is_no_grade_until_all_stages_have_run():
     assert (
         rules.grades(facts),
         due(facts)[GradingStage.PUBLIC],
-        rules.to_run(facts, GradingStage.HIDDEN)[0].spent,
+        rules.pending_runs(facts, GradingStage.HIDDEN)[0].spent,
     ) == ({}, [], 5.0)
     facts.note(ran(entry(HIDDEN, 2)))
     assert (rules.grade(facts, "x").points, rules.grade(facts, "x").seconds) == (4, 10.0)
@@ -110,7 +112,7 @@ def test_a_timeout_before_an_essential_test_gains_nothing():
 
 def test_a_test_without_a_verdict_gets_one_second_chance_which_is_no_regrade():
     first = ran(entry("a", 0, status="inconclusive"), entry("b", 2))
-    (run,) = rules.to_run(ledger("ab", first), GradingStage.UNCLEAR)
+    (run,) = rules.pending_runs(ledger("ab", first), GradingStage.UNCLEAR)
     assert ([test.test for test in run.tests], run.must_prove) == (["a"], True)
     came = graded("ab", first, ran(entry("a", 2), repeated=True))
     assert (points(came), came.before, came.seconds) == ([(2, None), (2, None)], None, 10.0)
@@ -167,7 +169,7 @@ def test_files_that_staff_corrected_in_a_release_still_belong_to_the_same_work()
 
 def test_students_do_not_see_the_output_of_a_broken_harness():
     """It may contain the messages of hidden tests."""
-    came = graded(["a", HIDDEN], Ran(["x"], Results("broken", "the secret reason", []), 0.0))
+    came = graded(["a", HIDDEN], Ran(["x"], WorkResults("broken", "the secret reason", []), 0.0))
     assert b"secret" not in msgspec.json.encode(came.for_student())
     assert grade(outcome="timed out", note="after 60 s").for_student().remarks == "after 60 s"
 

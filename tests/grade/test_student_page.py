@@ -22,7 +22,7 @@ from labs.report import saved_diagrams
 from labs.report.sequence import diagram_of
 from labs.runner import options
 from labs.sandbox.limits import Limits
-from labs.scoring.results import ATTEMPTS, Failure
+from labs.scoring.results import ATTEMPTS_FILE, Failure
 from labs.story.lines import Line
 from labs.support import jsonlines
 from tests.commands import lab
@@ -43,8 +43,8 @@ def failed(files, run, tests, cause=""):
     saved_diagrams.write(run, {str(run / test.title): saved for test in tests})
     for test in tests:
         failure = Failure("wrong", 1, "a command of this machine", str(run / test.title), cause=cause)
-        jsonlines.append(run / ATTEMPTS, replace(test, status="failed", runs=1, failed_seeds=[1], failure=failure))
-    return jobs.Running(inherited_course(), job(*tests), files, run.with_name("2"), [run]).wait().tests
+        jsonlines.append(run / ATTEMPTS_FILE, replace(test, status="failed", runs=1, failed_seeds=[1], failure=failure))
+    return jobs.RunningJob(inherited_course(), job(*tests), files, run.with_name("2"), [run]).wait().tests
 
 
 @pytest.mark.slow
@@ -72,7 +72,7 @@ def test_the_command_repeats_a_failure_that_needs_the_sandbox(tmp_path):
 )
 def test_the_command_has_the_options_of_the_grading(given, expected):
     test = replace(attempt("test_move", "shardkv", "lab3"), failure=Failure("", 4, "", ""))
-    command = repeating.replay(options.TestOptions(course=inherited_course(), **given), test)
+    command = repeating.replay_command(options.TestOptions(course=inherited_course(), **given), test)
     parsed = cli.lab.commands["test"].make_context("test", shlex.split(command)[2:]).params
     expected = {**given, **expected, "targets": ("shardkv::test_move",), "seed": 1, "world": "process"}
     assert {name: parsed[name] for name in expected} == expected
@@ -90,14 +90,14 @@ def test_only_work_that_can_be_simulated_gets_the_second_command(tmp_path):
 
 @pytest.mark.slow
 def test_the_first_diagrams_are_drawn_without_the_files_of_the_run(tmp_path):
-    many = [attempt(f"test_{number}") for number in range(jobs.MOST_DIAGRAMS + 1)]
+    many = [attempt(f"test_{number}") for number in range(jobs.MAX_DIAGRAMS + 1)]
     tests = failed(right(tmp_path / "ann"), tmp_path / "run/1", many)
     shutil.rmtree(tmp_path / "run")
     page = studentpage.page(grade("ann", tests=tests), "")
-    assert page.count('<div class="story"') == jobs.MOST_DIAGRAMS
+    assert page.count('<div class="story"') == jobs.MAX_DIAGRAMS
     assert "&lt;i&gt;lost&lt;/i&gt; in core.py" in page
-    tests[0].diagram = saved_diagrams.packed('["another release"]')
-    assert studentpage.page(grade("ann", tests=tests), "").count('<div class="story"') == jobs.MOST_DIAGRAMS - 1
+    tests[0].diagram = saved_diagrams.compress('["another release"]')
+    assert studentpage.page(grade("ann", tests=tests), "").count('<div class="story"') == jobs.MAX_DIAGRAMS - 1
 
 
 def test_a_page_is_drawn_again_only_after_a_change(tmp_path):

@@ -25,7 +25,7 @@ from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab_of
 
 PACKAGES: Final = {lab.name: lab.package for lab in inherited_course().main_labs}
-COMMANDS: Final = {name: command for name, command in cli.lab.commands.items() if name not in cli.STAFF}
+COMMANDS: Final = {name: command for name, command in cli.lab.commands.items() if name not in cli.STAFF_COMMANDS}
 """The commands that students can use."""
 GIVEN: Final = (("paxos", "server.py"), ("paxosrsm", "server.py"))
 """Files of lab 2 that students get. In other folders, files with these names are part of the solution."""

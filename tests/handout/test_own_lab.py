@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from labs.course import VARIABLE, CourseSettings, inherited_course
+from labs.course import ENVIRONMENT_VARIABLE, CourseSettings, inherited_course
 from labs.course.manifest import read_toml
 from labs.course.version import version
 from labs.grade.running import dask_cluster
@@ -28,7 +28,7 @@ def lock(tmp_path, monkeypatch):
     """A new lab is the course and the current folder."""
     new_lab(tmp_path / "lock")
     monkeypatch.chdir(tmp_path / "lock")
-    monkeypatch.setenv(VARIABLE, str(tmp_path / "lock"))
+    monkeypatch.setenv(ENVIRONMENT_VARIABLE, str(tmp_path / "lock"))
 
 
 def edit(old, new, file=Path("manifest.toml")):
@@ -66,7 +66,7 @@ def test_the_given_code_of_the_solution_is_named():
 
 
 def test_a_forgotten_course_is_pointed_out(tmp_path, monkeypatch):
-    monkeypatch.delenv(VARIABLE)
+    monkeypatch.delenv(ENVIRONMENT_VARIABLE)
     monkeypatch.chdir(tmp_path)
     with pytest.raises(ValueError, match="add --course lock"):
         inherited_course().find_suites("lock")
@@ -101,7 +101,7 @@ def test_a_dask_worker_grades_with_its_own_copy_of_the_course(tmp_path, monkeypa
     archive = Path(shutil.make_archive("ann", "gztar", "solution")).read_bytes()
     (tmp_path / "lock").rename(tmp_path / "on-the-worker")
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv(VARIABLE, "on-the-worker")
+    monkeypatch.setenv(ENVIRONMENT_VARIABLE, "on-the-worker")
     monkeypatch.setattr(dask_cluster, "_is_wanted", lambda: lambda: True)
     assert dask_cluster.identity(inherited_course()) == identity
     result = dask_cluster.work_on(identity, msgspec.json.encode(job), archive)

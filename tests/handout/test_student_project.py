@@ -10,7 +10,7 @@ from labs import starter
 from labs.course import inherited_course
 from labs.handout import handout
 from labs.handout.guides import for_handout
-from labs.starter.update import BEFORE, write_list
+from labs.starter.update import BACKUP_FOLDER, write_checksums
 from tests.commands import ROOT, python
 from tests.lab2_kvpaxos.skeleton import skeleton_example
 
@@ -43,7 +43,7 @@ def run(repository, *words, status=0):
 
 
 def test_pytest_finds_each_test_once_with_the_editors_arguments(repository):
-    shutil.copytree(repository / "tests", repository / BEFORE / "tests")
+    shutil.copytree(repository / "tests", repository / BACKUP_FOLDER / "tests")
     (repository / "mine/lab2_kvpaxos/only_mine.py").touch()
     (repository / "tests/test_own.py").write_text("import lab2_kvpaxos.only_mine")
     arguments = json.loads((repository / ".vscode/settings.json").read_text())["python.testing.pytestArgs"]
@@ -81,7 +81,7 @@ def test_an_update_adds_editor_settings_but_keeps_the_students_own(published, tm
     shutil.copytree(published, tmp_path, dirs_exist_ok=True)
     for file in (tmp_path / ".vscode").iterdir():
         file.unlink()
-    write_list(tmp_path)
+    write_checksums(tmp_path)
     own = [tmp_path / name for name in (".vscode/settings.json", "tests/test_own.py", "mine/tests/test_own.py")]
     for file in own:
         file.parent.mkdir(exist_ok=True)

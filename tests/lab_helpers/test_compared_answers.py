@@ -10,7 +10,7 @@ from paxos_helpers import Peers
 from common.protocol import Decided, Join
 from labs.cluster import request_log
 from labs.cluster.request_log import LoggedMessage, RequestLog
-from labs.cluster.wrong_reads import dispute_of
+from labs.cluster.wrong_reads import find_read_conflict
 from labs.testing import History, contrast
 from labs.traces import events
 from tests.simulating import run
@@ -66,7 +66,7 @@ def test_a_wrong_get_contradicts_only_the_writes_at_the_first_difference(writes,
         history.end(history.begin("ck", "put" if "=" in write else "append", "k", write.strip("="), 0.0), None, 0.0)
     read = history.begin("ck", "get", "k", None, 1.0)
     history.end(read, result, 2.0)
-    assert [each.value for each in dispute_of(read, history, expected, ()).operations] == named
+    assert [each.value for each in find_read_conflict(read, history, expected, ()).operations] == named
 
 
 @pytest.mark.parametrize("is_checked", [True, False], ids=["by the test", "by the history"])
@@ -149,7 +149,7 @@ def test_a_value_that_comes_later_is_not_called_replaced_and_all_times_have_the_
     history.end(history.begin("ck", "append", "k", "y", 0.5), None, 0.6)
     read = history.begin("ck", "get", "k", None, 1.0)
     history.end(read, "yx", 2.0)
-    sentence = dispute_of(read, history, "xy", ()).sentence
+    sentence = find_read_conflict(read, history, "xy", ()).sentence
     assert "replaced" not in sentence
     assert re.findall(r"\d\.\d+", sentence) == ["0.4318", "0.4324", "0.5000", "0.6000"]
     assert sentence == snapshot

@@ -18,11 +18,11 @@ from typing import Final
 from msgspec.structs import replace
 
 from labs.linearizability import STEP_LIMIT, check, legal_prefix
-from labs.linearizability.keys.epochs import Ambiguous, end, find_flaw, legal_order
-from labs.linearizability.keys.explain import MANY, Judge, expected_value, relaxed
+from labs.linearizability.keys.epochs import AmbiguousHistory, find_violation, legal_order, return_time
+from labs.linearizability.keys.explain import NO_SMALL_PROOF_TEXT, BoundedChecker, expected_value, relaxed
 from labs.linearizability.keys.glance import likely_order_fits
 from labs.linearizability.keys.search import Budget, search
-from labs.linearizability.ranks import Ranked, ranked
+from labs.linearizability.ranks import RankedOperation, ranked
 from labs.traces.history import Operation, OperationKind
 
 UNIQUE: Final = (
@@ -134,7 +134,7 @@ def answer(random: Random, operations: list[Operation]) -> None:
     slack = random.choice([0.0, 0.5, 2.0])  # by how much an operation may take effect too early or too late
     seen = [""]
     value = ""
-    for each in sorted(operations, key=lambda each: random.uniform(each.call - slack, end(each) + slack)):
+    for each in sorted(operations, key=lambda each: random.uniform(each.call - slack, return_time(each) + slack)):
         if each.op == "get":
             wrong = random.choice([*values, *seen, value + random.choice(values), value[:-1], value[1:]])
             each.result = value if random.random() < care else wrong
@@ -161,8 +161,8 @@ def compare(history: list[Operation]) -> str:
     assert (order is not None) == expected, f"the search is wrong about {history}"
     assert order is None or explained(order, history), f"the search gave a wrong order of {history}: {order}"
     try:
-        flaw = find_flaw(history)
-    except Ambiguous:
+        flaw = find_violation(history)
+    except AmbiguousHistory:
         decided = "search"
     else:
         decided = "epochs"
@@ -175,7 +175,7 @@ def compare(history: list[Operation]) -> str:
     if expected:
         return f"{decided}: linearizable, at a glance" if fits_at_a_glance else f"{decided}: linearizable"
     compare_explanation(history)
-    if verdict.explanation.endswith(MANY):
+    if verdict.explanation.endswith(NO_SMALL_PROOF_TEXT):
         return f"{decided}: {verdict.anomaly}, which many contradict"
     return f"{decided}: {verdict.anomaly}"
 
@@ -189,34 +189,37 @@ def compare_explanation(history: list[Operation]) -> None:
     verdict = check(history)
     places = {id(each.original): each for each in ranked(history)}  # here, no two answers have the same time
     answer, *others = (places[id(each)] for each in verdict.operations)
-    known = [each for each in places.values() if each.call <= end(answer)]
-    before = [each if end(each) < end(answer) else unanswered(each) for each in known]
+    known = [each for each in places.values() if each.call <= return_time(answer)]
+    before = [each if return_time(each) < return_time(answer) else unanswered(each) for each in known]
     until = [answer if each is answer else new for each, new in zip(known, before, strict=True)]
     assert not is_linearizable(until), f"{verdict.explanation}: this answer is possible in {history}"
     assert is_linearizable(before), f"{verdict.explanation}: an earlier answer is impossible, too, in {history}"
     prefix = legal_prefix(history, verdict)
     assert prefix is not None, f"{verdict.explanation}: no order was found for the earlier operations in {history}"
     answered = [each for each in before if each.return_ is not None]
-    order = [unanswered(each) if end(each) >= end(answer) else each for each in (places[id(each)] for each in prefix)]
+    order = [
+        unanswered(each) if return_time(each) >= return_time(answer) else each
+        for each in (places[id(each)] for each in prefix)
+    ]
     assert explained(order, answered), f"this order does not explain the earlier operations: {prefix} in {history}"
     rest = [each for each in until if each is not answer]
     compare_expected(verdict.explanation, answer, rest)
     named = {id(each.original) for each in others}
     proof: Sequence[Operation] = until
     try:
-        find_flaw(until)
-    except Ambiguous:
+        find_violation(until)
+    except AmbiguousHistory:
         kept = {number for number, each in enumerate(rest) if id(each.original) in named}
-        if not verdict.explanation.endswith(MANY):
+        if not verdict.explanation.endswith(NO_SMALL_PROOF_TEXT):
             proof = [answer, *relaxed(rest, kept)]
     else:
         proof = [each for each in until if each.op != "get" or each is answer or id(each.original) in named]
     assert not is_linearizable(proof), f"{verdict.explanation}: the named operations do not prove it in {history}"
 
 
-def compare_expected(explanation: str, answer: Ranked, known: Sequence[Operation]) -> None:
+def compare_expected(explanation: str, answer: RankedOperation, known: Sequence[Operation]) -> None:
     """Check that the expected value was possible. If others were, too, the text must call it an example."""
-    expected = expected_value(answer, known, Judge())
+    expected = expected_value(answer, known, BoundedChecker())
     assert expected is not None, f"there is no expected value for {explanation}"
     right = replace(answer, result=expected.value)
     if answer.op == "cas":
@@ -231,7 +234,7 @@ def compare_expected(explanation: str, answer: Ranked, known: Sequence[Operation
     )
 
 
-def unanswered(operation: Ranked) -> Ranked:
+def unanswered(operation: RankedOperation) -> RankedOperation:
     """Return a copy of the operation without its answer."""
     return replace(operation, result=None, return_=None)
 

@@ -6,7 +6,7 @@ import re
 import pytest
 
 from labs.linearizability.files import judging
-from labs.linearizability.files.file_result import STRICT
+from labs.linearizability.files.file_result import STRICT_SERIALIZABILITY_NOTE
 from labs.linearizability.files.recording import BadLine
 from tests.linearizability.test_formats import as_edn, as_log, judge, verdict
 
@@ -109,14 +109,14 @@ def test_the_result_shows_the_steps_of_the_file_and_names_the_model(tmp_path, ca
     _, explanation, *_, last = capsys.readouterr().out.splitlines()
     assert "Txn(append {1: [3]}; read 1; read 2)" in explanation
     assert explanation == snapshot
-    assert last == STRICT
+    assert last == STRICT_SERIALIZABILITY_NOTE
     judge(tmp_path, text, json=True)
     found = json.loads(capsys.readouterr().out)
-    assert found["notes"] == [STRICT]
+    assert found["notes"] == [STRICT_SERIALIZABILITY_NOTE]
     assert found["witness"][0]["value"] == [[":append", 1, 3], [":r", 1, [3]], [":r", 2, None]]
-    judging.judge_files([tmp_path / "0"], judging.LinearizableOptions(html=tmp_path / "page.html"))
+    judging.check_files([tmp_path / "0"], judging.LinearizableOptions(html=tmp_path / "page.html"))
     page = (tmp_path / "page.html").read_text()
-    assert STRICT in page
+    assert STRICT_SERIALIZABILITY_NOTE in page
     assert 'class="write marked" id="answer"' in page
 
 
@@ -133,4 +133,4 @@ def test_a_run_without_any_success_says_so(tmp_path, capsys, outcome):
     assert judge(tmp_path, as_edn(together(f"{outcome} [:append 1 1]"))) == 0
     headline, *notes = capsys.readouterr().out.splitlines()
     assert ": strictly serializable" in headline
-    assert notes == ["No operation has succeeded, so there was nothing to check.", STRICT]
+    assert notes == ["No operation has succeeded, so there was nothing to check.", STRICT_SERIALIZABILITY_NOTE]

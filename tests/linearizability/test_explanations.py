@@ -8,11 +8,11 @@ import pytest
 from labs.benchmark.checker import list_appends, transactions
 from labs.linearizability import check
 from labs.linearizability.files.picture import page
-from labs.linearizability.keys.explain import unanswered, until
+from labs.linearizability.keys.explain import history_until, without_answer
 from labs.linearizability.micro_operations import MicroOperation, transaction
 from labs.linearizability.transactions import serial_explain, serial_proof
 from labs.linearizability.transactions.serial_excerpts import ValuePart
-from labs.linearizability.transactions.serial_explain import NO_PROOF
+from labs.linearizability.transactions.serial_explain import NO_PROOF_TEXT
 from labs.traces.history import Operation
 from tests.linearizability.all_orders import any_order_fits, execute
 from tests.linearizability.test_serializability import small_history
@@ -85,13 +85,13 @@ def assert_true(verdict, history):
     if "without it" in verdict.explanation:
         (answer,) = verdict.operations
         ends = sorted(each.return_ for each in history if each.return_ is not None)
-        known = next(part for time in ends if not any_order_fits(part := until(history, time)))
-        assert any_order_fits([unanswered(each) if each is answer else each for each in known])
+        known = next(part for time in ends if not any_order_fits(part := history_until(history, time)))
+        assert any_order_fits([without_answer(each) if each is answer else each for each in known])
         return
     others = [each for each in history if id(each) not in shown]
     swaps = [each for each in others if each.op == "swap"]
-    forgotten = [unanswered(each) for each in others if each.op != "swap" and each.result != "no"]
-    optional = () if NO_PROOF in verdict.explanation else swaps
+    forgotten = [without_answer(each) for each in others if each.op != "swap" and each.result != "no"]
+    optional = () if NO_PROOF_TEXT in verdict.explanation else swaps
     assert not any_order_fits([*verdict.operations, *swaps, *forgotten], optional)
 
 
@@ -110,9 +110,9 @@ def test_the_operations_that_are_shown_contradict_each_other(make, effort):
     assert names.keys() >= {"stale read", "fractured read", "value from nowhere", "order broken"}
 
 
-@pytest.mark.parametrize("small", [serial_proof.SMALL, 0])
+@pytest.mark.parametrize("small", [serial_proof.MAX_PROOF_OPERATIONS, 0])
 def test_an_explanation_is_true_if_many_answers_are_wrong(small, effort, monkeypatch):
-    monkeypatch.setattr(serial_proof, "SMALL", small)
+    monkeypatch.setattr(serial_proof, "MAX_PROOF_OPERATIONS", small)
     refuted = 0
     for seed in range(300 * effort):
         history = small_history(Random(seed))
@@ -150,12 +150,12 @@ def test_a_wrong_total_is_blamed_on_the_read(seed, count):
 
 
 def test_an_explanation_that_runs_out_of_work_accuses_nobody(monkeypatch):
-    for name in ("SPARE_WORK", "FOR_PROOF", "FOR_ANSWER"):
+    for name in ("EXTRA_STEPS", "PROOF_BUDGET_FACTOR", "ANSWER_BUDGET_FACTOR"):
         monkeypatch.setattr(serial_explain, name, 1)
     with_a_wrong_total(history := bank(Random(1), 300))
     verdict = check(history)
     assert (verdict.ok, verdict.operations) == (False, ())
-    assert NO_PROOF in page("bank", history, verdict, None)
+    assert NO_PROOF_TEXT in page("bank", history, verdict, None)
 
 
 def test_a_small_proof_is_found_however_old_the_value_is():
@@ -198,4 +198,4 @@ def test_looking_at_the_writers_of_repeated_items_counts_as_work(monkeypatch):
         ValuePart, "before", lambda part, reader: looks.append(len(part.writers)) or before(part, reader)
     )
     assert check(history).operations[0] is history[501]
-    assert sum(looks) < 100 * serial_explain.SPARE_WORK * 2
+    assert sum(looks) < 100 * serial_explain.EXTRA_STEPS * 2

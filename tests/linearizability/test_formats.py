@@ -267,10 +267,10 @@ def judge(folder, *texts, json=False):
     files = [folder / str(number) for number in range(len(texts))]
     for file, text in zip(files, texts, strict=True):
         file.write_text(text)
-    return judging.judge_files(files, judging.LinearizableOptions(json))
+    return judging.check_files(files, judging.LinearizableOptions(json))
 
 
-@pytest.mark.parametrize(("module", "limit"), [(judging, "LARGEST"), (reading, "LARGEST_PARSED")])
+@pytest.mark.parametrize(("module", "limit"), [(judging, "MAX_FILE_BYTES"), (reading, "MAX_SLOW_FORMAT_BYTES")])
 def test_a_large_file_is_refused(tmp_path, monkeypatch, module, limit):
     monkeypatch.setattr(module, limit, 10)
     with pytest.raises(BadUsage, match="too large"):
@@ -323,4 +323,4 @@ def test_saved_transactions_are_read_back(tmp_path):
     history.begin_transaction("b", 3.0)
     history.write(tmp_path / "history.jsonl")
     assert read((tmp_path / "history.jsonl").read_bytes()) == history.operations
-    assert judging.judge_run(read_course(""), str(tmp_path), False, None) == 0
+    assert judging.recheck_run(read_course(""), str(tmp_path), False, None) == 0

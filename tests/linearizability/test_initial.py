@@ -13,7 +13,7 @@ from tests.linearizability.test_formats import READS, as_edn, get, in_turn, put
 def run(tmp_path, capsys):
     def run(text, **options):
         (tmp_path / "history").write_text(text)
-        return judging.judge_files(
+        return judging.check_files(
             [tmp_path / "history"], judging.LinearizableOptions(**options)
         ), capsys.readouterr().out
 

@@ -229,7 +229,7 @@ def test_a_long_search_is_announced(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     def decide(*_: object) -> None:
         assert said.wait(60.0), "there was no message about the long search"
 
-    monkeypatch.setattr(judging, "LONG", 0.0)
+    monkeypatch.setattr(judging, "SLOW_NOTICE_SECONDS", 0.0)
     monkeypatch.setattr(judging, "say", lambda _: said.set())
     monkeypatch.setattr("labs.linearizability.decide", decide)
     assert status(judge(tmp_path, PUT)) == 0

@@ -8,7 +8,7 @@ import pytest
 from labs.benchmark.checker import transactions
 from labs.linearizability import check, legal_prefix
 from labs.linearizability.files.picture import page
-from labs.linearizability.transactions.serial_excerpts import Excerpt, Sources
+from labs.linearizability.transactions.serial_excerpts import Excerpt, WriteIndex
 from labs.traces.history import History, Operation
 from tests.linearizability.all_orders import any_order_fits, execute
 
@@ -55,9 +55,9 @@ def compare(seeds):
         assert verdict.ok is any_order_fits(history), seed
         verdicts[verdict.ok] += 1
         if verdict.ok and len(answers := [each for each in history if each.op != "swap"]) > 1:
-            assert any_order_fits(Excerpt(Sources(history), answers[seed % 2 :: 2], {*map(id, history)}).history()), (
-                seed
-            )
+            assert any_order_fits(
+                Excerpt(WriteIndex(history), answers[seed % 2 :: 2], {*map(id, history)}).history()
+            ), seed
     return verdicts
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from common.protocol import Join, Put
 from labs.course import inherited_course
-from labs.live.layouts import requests_of, shape
+from labs.live.layouts import load_layout, requests_of
 from labs.live.message_commands import read_request
 from labs.live.up import commands_of
 from labs.prompt.grammar import BadCommand, find
@@ -12,7 +12,7 @@ from labs.prompt.grammar import BadCommand, find
 
 @pytest.mark.parametrize("suite", [each.name for each in inherited_course().main_suites])
 def test_commands_have_help_an_example_and_code_and_experiments_are_valid(suite: str) -> None:
-    layout = shape(inherited_course(), suite)
+    layout = load_layout(inherited_course(), suite)
     commands = commands_of(inherited_course(), layout)
     operations = {"put", "get", "append", "expect", "until", "send"}  # their code depends on their results
     for command in commands:
@@ -26,13 +26,13 @@ def test_commands_have_help_an_example_and_code_and_experiments_are_valid(suite:
 
 def test_the_examples_name_servers_of_the_cluster() -> None:
     examples = {
-        each.name: each.example for each in commands_of(inherited_course(), shape(inherited_course(), "counter"))
+        each.name: each.example for each in commands_of(inherited_course(), load_layout(inherited_course(), "counter"))
     }
     assert (examples["kill"], examples["cut"]) == ("kill counter", "cut ck-2 counter")
 
 
 def test_send_reads_each_field_by_its_type() -> None:
-    requests = requests_of(shape(inherited_course(), "lab3").lab)
+    requests = requests_of(load_layout(inherited_course(), "lab3").lab)
     assert read_request(requests, "Put", ["1", "true"]) == Put("1", "true")
     assert read_request(requests, "Join", ["1", '["a"]']) == Join(1, ["a"])
     for name, error in [("Leave", "GID must be of the type int"), ("Put", "Put KEY VALUE"), ("View", "no request")]:

@@ -15,8 +15,8 @@ import pytest
 
 from common.host import BadRequest
 from labs.course import inherited_course
-from labs.live.data_folder import DESCRIPTION, DataFolder
-from labs.live.layouts import shape
+from labs.live.data_folder import DESCRIPTION_FILE, DataFolder
+from labs.live.layouts import load_layout
 from labs.store import NoAnswer, Store
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, lab
@@ -151,7 +151,7 @@ def test_errors_are_reported(tmp_path: Path) -> None:
 
 def open_folder(folder: Path, command: str = "lab2", servers: int | None = None) -> DataFolder:
     """Open a folder as `lab up` does."""
-    return DataFolder(folder, f"lab up {command}", shape(inherited_course(), command, servers), "no-run")
+    return DataFolder(folder, f"lab up {command}", load_layout(inherited_course(), command, servers), "no-run")
 
 
 @pytest.fixture
@@ -212,14 +212,14 @@ def test_a_folder_that_does_not_fit_is_refused_and_stays_as_it_is(used: Path) ->
     refused("belongs to another cluster: lab up lab2", command="lab3")
     refused("belongs to another cluster: lab up lab2", servers=5)
     refused("is not empty", folder=used / "disks")
-    refused("cannot use the folder", folder=used / DESCRIPTION / "below")
+    refused("cannot use the folder", folder=used / DESCRIPTION_FILE / "below")
     in_use = open_folder(used)
     refused("is in use by another `lab up`")
     in_use.close()
-    description = (used / DESCRIPTION).read_text()
-    (used / DESCRIPTION).write_text(description[:20])
+    description = (used / DESCRIPTION_FILE).read_text()
+    (used / DESCRIPTION_FILE).write_text(description[:20])
     refused("cannot read .*Restore the folder from a backup")
-    (used / DESCRIPTION).write_text(description)
+    (used / DESCRIPTION_FILE).write_text(description)
     for text in ("", "0", "?"):
         (used / "lives/kv-0").write_text(text)
         refused("lives/kv-0 is missing or damaged")

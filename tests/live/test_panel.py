@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Page, expect
 
-from labs.report.browser import until
+from labs.report.browser import wait_until
 from tests.live.sessions import NOTHING_LEFT, PATIENT, SOON, UP, script
 
 pytestmark = pytest.mark.slow
@@ -124,10 +124,10 @@ def test_the_cut_button_removes_the_socket_file(panel: Page, lab1: Live) -> None
     assert lab1.link("pb-4", "vs").exists()
     select_link(panel, "pb-4", "vs")
     panel.get_by_role("button", name="Cut", exact=True).click()
-    until(panel, lambda: not lab1.link("pb-4", "vs").exists(), "the socket file to be gone")
+    wait_until(panel, lambda: not lab1.link("pb-4", "vs").exists(), "the socket file to be gone")
     expect(panel.locator('[data-link="pb-4 vs"]')).to_have_class(re.compile(r"\bcut\b"))
     panel.get_by_role("button", name="Join", exact=True).click()
-    until(panel, lab1.link("pb-4", "vs").exists, "the socket file to be there again")
+    wait_until(panel, lab1.link("pb-4", "vs").exists, "the socket file to be there again")
     expect(panel.locator('[data-link="pb-4 vs"]')).not_to_have_class(re.compile(r"\bcut\b"))
 
 
@@ -161,7 +161,7 @@ def test_a_pressed_button_stays_while_the_picture_changes(panel: Page, by: str) 
     else:
         panel.keyboard.down("Space")
     before = badge.text_content()
-    until(panel, lambda: badge.text_content() != before, "another Ping to be held")
+    wait_until(panel, lambda: badge.text_content() != before, "another Ping to be held")
     number = held.first.locator("code").inner_text().split(":")[0]
     if by == "mouse":
         panel.mouse.up()
@@ -234,7 +234,7 @@ def test_new_events_appear_in_the_diagram(panel: Page) -> None:
     expect(panel.locator(".diagram canvas").first).to_be_visible()
     count = panel.evaluate("panel.diagram.trace.length")
     assert count > 0
-    until(panel, lambda: panel.evaluate("panel.diagram.trace.length") > count, "more events")
+    wait_until(panel, lambda: panel.evaluate("panel.diagram.trace.length") > count, "more events")
 
 
 def test_the_panel_can_be_used_with_the_keyboard(panel: Page) -> None:

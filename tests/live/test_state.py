@@ -9,9 +9,9 @@ from common.protocol import Applied, Config, Number, Shard, Shards, View
 from labs.cluster import Held, Link
 from labs.cluster.faults import UNRELIABLE, Faults
 from labs.course import inherited_course
-from labs.live.cluster_state import ClusterPicture, Observed, ServerView, State, odds_text, picture
-from labs.live.layouts import Launch, shape
-from labs.live.leaders import Leadership
+from labs.live.cluster_state import ClusterObservations, ClusterPicture, Observed, State, build_picture, describe_faults
+from labs.live.layouts import Launch, load_layout
+from labs.live.leaders import LeaderDetector
 from labs.traces.events import Event
 from labs.traces.history import History
 from labs.traces.state_table import Cell
@@ -22,7 +22,7 @@ def look(
     name: str, answers: dict[str, list[Any]], states: dict[str, State] | None = None, **more: Any
 ) -> ClusterPicture:
     """Return the picture of a suite's cluster whose servers give these answers."""
-    found = shape(inherited_course(), name)
+    found = load_layout(inherited_course(), name)
     roles = {step.name: step.role for step in found.opening if isinstance(step, Launch)}
     names: dict[Any, str] = {Number: "Min", View: "GetView", Applied: "GetApplied", Shards: "GetShards"}
     observed = {
@@ -32,7 +32,7 @@ def look(
     links = {(src, dst): Link() for src in roles for dst in roles}
     links |= more.pop("links", {})
     vars(found.observer)["config"] = more.pop("config", None)
-    return picture(ServerView(found.observer, 1.0, roles, observed, links, **more))
+    return build_picture(ClusterObservations(found.observer, 1.0, roles, observed, links, **more))
 
 
 def duties(seen: ClusterPicture) -> dict[str, str]:
@@ -77,7 +77,7 @@ def test_without_a_reply_of_the_view_service_the_roles_are_unknown() -> None:
     ],
 )
 def test_a_leader_is_a_server_that_skips_the_first_phase(requests: str, leader: str) -> None:
-    group = Leadership(["a", "b", "c"])
+    group = LeaderDetector(["a", "b", "c"])
     for number, request in enumerate(requests.split()):
         src, method, *body = request.split(":")
         for dst in sorted({"a", "b", "c"} - {src}):
@@ -145,5 +145,7 @@ def test_a_clerk_is_shown_with_its_current_operation() -> None:
 def test_texts_for_ranges_and_faults() -> None:
     assert ranges([3, 1, 2, 7]) == "1-3, 7"
     assert ranges([]) == ""
-    assert odds_text(Faults(delay=0.5, silent=True)) == "callers are not told of a loss, requests delayed by 0.5 s"
-    assert odds_text(Faults()) == ""
+    assert (
+        describe_faults(Faults(delay=0.5, silent=True)) == "callers are not told of a loss, requests delayed by 0.5 s"
+    )
+    assert describe_faults(Faults()) == ""

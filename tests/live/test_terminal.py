@@ -16,7 +16,7 @@ from typing import Final, Self
 import pytest
 
 from labs.course import inherited_course
-from labs.live.layouts import shape
+from labs.live.layouts import load_layout
 from tests.live.sessions import NOTHING_LEFT, PATIENT, SOON, UP, Told, answers, script, up
 from tests.marked import MARK, marked
 
@@ -160,7 +160,7 @@ def test_the_end_of_a_server_is_reported_and_it_can_be_restarted(tmp_path: Path)
 )
 @pytest.mark.slow
 def test_the_experiments_of_the_guide_succeed(tmp_path: Path, lab: str, name: str) -> None:
-    (experiment,) = (each for each in shape(inherited_course(), lab).experiments if each.name == name)
+    (experiment,) = (each for each in load_layout(inherited_course(), lab).experiments if each.name == name)
     done = up(tmp_path, lab, *(step.line for step in experiment.steps), "check")
     assert done.returncode == 0, done.stdout
     assert answers(done)["check"].startswith("linearizable")

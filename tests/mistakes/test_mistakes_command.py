@@ -21,7 +21,7 @@ from labs.mistakes import planting
 from labs.mistakes.document import document
 from labs.mistakes.matrix import matrix
 from labs.mistakes.matrix_table import tables as tables_of
-from labs.mistakes.measuring import MeasuredCase, NoticeCount, subjects
+from labs.mistakes.measuring import DetectionCount, MeasuredCase, make_cases
 from labs.mistakes.trial import TrialRun
 from labs.runner.discovery import graded_items
 from labs.runner.selection import select_one
@@ -155,7 +155,7 @@ def test_tests_of_the_same_name_in_two_suites_are_told_apart() -> None:
     )
     name = min(shared)
     mistake = Mistake("", "both", "", edits, (name, "shardmaster::test_basic"))
-    case, *_ = subjects(course, "lab3", [mistake], "sim", 1, all_tests=True)
+    case, *_ = make_cases(course, "lab3", [mistake], "sim", 1, all_tests=True)
     assert [case.tallies[f"{suite}::{name}"].named for suite in ("shardkv", "shardmaster")] == [True, False]
     assert case.begin()[0].tests[0] == f"shardkv::{name}"
 
@@ -164,7 +164,7 @@ def test_tests_of_the_same_name_in_two_suites_are_told_apart() -> None:
 def test_a_mistake_without_a_conclusive_run_is_reported_as_unknown(interrupted: bool) -> None:
     test = "test_death_after_five_intervals"
     mistake = Mistake("VS10", "dead late", "Clerks wait.", (Edit("viewservice/core.py", "", ""),), (test,))
-    tally = NoticeCount(test, "viewservice", named=True)
+    tally = DetectionCount(test, "viewservice", named=True)
     tally.note(TrialRun(1, "inconclusive", "the machine was too busy", 2.0))
     subject = MeasuredCase("lab1", "lab1_pbservice", mistake, "process", 1, {test: tally}, suite="viewservice")
     came = matrix([subject], {}, interrupted)
@@ -239,7 +239,7 @@ def test_the_sandbox_measures_the_points_that_a_grade_would_lose(tmp_path: Path)
 @pytest.mark.slow
 def test_in_the_sandbox_every_run_must_notice_a_mistake(world: str, is_sure: bool) -> None:
     mistake = Mistake("VS10", "dead late", "", (Edit("viewservice/core.py", "", ""),), ("test_x",))
-    tally = NoticeCount("test_x", "viewservice", named=True, runs=3, caught=2)
+    tally = DetectionCount("test_x", "viewservice", named=True, runs=3, caught=2)
     subject = MeasuredCase("lab1", "lab1_pbservice", mistake, world, 3, {"test_x": tally})
     assert matrix([subject], {}, False).is_good == is_sure
 
@@ -328,10 +328,10 @@ def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str
 def test_all_tests_show_what_a_mistake_costs_in_each_suite_that_was_measured_in_full() -> None:
     mistake = Mistake("", "a slip", "", (Edit("viewservice/core.py", "", ""),), ())
     tallies = [
-        NoticeCount("original", "viewservice", named=True, points=2, runs=2, caught=2),
-        NoticeCount("by chance", "viewservice", named=False, points=3, runs=2, caught=1, is_added=True),
-        NoticeCount("passed", "viewservice", named=False, points=5, runs=2, is_added=True),
-        NoticeCount("no verdict", "pbservice", named=False, points=1),
+        DetectionCount("original", "viewservice", named=True, points=2, runs=2, caught=2),
+        DetectionCount("by chance", "viewservice", named=False, points=3, runs=2, caught=1, is_added=True),
+        DetectionCount("passed", "viewservice", named=False, points=5, runs=2, is_added=True),
+        DetectionCount("no verdict", "pbservice", named=False, points=1),
     ]
     by_test = {tally.test: tally for tally in tallies}
     case = MeasuredCase("lab1", "lab1_pbservice", mistake, "sim", 2, by_test, suite="viewservice", all_tests=True)

@@ -10,21 +10,21 @@ from labs.mistakes import odds
     [(0, 10, 0.0), (10, 10, 0.7411), (1, 10, 0.0051), (5, 10, 0.2224), (9, 200, 0.0237), (1990, 2000, 0.9915)],
 )
 def test_the_lower_bound_is_that_of_clopper_and_pearson(caught: int, runs: int, least: float) -> None:
-    assert odds.least_rate(caught, runs) == pytest.approx(least, abs=0.0002)
+    assert odds.rate_lower_bound(caught, runs) == pytest.approx(least, abs=0.0002)
 
 
 def test_a_mistake_that_was_never_noticed_has_probability_zero() -> None:
-    assert odds.probability(0, 200) == 0.0
+    assert odds.detection_probability(0, 200) == 0.0
 
 
 def test_a_mistake_noticed_in_nine_of_200_runs_is_just_certain_enough() -> None:
-    assert odds.probability(8, 200) < odds.SURE < odds.probability(9, 200)
+    assert odds.detection_probability(8, 200) < odds.MIN_DETECTION_PROBABILITY < odds.detection_probability(9, 200)
 
 
 def test_rare_mistakes_need_more_runs() -> None:
-    assert odds.is_known(10, 10)
-    assert not odds.is_known(2, 10)
-    assert not odds.is_known(0, 10)
-    assert not odds.is_known(0, 0), "all runs were inconclusive"
-    assert not odds.is_known(2, 100)
-    assert odds.is_known(20, 100)
+    assert odds.has_enough_runs(10, 10)
+    assert not odds.has_enough_runs(2, 10)
+    assert not odds.has_enough_runs(0, 10)
+    assert not odds.has_enough_runs(0, 0), "all runs were inconclusive"
+    assert not odds.has_enough_runs(2, 100)
+    assert odds.has_enough_runs(20, 100)

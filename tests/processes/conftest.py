@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from labs.processes.leftovers import Leftovers, sweep
+from labs.processes.leftovers import Leftovers, kill_leftovers
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import Keepers, ServerStarter
+from labs.processes.servers import ForkServerClient, ForkServerPool
 
 HERE = Path(__file__).parent
 sys.path.insert(0, str(HERE))  # the tests import the messages of the toy lab
@@ -24,16 +24,16 @@ def run() -> str:
 
 
 @pytest.fixture(scope="session")
-def keepers(run: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Keepers]:
+def keepers(run: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ForkServerPool]:
     """The keepers of this session. At the end, check that they have left nothing behind."""
-    keepers = Keepers(run)
+    keepers = ForkServerPool(run)
     yield keepers
     keepers.close()
-    assert sweep(run, tmp_path_factory.getbasetemp()) == Leftovers(0, 0)
+    assert kill_leftovers(run, tmp_path_factory.getbasetemp()) == Leftovers(0, 0)
 
 
 @pytest.fixture(scope="session")
-def keeper(keepers: Keepers) -> ServerStarter:
+def keeper(keepers: ForkServerPool) -> ForkServerClient:
     """The keeper of the toy lab."""
     return keepers.get("toy_lab", [HERE])
 
@@ -48,7 +48,7 @@ def unnoticed() -> Iterator[list[dict[str, Any]]]:
 
 @pytest.fixture
 async def cluster(
-    keeper: ServerStarter, tmp_path: Path, unnoticed: list[dict[str, Any]]
+    keeper: ForkServerClient, tmp_path: Path, unnoticed: list[dict[str, Any]]
 ) -> AsyncIterator[ProcessCluster]:
     """A cluster for toy servers in the test's own folder."""
     asyncio.get_running_loop().set_exception_handler(lambda _, mishap: unnoticed.append(mishap))

@@ -13,7 +13,7 @@ sys.path.insert(0, str(HERE))
 from toy_lab.messages import Leave  # noqa: E402
 
 from labs.processes.process_cluster import ProcessCluster  # noqa: E402
-from labs.processes.servers import Keepers  # noqa: E402
+from labs.processes.servers import ForkServerPool  # noqa: E402
 
 
 async def scenario(cluster: ProcessCluster, deed: str) -> None:
@@ -34,14 +34,14 @@ async def scenario(cluster: ProcessCluster, deed: str) -> None:
         await asyncio.sleep(3600)
 
 
-async def main(keepers: Keepers, folder: Path, deed: str) -> None:
+async def main(keepers: ForkServerPool, folder: Path, deed: str) -> None:
     """Run the scenario with a cluster, as the harness runs a test."""
     async with ProcessCluster("toy_lab", keepers.get("toy_lab", [HERE]), folder=folder) as cluster:
         await scenario(cluster, deed)
 
 
 if __name__ == "__main__":
-    keepers = Keepers(sys.argv[1])
+    keepers = ForkServerPool(sys.argv[1])
     try:
         asyncio.run(main(keepers, Path(sys.argv[2]), sys.argv[3]))
     finally:

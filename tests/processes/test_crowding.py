@@ -7,7 +7,7 @@ import psutil
 import pytest
 
 from labs.processes import crowding
-from labs.processes.crowding import LONGEST_WAIT, WaitingRoom
+from labs.processes.crowding import MAX_WAIT_SECONDS, LoadThrottle
 
 
 @pytest.mark.parametrize(
@@ -23,10 +23,10 @@ from labs.processes.crowding import LONGEST_WAIT, WaitingRoom
 def test_a_machine_is_crowded_if_many_tasks_wait_for_its_busy_processors(monkeypatch, tmp_path, load, busy, is_crowded):
     if load is not None:
         (tmp_path / "loadavg").write_text(load)
-    monkeypatch.setattr(crowding, "LOAD", tmp_path / "loadavg")
+    monkeypatch.setattr(crowding, "LOADAVG_PATH", tmp_path / "loadavg")
     monkeypatch.setattr(os, "cpu_count", lambda: 4)
     monkeypatch.setattr(psutil, "cpu_percent", lambda: busy)
-    assert crowding.is_crowded() == is_crowded
+    assert crowding.is_overloaded() == is_crowded
 
 
 @pytest.fixture
@@ -39,27 +39,27 @@ def machine(monkeypatch):
 
     monkeypatch.setattr(crowding, "time", SimpleNamespace(monotonic=lambda: machine.now, sleep=sleep))
     monkeypatch.setattr(crowding, "random", SimpleNamespace(uniform=lambda least, most: most))
-    monkeypatch.setattr(crowding, "is_crowded", lambda: sleep(0.1) or machine.now < machine.calm_from)
+    monkeypatch.setattr(crowding, "is_overloaded", lambda: sleep(0.1) or machine.now < machine.calm_from)
     return machine
 
 
-@pytest.mark.parametrize(("calm_from", "ends"), [(0, 0), (3, 3), (1000, LONGEST_WAIT)])
+@pytest.mark.parametrize(("calm_from", "ends"), [(0, 0), (3, 3), (1000, MAX_WAIT_SECONDS)])
 def test_the_wait_ends_with_the_crowding_or_after_a_while(machine, calm_from, ends):
     machine.calm_from = calm_from
-    WaitingRoom().wait()
+    LoadThrottle().wait()
     assert ends <= machine.now <= ends + 0.6
 
 
 def test_a_machine_that_stays_crowded_costs_little_time(machine):
     machine.calm_from = 10_000
-    room = WaitingRoom()
+    room = LoadThrottle()
     for _ in range(200):
         room.wait()
-    assert machine.now < 2 * LONGEST_WAIT + 200 * 0.1 + 5
+    assert machine.now < 2 * MAX_WAIT_SECONDS + 200 * 0.1 + 5
 
 
 def test_after_a_calm_moment_the_whole_wait_is_allowed_again(machine):
-    room = WaitingRoom()
+    room = LoadThrottle()
     for crowded_for in (100, 100, 100, 0, 9):
         machine.calm_from = machine.now + crowded_for
         room.wait()

@@ -14,8 +14,8 @@ from pathlib import Path
 import psutil
 import pytest
 
-from labs.processes.leftovers import Leftovers, belonging, cell_prefix, sweep
-from labs.processes.servers import PackageNotImported, ServerStarter
+from labs.processes.leftovers import Leftovers, belonging, jail_prefix, kill_leftovers
+from labs.processes.servers import ForkServerClient, PackageNotImported
 from tests.marked import is_alive
 
 SOON = 60.0
@@ -45,7 +45,7 @@ class Harness:
         """Kill all processes of the harness, even if the test has failed."""
         self.process.kill()
         self.process.communicate()
-        sweep(self.id)
+        kill_leftovers(self.id)
 
     def processes(self) -> list[psutil.Process]:
         """Return the keeper, the servers, and the daemons that they have started."""
@@ -107,14 +107,14 @@ def test_the_harness_has_processes_and_socket_files(start: Start, tmp_path: Path
 def test_nothing_is_left_after_a_normal_end(start: Start, folder: Path) -> None:
     harness = start(folder, "end")
     assert harness.wait() == ""
-    assert sweep(harness.id, folder).sentence() == "left behind: 0 processes, 0 socket files"
+    assert kill_leftovers(harness.id, folder).sentence() == "left behind: 0 processes, 0 socket files"
 
 
 @pytest.mark.slow
 def test_nothing_is_left_after_an_exception(start: Start, folder: Path) -> None:
     harness = start(folder, "raise")
     assert "a test that fails" in harness.wait()
-    assert sweep(harness.id, folder) == Leftovers(0, 0)
+    assert kill_leftovers(harness.id, folder) == Leftovers(0, 0)
 
 
 @pytest.mark.slow
@@ -122,7 +122,7 @@ def test_nothing_is_left_after_an_interrupt(start: Start, folder: Path) -> None:
     harness = start(folder, "wait")
     os.killpg(harness.process.pid, signal.SIGINT)  # as for Ctrl-C in a terminal
     assert "KeyboardInterrupt" in harness.wait()
-    assert sweep(harness.id, folder) == Leftovers(0, 0)
+    assert kill_leftovers(harness.id, folder) == Leftovers(0, 0)
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL, signal.SIGHUP, signal.SIGSEGV])
@@ -160,8 +160,8 @@ def test_nothing_is_left_after_keeper_and_harness_were_killed(start: Start, fold
     harness.process.kill()
     harness.wait()
     # The servers have died with the keeper. Only the two daemons are left.
-    assert sweep(harness.id, folder).processes == 2
-    assert sweep(harness.id, folder) == Leftovers(0, 0)
+    assert kill_leftovers(harness.id, folder).processes == 2
+    assert kill_leftovers(harness.id, folder) == Leftovers(0, 0)
 
 
 @pytest.mark.slow
@@ -172,8 +172,8 @@ def test_a_keeper_does_not_outlive_a_harness_that_dies_while_it_imports(tmp_path
     (package / "roles.py").write_text(f"open({str(tmp_path / 'begun')!r}, 'w').close()\nwhile True: pass")
     run = uuid.uuid4().hex
     script = (
-        "import asyncio, sys; from pathlib import Path; from labs.processes.servers import ServerStarter;"
-        "asyncio.run(ServerStarter('endless_lab', sys.argv[1], [Path(sys.argv[2])], import_limit=3600).open())"
+        "import asyncio, sys; from pathlib import Path; from labs.processes.servers import ForkServerClient;"
+        "asyncio.run(ForkServerClient('endless_lab', sys.argv[1], [Path(sys.argv[2])], import_limit=3600).open())"
     )
     root = str(Path(__file__).parents[2])
     harness = subprocess.Popen(
@@ -201,11 +201,11 @@ def test_nothing_is_left_of_a_daemon_started_by_an_import(tmp_path: Path) -> Non
         "os.wait()\n"
         "raise ZeroDivisionError('and then it fails')\n"
     )
-    keeper = ServerStarter("haunted_lab", uuid.uuid4().hex, [tmp_path])
+    keeper = ForkServerClient("haunted_lab", uuid.uuid4().hex, [tmp_path])
     with pytest.raises(PackageNotImported, match="and then it fails"):
         asyncio.run(keeper.open())
     keeper.close()
-    assert sweep(keeper.run) == Leftovers(0, 0)
+    assert kill_leftovers(keeper.run) == Leftovers(0, 0)
 
 
 def test_the_sentence_about_leftovers() -> None:
@@ -232,7 +232,7 @@ def test_a_sweep_kills_a_process_that_has_the_pid_of_an_older_one(monkeypatch: p
         monkeypatch.setattr(
             remembered, "_ident", (straggler.pid, 0.0)
         )  # pretend that psutil remembers an older process with this pid
-        assert sweep(run) == Leftovers(1, 0)
+        assert kill_leftovers(run) == Leftovers(1, 0)
         assert not psutil.pid_exists(straggler.pid)
     finally:
         straggler.kill()
@@ -241,9 +241,9 @@ def test_a_sweep_kills_a_process_that_has_the_pid_of_an_older_one(monkeypatch: p
 
 def test_a_sweep_removes_the_copy_of_a_submission_whose_keeper_was_killed() -> None:
     run = uuid.uuid4().hex
-    own, other = (Path(tempfile.mkdtemp(prefix=cell_prefix(each, 1))) for each in (run, f"{run}-another"))
+    own, other = (Path(tempfile.mkdtemp(prefix=jail_prefix(each, 1))) for each in (run, f"{run}-another"))
     (own / "code-0").mkdir()
-    assert sweep(run) == Leftovers(0, 0)
+    assert kill_leftovers(run) == Leftovers(0, 0)
     assert not own.exists()
     other.rmdir()
 
@@ -259,8 +259,8 @@ def test_a_sweep_removes_the_leftovers_that_it_counts(tmp_path: Path) -> None:
     (tmp_path / "test-1" / "logs").mkdir()
     (tmp_path / "test-1" / "logs" / "a.log").touch()
     try:
-        assert sweep(run, tmp_path) == Leftovers(1, 1)
-        assert sweep(run, tmp_path) == Leftovers(0, 0)
+        assert kill_leftovers(run, tmp_path) == Leftovers(1, 1)
+        assert kill_leftovers(run, tmp_path) == Leftovers(0, 0)
         assert not psutil.pid_exists(straggler.pid)
         assert bystander.poll() is None
         assert (tmp_path / "test-1" / "logs" / "a.log").exists()

@@ -15,18 +15,18 @@ SOON = 60.0
 
 def test_a_short_log_is_not_changed(tmp_path: Path) -> None:
     log = tmp_path / "log"
-    logs.shorten(log, logs.MOST_BYTES)  # the file need not exist
+    logs.shorten(log, logs.MAX_LOG_BYTES)  # the file need not exist
     assert not log.exists()
-    log.write_bytes(b"x" * logs.MOST_BYTES)
-    logs.shorten(log, logs.MOST_BYTES)
-    assert log.stat().st_size == logs.MOST_BYTES
+    log.write_bytes(b"x" * logs.MAX_LOG_BYTES)
+    logs.shorten(log, logs.MAX_LOG_BYTES)
+    assert log.stat().st_size == logs.MAX_LOG_BYTES
 
 
 def test_a_long_log_loses_its_middle(tmp_path: Path) -> None:
     log = tmp_path / "log"
-    lines = [f"line {number:9}\n" for number in range(logs.MOST_BYTES // 10)]
+    lines = [f"line {number:9}\n" for number in range(logs.MAX_LOG_BYTES // 10)]
     log.write_text("".join(lines))
-    logs.shorten(log, logs.MOST_BYTES)
+    logs.shorten(log, logs.MAX_LOG_BYTES)
     text = log.read_text()
     start, _, end = text.partition("\n---")
     note, _, end = end.partition("\n")
@@ -35,13 +35,13 @@ def test_a_long_log_loses_its_middle(tmp_path: Path) -> None:
     assert end.startswith("line")
     left_out = int(note.split()[0])
     assert left_out + len(start) + len(end) == len("".join(lines))
-    assert len(text) < logs.MOST_BYTES / 10
+    assert len(text) < logs.MAX_LOG_BYTES / 10
 
 
 def test_a_log_that_becomes_shorter_is_read_from_its_start(tmp_path: Path) -> None:
     """A server can empty its log."""
     log = tmp_path / "log"
-    follower = logs.Follower(log, "a")
+    follower = logs.LogFollower(log, "a")
     log.write_text("a first line\n")
     assert [line.text for line in follower.lines()] == ["a first line"]
     log.write_text("new\n")
@@ -50,12 +50,12 @@ def test_a_log_that_becomes_shorter_is_read_from_its_start(tmp_path: Path) -> No
 
 def test_an_endless_line_does_not_stay_in_memory(tmp_path: Path) -> None:
     log = tmp_path / "log"
-    follower = logs.Follower(log, "a")
+    follower = logs.LogFollower(log, "a")
     for _ in range(3):
-        logs.append(log, "x" * logs.MOST_AT_ONCE)
+        logs.append(log, "x" * logs.MAX_READ_BYTES)
         assert follower.lines() == []
     logs.append(log, "\n")
-    assert [len(line.text) for line in follower.lines()] == [logs.MOST_AT_ONCE]
+    assert [len(line.text) for line in follower.lines()] == [logs.MAX_READ_BYTES]
 
 
 @pytest.mark.anyio
@@ -63,7 +63,7 @@ def test_an_endless_line_does_not_stay_in_memory(tmp_path: Path) -> None:
 async def test_an_endless_log_is_cut_but_keeps_its_last_lines(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(logs, "MOST_BYTES", 500_000)
+    monkeypatch.setattr(logs, "MAX_LOG_BYTES", 500_000)
     await cluster.start("adder", "a")
     file = cluster.logs / "a.log"
 
@@ -74,9 +74,9 @@ async def test_an_endless_log_is_cut_but_keeps_its_last_lines(
         await cluster.call("a", Flood(1000), timeout=SOON)
         await cluster.until(is_cut, SOON, "the log to be cut")
         assert cluster.log("a").startswith("--- 0")
-    monkeypatch.setattr(logs, "MOST_BYTES", 10**9)  # lines written while a log is cut may get lost
+    monkeypatch.setattr(logs, "MAX_LOG_BYTES", 10**9)  # lines written while a log is cut may get lost
     await cluster.call("a", Flood(1000), timeout=SOON)
-    monkeypatch.setattr(logs, "MOST_BYTES", 500_000)
+    monkeypatch.setattr(logs, "MAX_LOG_BYTES", 500_000)
     await cluster.until(is_cut, SOON, "the log to be cut")
     await cluster._logs.change("a", logs.size_of)  # we may have seen the note while the lines behind it were written
     assert "line 999 x" in cluster.log("a").splitlines()[-1]
@@ -87,8 +87,8 @@ async def test_an_endless_log_is_cut_but_keeps_its_last_lines(
 async def test_only_the_end_of_a_huge_log_is_read(cluster: ProcessCluster) -> None:
     """A server can make its log huge in a moment, without using any space. The harness must not read all of it."""
     (cluster.logs / "a.log").touch()
-    os.truncate(cluster.logs / "a.log", 100 * logs.MOST_BYTES)
-    assert len(cluster.log("a")) == logs.MOST_BYTES
+    os.truncate(cluster.logs / "a.log", 100 * logs.MAX_LOG_BYTES)
+    assert len(cluster.log("a")) == logs.MAX_LOG_BYTES
 
 
 @pytest.mark.anyio
@@ -103,7 +103,7 @@ async def test_the_event_loop_never_waits_for_a_log(cluster: ProcessCluster, mon
 
     monkeypatch.setattr(logs, "append", change)
     monkeypatch.setattr(logs, "shorten", change)
-    monkeypatch.setattr(logs, "MOST_BYTES", -1)  # every log is too long
+    monkeypatch.setattr(logs, "MAX_LOG_BYTES", -1)  # every log is too long
     await cluster.start("adder", "a")
     cluster.pause("a")
     cluster.resume("a")
@@ -115,7 +115,7 @@ async def test_the_event_loop_never_waits_for_a_log(cluster: ProcessCluster, mon
 @pytest.mark.parametrize(("lines", "is_too_much"), [(1, False), (1000, True)])
 @pytest.mark.slow
 async def test_more_output_than_the_grader_allows_gets_a_remark(cluster, monkeypatch, lines, is_too_much):
-    monkeypatch.setattr(logs, "MAX_OUTPUT", 500_000)
+    monkeypatch.setattr(logs, "MAX_OUTPUT_BYTES", 500_000)
     await cluster.start("adder", "a")
     await cluster.call("a", Flood(lines), timeout=SOON)
     await cluster.close()

@@ -16,17 +16,17 @@ import pytest
 
 from common import platforms
 from labs.processes import busyness, tcp_table
-from labs.processes.busyness import MOST_LAG, MOST_READ, MOST_TRAFFIC, BusynessMeter, Counters, Traffic
-from labs.processes.measuring import Processors, SchedulerTimes, scheduler_times_of
+from labs.processes.busyness import MAX_DISK_IO_BYTES, MAX_DISK_READ_BYTES, MAX_LAG, Counters, DiskIO, LoadMonitor
+from labs.processes.measuring import CpuTimeMeter, SchedulerTimes, scheduler_times_of
 from labs.processes.quota import cores
 from tests.commands import ROOT
 
 WATCHING = """
 import threading
-from labs.processes.busyness import BusynessMeter
+from labs.processes.busyness import LoadMonitor
 
 measures = threading.Event()
-watch = BusynessMeter(used=lambda: measures.set() or 0.0)
+watch = LoadMonitor(used=lambda: measures.set() or 0.0)
 watch.start()
 measures.wait()
 print("measuring", flush=True)
@@ -42,7 +42,7 @@ def test_a_pause_of_the_whole_harness_is_a_delay() -> None:
         assert harness.stdout
         harness.stdout.readline()
         harness.send_signal(signal.SIGSTOP)
-        time.sleep(10 * MOST_LAG)
+        time.sleep(10 * MAX_LAG)
         harness.send_signal(signal.SIGCONT)
         said, _ = harness.communicate("\n")
     assert "the harness had to wait" in said
@@ -50,7 +50,7 @@ def test_a_pause_of_the_whole_harness_is_a_delay() -> None:
 
 def test_a_blocked_event_loop_is_no_delay() -> None:
     """A server can block the loop, by keeping its folder locked when the harness wants to write a link there."""
-    seen = BusynessMeter()
+    seen = LoadMonitor()
     seen.start()
     time.sleep(3)
     seen.stop()
@@ -58,7 +58,7 @@ def test_a_blocked_event_loop_is_no_delay() -> None:
 
 
 def test_a_busy_disk_is_reported() -> None:
-    seen = BusynessMeter()
+    seen = LoadMonitor()
     seen._add_counters(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
     assert "the disk 90%" in seen.complaint()
 
@@ -68,7 +68,7 @@ def test_a_process_that_was_killed_for_lack_of_memory_is_reported(monkeypatch: p
     """The servers then often read from the disk, because their files were dropped from memory."""
     counters = {"/proc/vmstat": b"pgfault 99\noom_kill 7\nnuma_hit 5\n"}
     monkeypatch.setattr(busyness, "_read", lambda path: counters.get(path, b""))
-    seen = BusynessMeter(traffic=lambda: Traffic(2 * MOST_TRAFFIC, 0))
+    seen = LoadMonitor(traffic=lambda: DiskIO(2 * MAX_DISK_IO_BYTES, 0))
     seen.start()
     counters["/proc/vmstat"] = b"pgfault 99\noom_kill %d\nnuma_hit 5\n" % after
     seen.stop()
@@ -79,9 +79,9 @@ def test_a_process_that_was_killed_for_lack_of_memory_is_reported(monkeypatch: p
 def test_a_lack_of_memory_for_tcp_is_reported(monkeypatch: pytest.MonkeyPatch, pressure: bytes) -> None:
     table = b"protocol size sockets memory press\nTCPv6 2640 0 9 no 192\nTCP       2496 1 9 %s 192 yes\n" % pressure
     monkeypatch.setattr(busyness, "_read", lambda path: table if path == "/proc/net/protocols" else b"")
-    seen = BusynessMeter()
+    seen = LoadMonitor()
     seen.start()
-    time.sleep(2 * busyness.TICK)
+    time.sleep(2 * busyness.SAMPLE_INTERVAL)
     seen.stop()
     assert ("memory for TCP" in seen.complaint()) == (pressure == b"yes")
 
@@ -96,7 +96,7 @@ def test_a_lack_of_memory_for_tcp_is_no_excuse_if_the_own_connections_hold_it(
     tables = [[full]]  # a server frees the memory again before the test is over
     monkeypatch.setattr(busyness, "has_tcp_memory", lambda: False)
     monkeypatch.setattr(tcp_table, "read", lambda: tables.pop() if tables else [])
-    seen = BusynessMeter(has_own_network=has_own_network)
+    seen = LoadMonitor(has_own_network=has_own_network)
     for _ in range(2):
         seen._check_tcp_memory()
     assert ("memory for TCP" in seen.complaint()) == is_excused
@@ -104,8 +104,8 @@ def test_a_lack_of_memory_for_tcp_is_no_excuse_if_the_own_connections_hold_it(
 
 
 def test_a_long_delay_is_reported() -> None:
-    seen = BusynessMeter()
-    seen._add_tick(took=3 * MOST_LAG, harness_time=0.0, server_time=0.0)
+    seen = LoadMonitor()
+    seen._add_tick(took=3 * MAX_LAG, harness_time=0.0, server_time=0.0)
     assert re.search(r"had to wait \d+\.\d\d s", seen.complaint())
 
 
@@ -123,8 +123,8 @@ def test_a_long_delay_is_reported() -> None:
 @pytest.mark.parametrize("is_linux", [True, False])
 def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, delays, own, is_excused):
     monkeypatch.setattr(platforms, "LINUX", is_linux)
-    seen = BusynessMeter()
-    for took in (busyness.TICK + delay for delay in delays):
+    seen = LoadMonitor()
+    for took in (busyness.SAMPLE_INTERVAL + delay for delay in delays):
         seen._add_tick(took, harness_time=0.0, server_time=own * took * cores())
     assert seen.complaint().startswith("on average, the harness had to wait") == (is_excused and is_linux)
 
@@ -140,9 +140,9 @@ def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, 
     ],
 )
 def test_a_server_that_starves_is_reported_even_if_the_harness_does_not(running, waiting, delay, own, is_excused):
-    seen = BusynessMeter(scheduler_times=lambda: [SchedulerTimes(9.0, 0.0), SchedulerTimes(running, waiting)])
-    took = busyness.TICK + delay
-    for _ in range(busyness.MEAN_TICKS):
+    seen = LoadMonitor(scheduler_times=lambda: [SchedulerTimes(9.0, 0.0), SchedulerTimes(running, waiting)])
+    took = busyness.SAMPLE_INTERVAL + delay
+    for _ in range(busyness.MEAN_LAG_SAMPLES):
         seen._add_tick(took, harness_time=0.0, server_time=own * took * cores())
     seen._stopped.set()  # so that the real delays of this machine are not measured
     seen._watch()
@@ -161,7 +161,7 @@ print(flush=True)
 input()
 """
     rivals = [subprocess.Popen([sys.executable, "-Sc", code], stdin=PIPE, stdout=PIPE, bufsize=0) for _ in range(2)]
-    processors = Processors()
+    processors = CpuTimeMeter()
     processors.add(rival.pid for rival in rivals)
     for rival in rivals:
         rival.stdout.readline()
@@ -182,7 +182,7 @@ input()
 
 def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 2)
-    seen = BusynessMeter()
+    seen = LoadMonitor()
     seen._add_counters(Counters(10.0, 5.0, 3.0, 0.0, 0.0), Counters(11.0, 5.3, 3.9, 0.0, 0.0))
     assert seen.steal == pytest.approx(0.15)
     assert seen.pressure == pytest.approx(0.9)
@@ -202,28 +202,28 @@ def test_missing_counters_are_zero(answer, monkeypatch):
 
 def test_delays_caused_by_the_servers_themselves_are_no_excuse() -> None:
     """If the servers themselves keep the machine busy, even for a moment, the machine is not to blame."""
-    seen = BusynessMeter()
-    seen._add_tick(took=2 * MOST_LAG, harness_time=0.0, server_time=0.9 * 2 * MOST_LAG * cores())
+    seen = LoadMonitor()
+    seen._add_tick(took=2 * MAX_LAG, harness_time=0.0, server_time=0.9 * 2 * MAX_LAG * cores())
     assert not seen.complaint()
     assert "These servers themselves kept the machine busy" in seen.blame()
-    seen._add_tick(took=2 * MOST_LAG, harness_time=0.0, server_time=0.1 * 2 * MOST_LAG * cores())
+    seen._add_tick(took=2 * MAX_LAG, harness_time=0.0, server_time=0.1 * 2 * MAX_LAG * cores())
     assert seen.complaint()
 
 
 def test_a_disk_that_the_servers_themselves_keep_busy_is_no_excuse() -> None:
-    seen = BusynessMeter()
+    seen = LoadMonitor()
     seen._add_counters(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
-    seen.traffic = lambda: Traffic(0, MOST_TRAFFIC)
+    seen.traffic = lambda: DiskIO(0, MAX_DISK_IO_BYTES)
     assert seen.complaint()
     assert not seen.blame()
-    seen.traffic = lambda: Traffic(0, 100 * 2**20)
+    seen.traffic = lambda: DiskIO(0, 100 * 2**20)
     assert not seen.complaint()
     assert "these servers themselves read and wrote 100.0 MiB on its disk" in seen.blame()
 
 
 def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
     """A server can send a long reply, and keep the processors busy while the harness reads it."""
-    seen = BusynessMeter()
+    seen = LoadMonitor()
     seen._add_tick(took=3.0, harness_time=2.0, server_time=0.9 * (3.0 * cores() - 2.0))
     assert not seen.complaint()
     assert seen.blame()
@@ -231,10 +231,10 @@ def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
 
 def test_work_of_the_harness_s_other_threads_is_no_excuse() -> None:
     """A server can make these threads work, for example with many calls of `connect`."""
-    seen = BusynessMeter()
-    seen._add_tick(took=2 * MOST_LAG, harness_time=MOST_LAG, server_time=0.0)
+    seen = LoadMonitor()
+    seen._add_tick(took=2 * MAX_LAG, harness_time=MAX_LAG, server_time=0.0)
     assert not seen.complaint()
-    seen._add_tick(took=2 * MOST_LAG, harness_time=0.01, server_time=0.0)
+    seen._add_tick(took=2 * MAX_LAG, harness_time=0.01, server_time=0.0)
     assert seen.complaint()
 
 
@@ -265,25 +265,25 @@ def test_a_few_free_ports_are_not_enough(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 def test_servers_cannot_make_the_disk_seem_busy_with_small_reads() -> None:
-    seen = BusynessMeter(traffic=lambda: Traffic(MOST_READ, 0))
+    seen = LoadMonitor(traffic=lambda: DiskIO(MAX_DISK_READ_BYTES, 0))
     seen.stall = 0.9
     assert "waited for the disk" in seen.complaint()
-    seen.traffic = lambda: Traffic(2**20, 0)
+    seen.traffic = lambda: DiskIO(2**20, 0)
     assert (seen.complaint(), "themselves read and wrote 1.0 MiB" in seen.blame()) == ("", True)
-    seen.lag = 2 * MOST_LAG
+    seen.lag = 2 * MAX_LAG
     assert "the harness had to wait" in seen.complaint()
 
 
 def test_tasks_that_wait_while_the_disks_are_idle_are_no_excuse() -> None:
     """A server can let its threads wait for each other at one page, and Linux counts this as waiting for the disk."""
-    seen = BusynessMeter()
+    seen = LoadMonitor()
     seen._add_counters(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 7.01))
     assert not seen.complaint()
 
 
 def test_a_busy_disk_excuses_nothing_if_servers_in_the_sandbox_have_their_folders_there() -> None:
-    seen = BusynessMeter(ignores_disk=True)
+    seen = LoadMonitor(ignores_disk=True)
     seen.stall = 0.9
     assert not seen.complaint()
-    seen.lag = 2 * MOST_LAG
+    seen.lag = 2 * MAX_LAG
     assert seen.complaint()

@@ -48,4 +48,4 @@ def test_tests_at_once_fit_processors_and_memory(
 ) -> None:
     monkeypatch.setattr(quota, "cores", lambda: cores)
     monkeypatch.setattr(quota, "memory", lambda: gibibytes * 2**30)
-    assert quota.tests_at_once(4) == expected
+    assert quota.max_parallel_tests(4) == expected

@@ -23,7 +23,7 @@ from labs.course.submission import SubmissionCommand
 from labs.processes import process_cluster
 from labs.processes.leftovers import belonging
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import Keepers, PackageNotImported, ServerStarter
+from labs.processes.servers import ForkServerClient, ForkServerPool, PackageNotImported
 from tests.clocks import Hurried
 
 pytestmark = pytest.mark.anyio
@@ -226,7 +226,7 @@ async def test_an_unknown_role_is_reported(cluster: ProcessCluster) -> None:
 async def test_there_is_a_time_limit_for_a_server_that_never_listens(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    clock = Hurried(lambda: "listening" in cluster.log("s"), process_cluster.LISTEN_LIMIT / 5)
+    clock = Hurried(lambda: "listening" in cluster.log("s"), process_cluster.LISTEN_TIMEOUT / 5)
     monkeypatch.setattr(process_cluster, "time", clock)
     with pytest.raises(NotInTime, match=r"(?s)waited 10 s for s to listen.*do not feel like listening"):
         await cluster.start("silent", "s")
@@ -259,7 +259,7 @@ async def test_a_server_is_killed_if_its_start_is_cancelled(cluster: ProcessClus
 @pytest.mark.parametrize("turns", [0, 1])
 @pytest.mark.slow
 async def test_a_server_whose_start_is_cancelled_does_not_run_on_unchecked(
-    keeper: ServerStarter, tmp_path: Path, turns: int
+    keeper: ForkServerClient, tmp_path: Path, turns: int
 ) -> None:
     """The start is cancelled before or after the keeper's answer has arrived."""
     await keeper.open()
@@ -295,7 +295,9 @@ async def test_no_server_starts_while_the_cluster_is_closed(cluster: ProcessClus
 
 
 @pytest.mark.slow
-async def test_the_end_of_a_server_is_noticed_even_right_after_its_start(keeper: ServerStarter, tmp_path: Path) -> None:
+async def test_the_end_of_a_server_is_noticed_even_right_after_its_start(
+    keeper: ForkServerClient, tmp_path: Path
+) -> None:
     await keeper.open()
     for _ in range(20):
         starting = asyncio.create_task(keeper.start("broken", "b", {}, tmp_path / "net", tmp_path / "log"))
@@ -347,7 +349,7 @@ def write_lab(folder: Path, text: str) -> str:
 async def test_a_lab_that_cannot_be_imported_is_shown_with_the_reason(
     text: str, complaint: str, run: str, tmp_path: Path
 ) -> None:
-    keeper = ServerStarter(
+    keeper = ForkServerClient(
         write_lab(tmp_path, text), run, [tmp_path], import_limit=3.0 if text.startswith("while") else 60.0
     )
     async with ProcessCluster("mistaken_lab", keeper, folder=tmp_path) as cluster:
@@ -365,7 +367,7 @@ async def test_a_package_of_the_submission_is_preferred_to_an_installed_one(run:
     (package / "roles.py").write_text(
         "async def broken(host): raise ZeroDivisionError('in the submission')\nROLES = {'broken': broken}"
     )
-    keeper = ServerStarter(package.name, run, [tmp_path])
+    keeper = ForkServerClient(package.name, run, [tmp_path])
     async with ProcessCluster(package.name, keeper, folder=tmp_path / "run") as cluster:
         with pytest.raises(ServerStopped, match="in the submission"):
             await cluster.start("broken", "b")
@@ -378,7 +380,7 @@ async def test_the_servers_of_two_runs_have_different_addresses(run: str, tmp_pa
     """Otherwise, a call to a dead server could reach a server of another run that got its port."""
     hosts = set()
     for name in "ab":
-        keeper = ServerStarter("toy_lab", run, [HERE])
+        keeper = ForkServerClient("toy_lab", run, [HERE])
         async with ProcessCluster("toy_lab", keeper, folder=tmp_path / name) as cluster:
             await cluster.start("adder", "a")
             await cluster.start("adder", "b")
@@ -394,7 +396,7 @@ async def test_a_server_can_be_started_with_a_command(run: str, tmp_path: Path) 
     (tmp_path / "server.py").write_text(
         "import os, sys; print(sys.argv[1:], os.getsid(0) == os.getpid(), os.environ['LAB_RUN']); sys.exit(7)"
     )
-    keeper = ServerStarter("some_lab", run, command=SubmissionCommand((sys.executable, "server.py"), tmp_path))
+    keeper = ForkServerClient("some_lab", run, command=SubmissionCommand((sys.executable, "server.py"), tmp_path))
     process = await keeper.start("adder", "a", {"greeting": "hello"}, net, log)
     await asyncio.wait_for(process.ended.wait(), SOON)
     assert process.how == "exit status 7"
@@ -407,7 +409,7 @@ async def test_signals_for_a_snapshot_do_not_end_other_programs(run: str, tmp_pa
     script = (
         "import pathlib, time; pathlib.Path('up').touch()\nwhile not pathlib.Path('end').exists(): time.sleep(0.01)"
     )
-    keeper = ServerStarter("some_lab", run, command=SubmissionCommand((sys.executable, "-c", script), tmp_path))
+    keeper = ForkServerClient("some_lab", run, command=SubmissionCommand((sys.executable, "-c", script), tmp_path))
     process = await keeper.start("x", "x", {}, tmp_path / "net", tmp_path / "log")
     while not (tmp_path / "up").exists():
         await asyncio.sleep(0.01)
@@ -429,7 +431,7 @@ async def test_many_servers_can_start_at_the_same_time(cluster: ProcessCluster) 
 
 @pytest.mark.slow
 def test_a_killed_keeper_takes_its_servers_with_it_and_is_replaced(run: str, tmp_path: Path) -> None:
-    keeper = ServerStarter("toy_lab", run, [Path(__file__).parent])
+    keeper = ForkServerClient("toy_lab", run, [Path(__file__).parent])
 
     async def scenario(folder: Path) -> None:
         async with ProcessCluster("toy_lab", keeper, folder=folder) as cluster:
@@ -453,7 +455,7 @@ def test_a_killed_keeper_takes_its_servers_with_it_and_is_replaced(run: str, tmp
 
 
 @pytest.mark.slow
-def test_a_keeper_can_be_used_by_several_event_loops_in_turn(keeper: ServerStarter, tmp_path: Path) -> None:
+def test_a_keeper_can_be_used_by_several_event_loops_in_turn(keeper: ForkServerClient, tmp_path: Path) -> None:
     async def scenario() -> None:
         async with ProcessCluster("toy_lab", keeper, folder=tmp_path) as cluster:
             await cluster.start("adder", "a")
@@ -464,7 +466,7 @@ def test_a_keeper_can_be_used_by_several_event_loops_in_turn(keeper: ServerStart
 
 @pytest.mark.slow
 async def test_a_keeper_that_was_closed_for_another_lab_starts_again(run, tmp_path):
-    with closing(Keepers(run)) as keepers:
+    with closing(ForkServerPool(run)) as keepers:
         toy, other = keepers.get("toy_lab", [HERE]), keepers.get("lab1_pbservice", [])
         processes = []
         for number, kept in enumerate([toy, other, toy]):

@@ -13,7 +13,7 @@ from labs.cluster import stuck
 from labs.course.submission import SubmissionCommand
 from labs.processes import snapshots
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
+from labs.processes.servers import ForkServerClient
 
 pytestmark = [pytest.mark.slow, pytest.mark.anyio]
 
@@ -24,8 +24,8 @@ SOON = 60.0
 @pytest.fixture(autouse=True)
 def _patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give servers on a slow machine enough time to write their snapshots."""
-    monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", SOON)
-    monkeypatch.setattr(snapshots, "TRACE_WITHIN", SOON)
+    monkeypatch.setattr(snapshots, "SNAPSHOT_TIMEOUT", SOON)
+    monkeypatch.setattr(snapshots, "TRACEBACK_TIMEOUT", SOON)
 
 
 async def until_waiting(cluster: ProcessCluster, *names: str) -> None:
@@ -33,7 +33,7 @@ async def until_waiting(cluster: ProcessCluster, *names: str) -> None:
     for name in names:
 
         async def waits(name: str = name) -> bool:
-            return any(call.seconds > stuck.LONG for call in (await cluster.snapshot(name)).calls)
+            return any(call.seconds > stuck.SLOW_CALL_SECONDS for call in (await cluster.snapshot(name)).calls)
 
         await cluster.until(waits, SOON, f"{name} to wait")
 
@@ -63,7 +63,7 @@ async def test_a_cycle_of_waiting_servers_is_reported(cluster: ProcessCluster, t
 async def test_the_report_shows_where_a_busy_server_is(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 0.3)
+    monkeypatch.setattr(snapshots, "SNAPSHOT_TIMEOUT", 0.3)
     await cluster.start("adder", "a")
     spinning = cluster.spawn(cluster.call("a", Spin(), timeout=None))
     await cluster.until(lambda: "spinning" in cluster.log("a"), SOON, "a to spin")
@@ -77,7 +77,7 @@ async def test_the_report_shows_where_a_busy_server_is(
 async def test_the_traceback_of_a_busy_server_is_read_when_it_is_complete(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 0.0)
+    monkeypatch.setattr(snapshots, "SNAPSHOT_TIMEOUT", 0.0)
     pieces = (
         *("Current thread 0x1 (most recent call first):\n", '  File "mine.py", line 7 in work\n', '  File "<frozen '),
         'runpy>", line 198 in _run_module_as_main\n',
@@ -109,7 +109,7 @@ async def test_the_report_contains_no_line_of_a_file_that_only_a_server_has_name
     secret = tmp_path / "secret.py"
     secret.write_text("the solution\n")
     await cluster.start("adder", "a")
-    monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 0.0)
+    monkeypatch.setattr(snapshots, "SNAPSHOT_TIMEOUT", 0.0)
     monkeypatch.setattr(ProcessCluster, "_is_trusted", False)
     trace = f'Thread 0x1 (most recent call first):\n  File "{secret}", line 1 in _run_module_as_main\n'
 
@@ -132,7 +132,7 @@ async def test_a_snapshot_that_cannot_be_read_is_ignored(
     """A submission can write anything into its snapshot, for example a list that is nested too deeply."""
     await cluster.start("adder", "a")
     file = cluster.net / "a" / ".snapshot"
-    monkeypatch.setattr(snapshots, "TRACE_WITHIN", 0.0)
+    monkeypatch.setattr(snapshots, "TRACEBACK_TIMEOUT", 0.0)
     for text in ("", "{}" * 2, '{"x":' + "[" * 100_000):
         monkeypatch.setattr(cluster._running("a"), "signal", lambda *_, text=text: file.write_text(text))
         assert (await cluster.snapshot("a")).state == "busy"
@@ -179,7 +179,7 @@ async def test_only_the_state_of_a_program_in_another_language_is_reported(run: 
         "file.with_name('draft').rename(file)\n"
         "time.sleep(1000)\n"
     )
-    keeper = ServerStarter("some_lab", run, command=SubmissionCommand((sys.executable, "server.py"), tmp_path))
+    keeper = ForkServerClient("some_lab", run, command=SubmissionCommand((sys.executable, "server.py"), tmp_path))
     async with ProcessCluster("some_lab", keeper, folder=tmp_path / "run") as cluster:
         await cluster.start("adder", "a")
         assert await cluster.snapshot("a") == Snapshot("running")
@@ -230,4 +230,4 @@ async def test_a_server_cannot_make_the_report_long(cluster: ProcessCluster) -> 
     await cluster.start("adder", "a")
     with (cluster.logs / "a.log").open("a") as log:
         log.write("x" * 1_000_000)
-    assert len(await stuck.describe(cluster)) <= stuck.LONGEST_REPORT
+    assert len(await stuck.describe(cluster)) <= stuck.MAX_REPORT_LENGTH

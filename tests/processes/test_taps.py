@@ -27,7 +27,7 @@ from labs.cluster import Held
 from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
 from labs.processes import taps
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ServerStarter
+from labs.processes.servers import ForkServerClient
 from labs.processes.taps import FOLDER, Tap
 from labs.support.text import params_text
 
@@ -116,7 +116,7 @@ async def test_a_silent_loss_leaves_the_caller_waiting(
 
 @pytest.mark.slow
 async def test_the_memory_of_a_tap_is_limited(cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(taps, "MOST_WAITING", 10_000)
+    monkeypatch.setattr(taps, "MAX_PENDING_BYTES", 10_000)
     await start(cluster)
     cluster.hold("a", "b")
     tap = cluster._tapped["a", "b"]
@@ -134,7 +134,7 @@ async def test_the_memory_of_a_tap_is_limited(cluster: ProcessCluster, monkeypat
 async def test_the_number_of_connections_to_a_tap_is_limited(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(taps, "MOST_CALLERS", 2)
+    monkeypatch.setattr(taps, "MAX_CALLER_CONNECTIONS", 2)
     await start(cluster)
     endpoint = cluster._tapped["a", "b"].endpoint
     first, second = Client(endpoint), Client(endpoint)
@@ -286,7 +286,7 @@ async def test_unanswered_calls_fail_at_once_when_the_server_dies(cluster: Proce
 
 
 @pytest.mark.slow
-async def test_the_same_seed_loses_the_same_messages(keeper: ServerStarter, tmp_path: Path) -> None:
+async def test_the_same_seed_loses_the_same_messages(keeper: ForkServerClient, tmp_path: Path) -> None:
     seen: list[list[str]] = []
     for _ in range(2):
         async with ProcessCluster("toy_lab", keeper, folder=tmp_path) as cluster:
@@ -371,7 +371,7 @@ async def test_a_caller_that_died_without_reading_its_replies_does_not_stop_othe
 async def test_the_name_of_a_method_counts_as_memory_of_the_tap(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(taps, "MOST_WAITING", 30_000)
+    monkeypatch.setattr(taps, "MAX_PENDING_BYTES", 30_000)
     await start(cluster)
     cluster.hold("a", "b")
     reader, writer = await connect(cluster.net)

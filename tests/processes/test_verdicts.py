@@ -18,8 +18,8 @@ from labs.cluster.grading import GradingInfo, Inconclusive
 from labs.course import inherited_course
 from labs.course.manifest import Suite
 from labs.processes import busyness, process_cluster, snapshots
-from labs.processes.busyness import BusynessMeter
-from labs.processes.crowding import WaitingRoom
+from labs.processes.busyness import LoadMonitor
+from labs.processes.crowding import LoadThrottle
 from labs.processes.launcher import Launcher
 from labs.runner import in_processes, options, process_run
 from labs.runner.graded_item import GradedItem, WorldReport
@@ -65,11 +65,11 @@ class Bench:
 @pytest.fixture
 def bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Bench:
     bench = Bench(tmp_path, [])
-    monkeypatch.setattr(in_processes, "PAUSE", 0.0)
-    monkeypatch.setattr(WaitingRoom, "wait", lambda _: None)
-    monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 60.0)
+    monkeypatch.setattr(in_processes, "RETRY_DELAY", 0.0)
+    monkeypatch.setattr(LoadThrottle, "wait", lambda _: None)
+    monkeypatch.setattr(snapshots, "SNAPSHOT_TIMEOUT", 60.0)
     monkeypatch.setattr(
-        BusynessMeter, "complaint", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
+        LoadMonitor, "complaint", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
     )
     return bench
 
@@ -135,7 +135,7 @@ def test_the_time_to_save_the_history_does_not_make_the_machine_busy(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     done: list[str] = []
-    monkeypatch.setattr(BusynessMeter, "complaint", lambda _: done.append("judged"))
+    monkeypatch.setattr(LoadMonitor, "complaint", lambda _: done.append("judged"))
     monkeypatch.setattr(History, "write", lambda *_: done.append("saved"))
 
     async def reads_and_fails(cluster: Cluster) -> None:
@@ -149,9 +149,9 @@ def test_the_time_to_save_the_history_does_not_make_the_machine_busy(
 def test_delays_after_a_failure_do_not_make_the_machine_busy(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     """A server notices when the harness asks it why it is stuck, and could then keep the processors busy."""
     done: list[str] = []
-    stop = BusynessMeter.stop
+    stop = LoadMonitor.stop
 
-    def stop_measuring(watch: BusynessMeter) -> None:
+    def stop_measuring(watch: LoadMonitor) -> None:
         stop(watch)
         done.append("stopped")
 
@@ -159,7 +159,7 @@ def test_delays_after_a_failure_do_not_make_the_machine_busy(bench: Bench, monke
         done.append("described")
         return ""
 
-    monkeypatch.setattr(BusynessMeter, "stop", stop_measuring)
+    monkeypatch.setattr(LoadMonitor, "stop", stop_measuring)
     monkeypatch.setattr(process_run, "_stuck", describe)
 
     async def gets_no_answer(cluster: Cluster) -> None:
@@ -215,7 +215,7 @@ def test_a_test_waits_for_room_on_the_processors_before_it_starts(bench, monkeyp
     async def starts(cluster):
         done.append("started")
 
-    monkeypatch.setattr(WaitingRoom, "wait", lambda _: done.append("waited"))
+    monkeypatch.setattr(LoadThrottle, "wait", lambda _: done.append("waited"))
     assert bench.run(starts).status == "passed"
     assert done == ["waited", "started"]
 
@@ -226,7 +226,7 @@ def test_a_new_runner_remembers_that_waiting_was_in_vain(bench, monkeypatch):
     async def passes(cluster):
         pass
 
-    monkeypatch.setattr(WaitingRoom, "wait", lambda room: rooms.append(room))
+    monkeypatch.setattr(LoadThrottle, "wait", lambda room: rooms.append(room))
     bench.run(passes)
     bench.run(passes)
     assert rooms[0] is rooms[1]
@@ -270,7 +270,7 @@ def test_a_harness_without_memory_gives_no_points_even_if_only_a_callback_notice
 
 
 def test_failures_on_a_machine_that_stays_busy_are_inconclusive(bench: Bench) -> None:
-    bench.busy = [True] * in_processes.TRIES
+    bench.busy = [True] * in_processes.MAX_STARVED_RUNS
     report = bench.run(fails)
     assert (report.status, report.runs, report.failed_seeds, report.undecided) == ("inconclusive", 1, [], 1)
     assert report.failure
@@ -293,7 +293,7 @@ def test_a_history_that_is_not_linearizable_counts_even_on_a_busy_machine(bench:
 
 def test_an_inconclusive_test_is_repeated(bench: Bench) -> None:
     report = bench.run(is_inconclusive)
-    assert (report.status, report.starved) == ("inconclusive", in_processes.TRIES - 1)
+    assert (report.status, report.starved) == ("inconclusive", in_processes.MAX_STARVED_RUNS - 1)
 
 
 def test_until_confident_repeats_a_test_until_there_is_a_decision(bench: Bench) -> None:
@@ -415,7 +415,7 @@ def test_a_failure_counts_even_if_the_recorded_run_passes(bench: Bench) -> None:
 
 
 def test_a_test_that_hangs_is_not_run_again(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(process_run, "SHORT_RUN", 0.0)
+    monkeypatch.setattr(process_run, "MIN_HANG_SECONDS", 0.0)
     report = bench.run(lambda cluster: cluster.sleep(1000), within=0.01, record=None)
     assert report.status == "failed"
     assert report.failure
@@ -424,7 +424,7 @@ def test_a_test_that_hangs_is_not_run_again(bench: Bench, monkeypatch: pytest.Mo
 
 
 def test_only_a_few_failed_tests_are_run_again(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(in_processes, "RECORDED_AGAIN", 0)
+    monkeypatch.setattr(in_processes, "MAX_RECORDING_RERUNS", 0)
     report = bench.run(fails, record=None)
     assert report.failure
     assert report.failure.again == ""
@@ -432,7 +432,7 @@ def test_only_a_few_failed_tests_are_run_again(bench: Bench, monkeypatch: pytest
 
 
 def test_the_large_trace_of_a_test_that_passed_is_deleted(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(in_processes, "LARGE_TRACE", 100)
+    monkeypatch.setattr(in_processes, "MAX_PASSED_TRACE_BYTES", 100)
     bench.run(passes)
     assert not (bench.folder / "test_x" / FILE).exists()
     bench.run(passes, record=True)
@@ -456,7 +456,7 @@ def test_in_the_sandbox_a_repetition_waits_for_memory_for_tcp(bench: Bench, monk
     """The closed connections of an earlier submission can hold this memory for minutes."""
     answers = [False, False, True]
     monkeypatch.setattr(busyness, "has_tcp_memory", lambda: answers.pop(0) if answers else True)
-    monkeypatch.setattr(BusynessMeter, "_watch", lambda _: None)
+    monkeypatch.setattr(LoadMonitor, "_watch", lambda _: None)
 
     async def needs_memory(cluster: Cluster) -> None:
         assert not answers

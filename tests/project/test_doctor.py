@@ -34,23 +34,23 @@ def test_a_missing_or_broken_runtime_is_reported(tmp_path: Path, monkeypatch: py
 
 def test_what_to_install_is_shown_with_its_brackets(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        doctor, "examine", lambda _: [doctor.MachineFact("uvloop", "none", False, "pip install -e '.[fast]'")]
+        doctor, "run_checks", lambda _: [doctor.MachineCheck("uvloop", "none", False, "pip install -e '.[fast]'")]
     )
     shown = CliRunner().invoke(cli.lab, ["doctor"]).output
     assert "pip install -e '.[fast]'" in shown
 
 
 def test_the_last_line_says_whether_everything_is_there() -> None:
-    python = doctor.MachineFact("Python", "3.12", True)
-    assert doctor.conclusion([python, doctor.MachineFact("Sandbox: user", "no", False)]).startswith("Everything")
-    assert doctor.conclusion([python, doctor.MachineFact("Memory", "0.1 GiB", False)]).endswith("has: Memory")
+    python = doctor.MachineCheck("Python", "3.12", True)
+    assert doctor.conclusion([python, doctor.MachineCheck("Sandbox: user", "no", False)]).startswith("Everything")
+    assert doctor.conclusion([python, doctor.MachineCheck("Memory", "0.1 GiB", False)]).endswith("has: Memory")
 
 
 @pytest.mark.parametrize(("missing", "warnings"), [({"landlock"}, 0), ({"landlock", "processes", "network"}, 2)])
 def test_it_warns_if_servers_could_share_files(
     monkeypatch: pytest.MonkeyPatch, missing: set[str], warnings: int
 ) -> None:
-    found = [layers.Layer(name, name not in missing, "") for name in layers.MEANING]
+    found = [layers.Layer(name, name not in missing, "") for name in layers.LAYER_DESCRIPTIONS]
     monkeypatch.setattr(doctor, "_go_simulation", lambda _: [])
-    monkeypatch.setattr(layers, "probe", lambda _: layers.Findings(found, exposed=False))
-    assert sum("ignore cut links" in finding.follows for finding in doctor.examine()) == warnings
+    monkeypatch.setattr(layers, "probe", lambda _: layers.ProbeResult(found, exposed=False))
+    assert sum("ignore cut links" in finding.follows for finding in doctor.run_checks()) == warnings

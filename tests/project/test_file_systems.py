@@ -40,7 +40,7 @@ def test_system_files_are_not_listed(tmp_path, name):
     files.copy(ROOT / "LICENSE", tmp_path / name)
     assert files.is_empty(tmp_path)
     assert not files.all_files(tmp_path)
-    assert not files.matching(tmp_path)
+    assert not files.glob_files(tmp_path)
 
 
 @pytest.mark.parametrize("name", [".gitignore", "Icon", "_a.py", "a._b"])

@@ -5,11 +5,11 @@ import re
 
 import pytest
 
-from labs.course import built_in
-from labs.support.paths import LABS
+from labs.course import built_in_labs
+from labs.support.paths import HARNESS_FOLDER
 
 NOT_GENERAL = ("benchmark", "mistakes/demo.py", "support/old_modules.py", "grade/ledger/old_suites.py")
-NAMES = {name for lab in built_in() for name in (lab.name, lab.package, *(suite.name for suite in lab.suites))}
+NAMES = {name for lab in built_in_labs() for name in (lab.name, lab.package, *(suite.name for suite in lab.suites))}
 ORDINARY_WORDS = {"counter", "durability", "transactions"}
 """These only count as a whole string, or as a part of a path or of a module's name."""
 ANYWHERE = re.compile(rf"(?<![a-z])({'|'.join(NAMES - ORDINARY_WORDS)}|lab [123]\b)", re.IGNORECASE)
@@ -31,9 +31,13 @@ def mentions(source):
 
 
 def test_no_general_module_names_a_lab():
-    files = [file for file in LABS.rglob("*.py") if not any(file.is_relative_to(LABS / each) for each in NOT_GENERAL)]
-    assert LABS / "cli/__init__.py" in files
-    assert not [f"{file.relative_to(LABS)}: {text}" for file in files for text in mentions(file.read_bytes())]
+    files = [
+        file
+        for file in HARNESS_FOLDER.rglob("*.py")
+        if not any(file.is_relative_to(HARNESS_FOLDER / each) for each in NOT_GENERAL)
+    ]
+    assert HARNESS_FOLDER / "cli/__init__.py" in files
+    assert not [f"{file.relative_to(HARNESS_FOLDER)}: {text}" for file in files for text in mentions(file.read_bytes())]
 
 
 @pytest.mark.parametrize("source", ["import lab2_kvpaxos", "x = f'{y} lab1'", "is_paxos()", "x = 'examples/counter'"])

@@ -16,12 +16,12 @@ import pytest
 from common import platforms
 from labs import doctor
 from labs.archives import unpacking
-from labs.archives.apart import MachineFailed, apart
-from labs.cluster.verdicts import HARNESS_FAILED
+from labs.archives.apart import MachineFailed, run_with_limits
+from labs.cluster.verdicts import HARNESS_FAILED_PREFIX
 from labs.course import inherited_course
 from labs.processes import leftovers
 from labs.sandbox import layers
-from labs.support.usage import BAD_USAGE, INCONCLUSIVE, PASSED
+from labs.support.usage import EXIT_BAD_USAGE, EXIT_INCONCLUSIVE, EXIT_PASSED
 from tests.commands import ROOT, lab
 
 IMITATION = os.pathsep.join(map(str, (Path(__file__).with_name("imitation"), ROOT)))
@@ -62,14 +62,14 @@ def test_the_doctor_reports_a_check_that_crashes(tmp_path, monkeypatch):
 def test_macos_is_told_to_grade_without_the_sandbox(submission, tmp_path):
     assert "needs --no-sandbox" in on_macos("doctor").stdout
     done = on_macos("grade", submission, "--out", tmp_path / "out", "-k", MEMORY_TEST)
-    assert done.returncode == BAD_USAGE
+    assert done.returncode == EXIT_BAD_USAGE
     assert "it needs Linux" in done.stderr
 
 
 @pytest.mark.slow
 def test_macos_grades_a_test_of_memory_with_a_remark(submission, tmp_path):
     done = on_macos("grade", submission, "--out", tmp_path / "out", "-k", MEMORY_TEST, "--no-sandbox")
-    assert done.returncode == PASSED, done.stdout + done.stderr
+    assert done.returncode == EXIT_PASSED, done.stdout + done.stderr
     grade = grade_in(tmp_path / "out")
     assert grade["points"] == grade["max_points"] > 0
     assert grade["note"] == f"in 1 test, {platforms.MEMORY_UNKNOWN}"
@@ -78,7 +78,7 @@ def test_macos_grades_a_test_of_memory_with_a_remark(submission, tmp_path):
 @pytest.mark.slow
 def test_lab_up_on_macos_says_that_memory_is_unknown(tmp_path):
     done = on_macos("up", "lab1", typed="memory\n", folder=tmp_path)
-    assert done.returncode == PASSED, done.stdout + done.stderr
+    assert done.returncode == EXIT_PASSED, done.stdout + done.stderr
     assert platforms.MEMORY_UNKNOWN in done.stdout
 
 
@@ -95,8 +95,8 @@ def test_grading_does_not_succeed_if_the_harness_fails_in_a_test(submission, tmp
     )
     words = "--tests", tmp_path / "hidden", "-k", "test_unsupported", "--no-sandbox"
     done = lab("grade", submission, "--out", tmp_path / "out", *words)
-    assert done.returncode == INCONCLUSIVE, done.stdout + done.stderr
-    assert HARNESS_FAILED in grade_in(tmp_path / "out")["tests"][0]["message"]
+    assert done.returncode == EXIT_INCONCLUSIVE, done.stdout + done.stderr
+    assert HARNESS_FAILED_PREFIX in grade_in(tmp_path / "out")["tests"][0]["message"]
 
 
 @pytest.mark.parametrize(
@@ -106,7 +106,7 @@ def test_grading_does_not_succeed_if_the_harness_fails_in_a_test(submission, tmp
 def test_a_submission_is_not_refused_for_a_fault_of_the_machine(submission, tmp_path, monkeypatch, call, error):
     monkeypatch.setattr(call, Mock(side_effect=error))
     with pytest.raises(MachineFailed, match="no way"):
-        apart(unpacking.take, inherited_course(), submission, tmp_path / "out")
+        run_with_limits(unpacking.unpack_submission, inherited_course(), submission, tmp_path / "out")
 
 
 def test_only_macos_may_refuse_a_signal_to_a_group(monkeypatch):

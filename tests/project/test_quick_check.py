@@ -55,7 +55,7 @@ def test_the_check_fails_if_a_folder_has_no_selected_test(dropped, tmp_path, mon
     modules = [".".join(file.with_suffix("").parts) for file in files if str(file.parent) != dropped]
     cases = "".join(f'<testcase classname="{module}" name="test_it"/>' for module in modules)
     (tmp_path / "tests.xml").write_text(f"<testsuites><testsuite>{cases}</testsuite></testsuites>")
-    monkeypatch.setattr(checking, "RESULTS", str(tmp_path / "tests.xml"))
+    monkeypatch.setattr(checking, "JUNIT_FILE", str(tmp_path / "tests.xml"))
     monkeypatch.setenv("COLUMNS", "120")
     monkeypatch.setattr(checking, "_install", lambda *_: None)
     monkeypatch.setattr(checking, "_start", lambda *_: nullcontext(Mock(wait=lambda: 0)))

@@ -6,7 +6,18 @@ import pytest
 from syrupy.assertion import SnapshotAssertion
 
 from labs.debugger import shell
-from labs.prompt.grammar import Arguments, BadCommand, Command, complete, completions, explain, find, forms, read, split
+from labs.prompt.grammar import (
+    Arguments,
+    BadCommand,
+    Command,
+    complete,
+    completions,
+    find,
+    format_help,
+    forms,
+    read,
+    split,
+)
 
 
 def nothing() -> None:
@@ -115,11 +126,11 @@ def test_completion_begins_with_the_names_of_commands() -> None:
 
 
 def test_help_lists_all_commands_or_explains_one(snapshot: SnapshotAssertion) -> None:
-    overview, details = explain(COMMANDS), explain(COMMANDS, "put")
+    overview, details = format_help(COMMANDS), format_help(COMMANDS, "put")
     assert "join SRC DST" in overview
     assert "join" not in details
     assert "put a 1" in details
-    assert "End the session" in explain(COMMANDS, "quit")
+    assert "End the session" in format_help(COMMANDS, "quit")
     assert overview == snapshot(name="all")
     assert details == snapshot(name="put")
 

@@ -7,8 +7,8 @@ import pytest
 from labs.archives.pack import pack
 from labs.course import inherited_course
 from labs.rehearsal import comparison
-from labs.rehearsal.comparison import only_as_graded
-from labs.rehearsal.messages import Played
+from labs.rehearsal.comparison import grading_only_failures
+from labs.rehearsal.messages import RehearsedTest
 from tests.commands import ROOT, lab
 
 NO_SANDBOX = {
@@ -23,7 +23,7 @@ def playing(*statuses):
 
     def play(round_):
         status = remaining.pop(0) if len(remaining) > 1 else remaining[0]
-        return [Played(test, status, "" if status in ("passed", "stopped") else "wrong") for test in round_]
+        return [RehearsedTest(test, status, "" if status in ("passed", "stopped") else "wrong") for test in round_]
 
     return play
 
@@ -40,12 +40,15 @@ def playing(*statuses):
     ],
 )
 def test_a_failure_counts_if_it_always_comes_in_grading_and_never_at_home(as_graded, at_home, counts):
-    assert bool(only_as_graded([Played("a", "failed", "wrong")], playing(*as_graded), playing(*at_home))) == counts
+    assert (
+        bool(grading_only_failures([RehearsedTest("a", "failed", "wrong")], playing(*as_graded), playing(*at_home)))
+        == counts
+    )
 
 
 @pytest.mark.parametrize(("at_home", "counts"), [("passed", True), ("stopped", False), ("hung", False)])
 def test_a_hang_counts_only_if_the_test_passes_at_home(at_home, counts):
-    assert bool(only_as_graded([Played("a", "hung")], playing("hung"), playing(at_home))) == counts
+    assert bool(grading_only_failures([RehearsedTest("a", "hung")], playing("hung"), playing(at_home))) == counts
 
 
 @pytest.fixture
@@ -111,6 +114,6 @@ def test_a_mistake_that_lab_test_shows_is_no_warning(pack_with):
 )
 @pytest.mark.slow
 def test_each_role_of_the_reference_starts_and_gets_no_warning(name, roles, tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr(comparison, "SECONDS_FOR_PYTHON", 6)  # other tests keep this machine busy
+    monkeypatch.setattr(comparison, "PYTHON_TEST_TIMEOUT", 6)  # other tests keep this machine busy
     assert pack(inherited_course(), name, ROOT, tmp_path / "a.zip") == 0
     assert f": {roles}\n" in capsys.readouterr().out

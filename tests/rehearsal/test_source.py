@@ -99,18 +99,18 @@ def test_only_the_newest_pythons_allow_an_annotation_before_its_class(first, lin
 
 
 def test_the_grader_has_the_requirements_of_the_course_and_no_other_installed_library():
-    usual = libraries.of_grader(inherited_course(), "lab3_shardkv", ROOT)
+    usual = libraries.grader_modules(inherited_course(), "lab3_shardkv", ROOT)
     assert {"msgspec", "rich", "typing_extensions", "common", "lab2_kvpaxos"} <= usual
     assert usual.isdisjoint({"hypothesis", "yaml", "labs", "tests", "lab1_pbservice"})
-    installed = libraries.of_grader(inherited_course(), "lab1_pbservice", Path())
+    installed = libraries.grader_modules(inherited_course(), "lab1_pbservice", Path())
     assert installed & {"pygments", "yaml"} == {"pygments"}
     added = written({"requirements.txt": "# ours\nPyYAML>=6"})
-    assert "yaml" in libraries.of_grader(inherited_course(), "lab1_pbservice", added)
+    assert "yaml" in libraries.grader_modules(inherited_course(), "lab1_pbservice", added)
 
 
 def test_a_file_must_be_named_in_its_own_letter_case():
     code = 'say("Data")\nread("data/Times.json")\nread("data/times.json")\nimport "./Data/times.json"'
-    found = file_names.wrong_case(written({"data/times.json": "", "main.mjs": code}))
+    found = file_names.case_mismatches(written({"data/times.json": "", "main.mjs": code}))
     assert [(each.place, each.text.partition(":")[0]) for each in found] == [
         ("main.mjs:2", "write times.json instead of Times.json"),
         ("main.mjs:4", "write data instead of Data"),

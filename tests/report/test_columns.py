@@ -4,7 +4,7 @@ from typing import Any
 
 import msgspec
 
-from labs.report.columns import SCALE, columns
+from labs.report.columns import MICROSECONDS_PER_SECOND, columns
 from labs.traces.events import Event
 from tests.traces.made_up import made_up
 
@@ -17,7 +17,7 @@ def events_of(packed: dict[str, Any]) -> list[Event]:
         now += step
         found.append(
             Event(
-                t=now / SCALE,
+                t=now / MICROSECONDS_PER_SECOND,
                 kind=packed["kinds"][packed["kind"][number]],
                 src=packed["names"][packed["src"][number]],
                 dst=packed["names"][packed["dst"][number]],

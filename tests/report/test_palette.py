@@ -6,12 +6,12 @@ from typing import Final
 
 import pytest
 
-from labs.support.paths import LABS
+from labs.support.paths import HARNESS_FOLDER
 
 Colour = tuple[float, float, float]
 
 SHEETS: Final = ("support/page.css", "report/static/diagram.css", "report/static/table.css", "live/static/panel.css")
-STYLE: Final = "".join((LABS / sheet).read_text() for sheet in SHEETS)
+STYLE: Final = "".join((HARNESS_FOLDER / sheet).read_text() for sheet in SHEETS)
 PAIRS: Final = {
     name: (light, dark)
     for name, light, dark in re.findall(r"--([\w-]+): light-dark\((#[0-9a-f]{6}), (#[0-9a-f]{6})\)", STYLE)

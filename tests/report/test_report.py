@@ -9,8 +9,8 @@ import pytest
 from playwright.sync_api import Browser, Page
 from syrupy.assertion import SnapshotAssertion
 
-from labs.report.browser import settle, until
-from labs.report.gathering import FailedTest, ReportedRun, gather
+from labs.report.browser import wait_for_redraw, wait_until
+from labs.report.gathering import ReportedRun, ReportedTest, gather
 from labs.report.page import page as page_of
 from labs.report.showing import write
 from labs.scoring.results import Failure
@@ -63,7 +63,7 @@ def show(page: Page, file: Path) -> None:
     """Open a report, and wait until it is drawn."""
     page.goto(file.as_uri())
     page.evaluate("report.ready")
-    settle(page)
+    wait_for_redraw(page)
 
 
 def old_primary() -> tuple[Header, list[Event]]:
@@ -118,7 +118,7 @@ def test_a_trace_is_drawn(opened: Open) -> None:
     page = opened(header, found)
     assert page.evaluate("report.diagram.trace.length") == len(found)
     page.evaluate("report.diagram.fit()")
-    settle(page)
+    wait_for_redraw(page)
     drawn = page.evaluate("report.diagram.painter.drawn")
     assert drawn["arrows"] > 300
     assert drawn["operations"] > 10
@@ -274,7 +274,7 @@ def test_a_new_fault_needs_only_its_rows_in_the_table(opened: Open, monkeypatch:
 def test_events_can_be_added_in_small_groups(opened: Open) -> None:
     header, found = made_up(COUNT)
     page = opened(header, found)
-    history = tables.follow(header, named_run(found))
+    history = tables.build_table_history(header, named_run(found))
     assert history
     table = history.for_page()
     assert table
@@ -310,13 +310,13 @@ def test_a_hundred_thousand_events_open_quickly(opened: Open, page: Page) -> Non
     metrics = session.send("Performance.getMetrics")["metrics"]
     assert 0.05 < next(each["value"] for each in metrics if each["name"] == "TaskDuration") < SLOW
     page.evaluate("report.diagram.fit()")
-    settle(page)
+    wait_for_redraw(page)
     drawn = page.evaluate("report.diagram.painter.drawn")
     assert drawn["arrows"] < 6000
     assert drawn["standing"] > 5
     assert "each arrow stands for" in page.inner_text(".says")
     page.evaluate("for (let i = 0; i < 24; i++) report.diagram.zoom(1.5)")
-    settle(page)
+    wait_for_redraw(page)
     assert page.evaluate("report.diagram.painter.drawn.standing") == 1
 
 
@@ -372,7 +372,7 @@ def test_the_filter_for_a_key_shows_all_its_messages(opened: Open) -> None:
 
 def view(page: Page) -> tuple[float, float]:
     """Return the beginning and the end of the visible time."""
-    settle(page)
+    wait_for_redraw(page)
     found = page.evaluate("report.diagram.view")
     return found["from"], found["until"]
 
@@ -389,7 +389,7 @@ def test_the_mouse_wheel_zooms_and_dragging_moves(opened: Open) -> None:
     place = page.evaluate(at, box["width"] * 0.7)
     page.mouse.move(x, y)
     page.mouse.wheel(0, -600)
-    until(page, lambda: view(page) != before, "the picture to be zoomed")
+    wait_until(page, lambda: view(page) != before, "the picture to be zoomed")
     zoomed = view(page)
     assert zoomed[1] - zoomed[0] < (before[1] - before[0]) * 0.5
     assert page.evaluate(at, box["width"] * 0.7) == pytest.approx(place, rel=0.02)
@@ -436,10 +436,10 @@ def test_a_click_on_a_message_shows_it_with_its_past_and_future(opened: Open) ->
     header, found = old_primary()
     page = opened(header, found)
     page.evaluate("report.diagram.fit()")
-    settle(page)
+    wait_for_redraw(page)
     # The arrow of the request to vs is close to the arrow of its reply. Zoom in, so that the click hits the right one.
     page.evaluate("report.diagram._look(0.095, 0.11)")
-    settle(page)
+    wait_for_redraw(page)
     x, y = page.evaluate(
         """() => { const {x0, y0, x1, y1} = report.diagram.painter.arrows.find(({arrow}) => arrow.first === 4);
           return [x0 + (x1 - x0) * 0.3, y0 + (y1 - y0) * 0.3]; }"""
@@ -503,28 +503,28 @@ def test_the_list_and_the_diagram_show_the_same_time(opened: Open) -> None:
     page = opened(*made_up(COUNT * 3))
     page.evaluate("report.diagram.toFailure()")
     before = view(page)
-    until(page, lambda: not page.evaluate("report.diagram._syncing"), "the list to have followed the picture")
+    wait_until(page, lambda: not page.evaluate("report.diagram._syncing"), "the list to have followed the picture")
     page.locator(".events").evaluate("(list) => { list.scrollTop = 0; }")
-    until(page, lambda: view(page)[0] < before[0] - 1e-9, "the picture to follow the list")
+    wait_until(page, lambda: view(page)[0] < before[0] - 1e-9, "the picture to follow the list")
     row = page.locator(".events .row").nth(6)
     event = int(row.get_attribute("data-event") or "")
     row.click()
     assert page.evaluate("report.diagram.state.selected") == event
     page.evaluate("report.diagram.select(-1); report.diagram.toFailure()")
-    settle(page)
-    until(page, lambda: page.evaluate("document.querySelector('.events').scrollTop > 1000"), "the list to follow")
+    wait_for_redraw(page)
+    wait_until(page, lambda: page.evaluate("document.querySelector('.events').scrollTop > 1000"), "the list to follow")
 
 
 def test_the_reader_can_choose_light_or_dark_colours(opened: Open) -> None:
     page = opened(*made_up(COUNT))
     light = page.evaluate("report.diagram.painter.colours.paper")
     page.get_by_label("colours").select_option("dark")
-    settle(page)
+    wait_for_redraw(page)
     dark = page.evaluate("report.diagram.painter.colours.paper")
     assert light != dark
     page.get_by_label("colours").select_option("")
     page.emulate_media(color_scheme="dark")
-    until(page, lambda: page.evaluate("report.diagram.painter.colours.paper") == dark, "the system's choice")
+    wait_until(page, lambda: page.evaluate("report.diagram.painter.colours.paper") == dark, "the system's choice")
 
 
 def test_it_fits_on_a_phone(opened: Open, page: Page) -> None:
@@ -566,13 +566,13 @@ def test_no_text_of_a_submission_is_executed(page: Page, tmp_path: Path) -> None
     trace = tmp_path / "trace.jsonl"
     events.write(trace, header, found)
     failure = Failure(whole, 1, whole, str(tmp_path), debug=whole, where=whole, logs={whole: whole}, stuck=whole)
-    scenes = [FailedTest(whole, whole, "sim", "failed", failure, trace, stuck=whole), *gather(trace).scenes]
+    scenes = [ReportedTest(whole, whole, "sim", "failed", failure, trace, stuck=whole), *gather(trace).scenes]
     (tmp_path / "report.html").write_text(page_of(ReportedRun(whole, scenes=scenes)))
     for name in ("#scene-0", "#scene-1", "#overview"):
         page.goto((tmp_path / "report.html").as_uri() + name)
         page.reload()
         page.evaluate("report.ready")
-        settle(page)
+        wait_for_redraw(page)
         if name != "#overview":
             page.evaluate(
                 """async () => {
@@ -631,13 +631,13 @@ def test_the_overview_leads_to_each_failure(page: Page, tmp_path: Path) -> None:
     show(page, write(tmp_path / "report.html", ReportedRun("a run", scenes=scenes)))
     assert page.evaluate("report.diagrams.size") == 0, "a diagram must only be created when it is opened"
     page.get_by_role("link", name="Old primary does not serve Gets").click()
-    until(page, lambda: page.evaluate("report.diagram?.trace.length") == 20, "the small trace")
+    wait_until(page, lambda: page.evaluate("report.diagram?.trace.length") == 20, "the small trace")
     page.get_by_role("link", name="overview").click()
     page.get_by_role("link", name="A made-up run").click()
-    until(page, lambda: page.evaluate("report.diagram?.trace.length > 800"), "the large trace")
+    wait_until(page, lambda: page.evaluate("report.diagram?.trace.length > 800"), "the large trace")
     page.go_back()
     page.go_back()
-    until(page, lambda: page.evaluate("report.diagram?.trace.length") == 20, "the small trace")
+    wait_until(page, lambda: page.evaluate("report.diagram?.trace.length") == 20, "the small trace")
 
 
 def test_a_command_can_be_copied(browser: Browser, tmp_path: Path) -> None:
@@ -669,5 +669,5 @@ def test_the_layer_below_is_folded_and_its_entries_can_be_searched(opened: Open)
     page.get_by_label("search messages and logs").fill("num=3")
     assert page.locator(".found").text_content() == "1 match"
     page.get_by_label("the layer below").check()
-    settle(page)
+    wait_for_redraw(page)
     assert page.evaluate("report.diagram.painter.drawn.arrows") == 2

@@ -14,7 +14,7 @@ from labs.course import inherited_course, mistakes
 from labs.report.gathering import gather
 from labs.runner.selection import select_one
 from labs.traces import events
-from labs.traces.events import Event, Unreadable
+from labs.traces.events import Event, UnreadableTrace
 from tests import commands
 from tests.commands import ROOT, refused
 from tests.traces.made_up import made_up
@@ -122,7 +122,7 @@ def test_the_first_and_last_event_of_a_trace_can_be_read(trace: Path, tmp_path: 
     events.write(trace, header, [])
     assert events.header_and_last_event(trace) == (header, None)
     trace.write_bytes(b"")
-    with pytest.raises(Unreadable):
+    with pytest.raises(UnreadableTrace):
         events.header_and_last_event(trace)
     events.write(trace, header, [Event(0.0, "note", text="a\u2028b")])
     assert events.header_and_last_event(trace)[1] == Event(0.0, "note", text="a\u2028b")

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 from playwright.sync_api import Page
 
-from labs.report.browser import settle
+from labs.report.browser import wait_for_redraw
 from labs.report.columns import columns
 from labs.report.gathering import gather
 from labs.report.showing import write
@@ -54,7 +54,7 @@ def report(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Page:
     events.write(trace, header, EVENTS)
     page.goto(write(tmp_path / "trace.html", gather(trace)).as_uri())
     page.evaluate("report.ready")
-    settle(page)
+    wait_for_redraw(page)
     return page
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.course import VARIABLE, inherited_course
+from labs.course import ENVIRONMENT_VARIABLE, inherited_course
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
 from labs.runner.course_tests import load_course
@@ -26,7 +26,7 @@ def write(tmp_path, monkeypatch):
 
     (tmp_path / "queue/test_queue.py").write_text(HEAD + graded("test_one"))
     (tmp_path / "course.toml").write_text('labs = ["queue"]\n')
-    monkeypatch.setenv(VARIABLE, str(tmp_path))
+    monkeypatch.setenv(ENVIRONMENT_VARIABLE, str(tmp_path))
     monkeypatch.setattr("signal.signal", lambda *_: None)  # the plugin would keep SIGTERM
 
     def write(name, text):

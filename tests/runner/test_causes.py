@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from labs.course import inherited_course
-from labs.course.submission import lent_labs
-from labs.grade.running.job import GradingJob, Running
+from labs.course.submission import reference_labs
+from labs.grade.running.job import GradingJob, RunningJob
 from labs.runner.options import lab_names
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
@@ -16,7 +16,7 @@ from labs.scoring.results import Attempt
 from tests.commands import lab
 
 TEST = """
-from labs.cluster.grading import NO_START, NoStart, graded
+from labs.cluster.grading import NO_START_PREFIX, NoStart, graded
 SUITE = "{suite}"
 @graded(part="A", points=1, within=20)
 async def test_it(cluster):
@@ -75,7 +75,7 @@ def test_an_import_that_ends_the_process_is_not_loaded(tmp_path, way):
 @pytest.mark.parametrize(("error", "cause"), [("NoStart", "no start"), ("AssertionError", "")])
 @pytest.mark.slow
 def test_a_failure_of_a_fixture_is_known_by_its_type_and_has_no_hint(tmp_path, way, error, cause):
-    prepare(tmp_path, SERVES, f"raise {error}(NO_START)")
+    prepare(tmp_path, SERVES, f"raise {error}(NO_START_PREFIX)")
     run(tmp_path, way)
     failure = json.loads((tmp_path / "run/attempts.jsonl").read_text())["failure"]
     assert (failure["cause"], failure["catches"]) == (cause, "" if cause else "a mistake.")
@@ -91,7 +91,7 @@ def test_a_harness_without_memory_ends_like_a_crash(tmp_path):
 @pytest.mark.parametrize("reference", ["", "lab2", "lab3", "lab2,lab3"])
 def test_exactly_the_named_labs_are_lent(tmp_path, reference):
     names = lab_names(reference)
-    lent = lent_labs(inherited_course(), "transactions", [tmp_path], names)
+    lent = reference_labs(inherited_course(), "transactions", [tmp_path], names)
     assert {each.name for each in lent} == {*names}
     plan = Sandbox([], Limits(), names).plan(inherited_course(), "transactions", [tmp_path], None)
     assert [Path(folder).name for folder in plan.solutions] == [each.package for each in lent]
@@ -111,7 +111,7 @@ def test_grading_without_the_sandbox_lends_only_on_request(tmp_path, reference, 
     prepare(tmp_path, f"import lab2_kvpaxos.paxos\n{SERVES}", suite="shardmaster", package="lab3_shardkv")
     test = Attempt(f"{tmp_path}/test_it.py::test_it", "It starts", "A", "shardmaster", "lab3", "process", 1)
     job = GradingJob("x", [test], 1, None, 100.0, None, False, "all", 1.0, reference)
-    came = Running(inherited_course(), job, tmp_path / "work", tmp_path / "run").wait()
+    came = RunningJob(inherited_course(), job, tmp_path / "work", tmp_path / "run").wait()
     assert (came.points, came.tests[0].cause) == (0 if cause else 1, cause)
 
 
@@ -126,6 +126,6 @@ def test_essential_tests_run_first_in_a_job(tmp_path, workers):
     ids = {name: f"{tmp_path}/test_it.py::test_{name}" for name in marks}
     tests = [Attempt(ids[name], "", "A", "viewservice", "lab1", "process", 1, essential=name in "de") for name in marks]
     job = GradingJob("x", tests, workers, None, 100.0, None, False, "all", 1.0)
-    running = Running(inherited_course(), job, tmp_path / "work", tmp_path / "run")
+    running = RunningJob(inherited_course(), job, tmp_path / "work", tmp_path / "run")
     assert running.wait().points == 5
     assert running.attempts[0].essential

@@ -10,7 +10,7 @@ from labs.course import inherited_course
 from labs.runner import changes
 from labs.runner.options import TestOptions as Options
 from labs.scoring.results import Attempt, Failure
-from labs.scoring.server_errors import classified
+from labs.scoring.server_errors import with_server_error
 from labs.traces.findings import Finding
 
 UNCHANGED = "Since the last run: nothing fixed, nothing newly failing."
@@ -24,7 +24,7 @@ def run(tmp_path, monkeypatch):
 
     def run(error="", seeds=1, test="a", world="sim", **options):
         attempt = Attempt(test, test, "A", "paxos", "lab2", world, 1, "failed" if error else "passed", seeds)
-        attempt.failure = Failure(error, seeds, "", "", finding=classified(Finding(), error)) if error else None
+        attempt.failure = Failure(error, seeds, "", "", finding=with_server_error(Finding(), error)) if error else None
         number = next(numbers)
         (folder := tmp_path / str(number)).mkdir()
         sentence = changes.record(Options(course=inherited_course(), **options), [attempt], folder)

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from labs.course import VARIABLE, inherited_course
+from labs.course import ENVIRONMENT_VARIABLE, inherited_course
 from labs.grade.ledger.journal import Journal
 from labs.runner.course_tests import course_tests
 from labs.runner.discovery import graded_items
@@ -62,7 +62,7 @@ def staff(tmp_path):
 
 @pytest.fixture
 def settings(staff, monkeypatch):
-    monkeypatch.setenv(VARIABLE, str(staff))
+    monkeypatch.setenv(ENVIRONMENT_VARIABLE, str(staff))
     return (staff / "course.toml").write_text
 
 

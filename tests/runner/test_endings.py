@@ -17,7 +17,7 @@ import psutil
 import pytest
 
 from labs.processes.interruption import run
-from labs.support.usage import FAILED, INCONCLUSIVE, handled, interruptible
+from labs.support.usage import EXIT_FAILED, EXIT_INCONCLUSIVE, interruptible, signal_handler
 from tests.commands import LIMIT
 from tests.marked import MARK, marked
 
@@ -93,9 +93,9 @@ def test_a_killed_run_leaves_nothing(tmp_path: Path, workers: int) -> None:
 @pytest.mark.parametrize(
     ("number", "status", "code"),
     [
-        (signal.SIGSEGV, "error", FAILED),
-        (signal.SIGKILL, "inconclusive", INCONCLUSIVE),
-        (signal.SIGUSR1, "inconclusive", INCONCLUSIVE),
+        (signal.SIGSEGV, "error", EXIT_FAILED),
+        (signal.SIGKILL, "inconclusive", EXIT_INCONCLUSIVE),
+        (signal.SIGUSR1, "inconclusive", EXIT_INCONCLUSIVE),
     ],
 )
 @pytest.mark.slow
@@ -229,5 +229,5 @@ def test_ctrl_c_is_still_ignored_if_it_was_ignored_before() -> None:
         await asyncio.sleep(0)
         return "went on"
 
-    with handled(signal.SIGINT, signal.SIG_IGN):
+    with signal_handler(signal.SIGINT, signal.SIG_IGN):
         assert run(go_on()) == "went on"

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from labs.runner.more_seeds import share
+from labs.runner.more_seeds import allocate_seeds
 from tests.commands import lab
 
 SCENARIO = '''
@@ -23,7 +23,7 @@ async def test_{0}(cluster):
     [(0.5, [1, 1, 1]), (3.5, [1, 2, 2]), (7, [2, 2, 2]), (8, [2, 3, 2]), (1000, [5, 5, 5])],
 )
 def test_tests_get_more_seeds_in_turns_and_the_quickest_first(seconds, counts):
-    assert share({"a": 4.0, "b": 1.0, "c": 2.0}, seconds, 5) == dict(zip("abc", counts, strict=True))
+    assert allocate_seeds({"a": 4.0, "b": 1.0, "c": 2.0}, seconds, 5) == dict(zip("abc", counts, strict=True))
 
 
 @pytest.mark.slow

@@ -8,7 +8,7 @@ from labs.grade.ledger import scale
 from labs.grade.ledger.facts import JournalHeader, Selection
 from labs.mistakes.planting import choose
 from labs.runner.course_tests import course_tests
-from labs.runner.selection import are_whole_labs, called, catalogue, select, select_one
+from labs.runner.selection import are_whole_labs, catalogue, named_by_keyword, select, select_one
 from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab
 
@@ -97,7 +97,7 @@ def test_a_word_that_is_in_no_name_may_be_in_a_title(keyword, titles):
 
 def test_without_a_keyword_no_test_is_called():
     """Otherwise pytest would keep only these tests, and drop all that are not graded."""
-    assert called(COURSE, ALL, "") == []
+    assert named_by_keyword(COURSE, ALL, "") == []
 
 
 def test_titles_do_not_count_for_a_word_that_is_in_a_name():

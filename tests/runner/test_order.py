@@ -20,8 +20,8 @@ def test_a_search_follows_the_saved_order_or_else_plays_slow_tests_last(monkeypa
     tests = {item.key: item for item in select(course, ["lab3"])}
     slow = [key for key, item in tests.items() if item.grade.long or item.grade.episodes]
     assert order.quick_first(course, tests) == [key for key in tests if key not in slow] + slow
-    monkeypatch.setattr(order, "FILE", tmp_path / "order.toml")
-    order.FILE.write_text(f"tests = {sorted(tests)}")
+    monkeypatch.setattr(order, "ORDER_FILE", tmp_path / "order.toml")
+    order.ORDER_FILE.write_text(f"tests = {sorted(tests)}")
     assert order.quick_first(course, tests) == sorted(tests)
 
 

@@ -9,7 +9,7 @@ import pytest
 from labs import cli
 from labs.course import read_course
 from labs.handout import handout
-from labs.runner.pytest_options import OWN_OPTIONS
+from labs.runner.pytest_options import PLUGIN_OPTIONS
 from tests.commands import ROOT, python, refused
 
 ONE_SEED = ("--world=sim", "--seed=1")
@@ -170,7 +170,7 @@ def test_a_wrong_course_is_explained(words, error):
 
 def test_the_guide_names_each_option_that_pytest_lacks():
     guide = (ROOT / "docs/students/testing-reference.md").read_text().partition("## pytest")[2]
-    shared = {"--course", "--edition", "-k", "-x", "-n", *(f"--{name.replace('_', '-')}" for name in OWN_OPTIONS)}
+    shared = {"--course", "--edition", "-k", "-x", "-n", *(f"--{name.replace('_', '-')}" for name in PLUGIN_OPTIONS)}
     for option in cli.lab.commands["test"].params:
         if option.name != "targets" and shared.isdisjoint(option.opts):
             assert all(f"`{word}" in guide for word in (*option.opts, *option.secondary_opts)), option.opts

@@ -13,7 +13,7 @@ import psutil
 import pytest
 
 from labs.course import inherited_course
-from labs.runner.searching import EXTRA, not_reached, turns
+from labs.runner.searching import EXTRA_RUNS_PER_ROUND, not_reached, schedule_runs
 from labs.runner.selection import select
 from tests import commands
 
@@ -46,19 +46,23 @@ def rare(tmp_path: Path) -> Path:
 
 def test_storms_and_attacks_run_more_often_and_no_seed_is_repeated() -> None:
     tests = ["a.py::test_storm", "a.py::test_basic", "a.py::test_attack"]
-    rounds = [*islice(turns(tests, 7, storms=[tests[0], tests[2]]), 2 * (3 + 2 * EXTRA))]
-    assert Counter(test for test, _ in rounds) == {tests[0]: 2 + 2 * EXTRA, tests[1]: 2, tests[2]: 2 + 2 * EXTRA}
+    rounds = [*islice(schedule_runs(tests, 7, storms=[tests[0], tests[2]]), 2 * (3 + 2 * EXTRA_RUNS_PER_ROUND))]
+    assert Counter(test for test, _ in rounds) == {
+        tests[0]: 2 + 2 * EXTRA_RUNS_PER_ROUND,
+        tests[1]: 2,
+        tests[2]: 2 + 2 * EXTRA_RUNS_PER_ROUND,
+    }
     assert [test for test, _ in rounds[:3]] == tests
     assert len(set(rounds)) == len(rounds)
 
 
 def test_a_sweep_skips_no_seed() -> None:
-    rounds = islice(turns(["basic", "sweep"], 7, ["sweep"]), 2 * (2 + EXTRA))
-    assert [seed for test, seed in rounds if test == "sweep"] == [*range(7, 7 + 2 * (1 + EXTRA))]
+    rounds = islice(schedule_runs(["basic", "sweep"], 7, ["sweep"]), 2 * (2 + EXTRA_RUNS_PER_ROUND))
+    assert [seed for test, seed in rounds if test == "sweep"] == [*range(7, 7 + 2 * (1 + EXTRA_RUNS_PER_ROUND))]
 
 
 def test_each_test_has_a_turn_before_any_sweep() -> None:
-    rounds = islice(turns(["sweep", "a.py::test_storm", "basic"], 1, ["sweep"]), 3)
+    rounds = islice(schedule_runs(["sweep", "a.py::test_storm", "basic"], 1, ["sweep"]), 3)
     assert [test for test, _ in rounds] == ["a.py::test_storm", "basic", "sweep"]
 
 

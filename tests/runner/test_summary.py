@@ -7,9 +7,9 @@ from rich.console import Console
 
 from common.mistakes import NO_PROMPT
 from labs.runner import failure_text, summary
-from labs.scoring.headlines import headline, unwritten
+from labs.scoring.headlines import headline, unimplemented_headline
 from labs.scoring.results import Attempt, Failure, failures_in_order, summarise
-from labs.scoring.server_errors import classified, unwritten_in
+from labs.scoring.server_errors import find_unimplemented, with_server_error
 from labs.traces.findings import Finding
 from tests import commands
 
@@ -34,7 +34,7 @@ def test_each_other_failure_of_the_stage_has_its_name_and_the_end_of_its_message
     messages = ["shown in full", crash, f'Get("k") gave "{"0" * 160}": it was lost', "of a later stage"]
     failed = [attempt(f"t{number}", message) for number, message in enumerate(messages)]
     failed[-1].stage = 2
-    assert [row.plain for row in failure_text.others(Console(width=100), failed)][2:] == [
+    assert [row.plain for row in failure_text.format_others(Console(width=100), failed)][2:] == [
         "  s::t1: KeyError: 5",
         f'  s::t2: Get("k") gave "{"0" * 20}…{"0" * 20}": it was lost',
     ]
@@ -55,13 +55,13 @@ def test_a_test_that_fails_in_both_worlds_is_shown_in_the_simulation():
 @pytest.mark.parametrize(("room", "has_hint", "has_story"), [(8, True, True), (7, False, True), (5, True, False)])
 def test_the_story_wins_over_the_hint_if_only_one_fits(room, has_hint, has_story):
     failure = Failure("wrong", 1, "", "", catches="a hint", story=["What happened:", "a", "b", "c"])
-    text = "".join(row.plain for row in failure_text.shortened_to(Console(width=80), failure, room))
+    text = "".join(row.plain for row in failure_text.format_shortened(Console(width=80), failure, room))
     assert ("a hint" in text, "What happened" in text) == (has_hint, has_story)
 
 
 def test_a_hang_keeps_its_first_waiting_lines_on_a_small_screen():
     failure = Failure("no answer", 1, "", "", catches="a hint", stuck="a waits at a.py:3\n" + "more\n" * 20)
-    rows = failure_text.shortened_to(Console(width=80), failure, 4)
+    rows = failure_text.format_shortened(Console(width=80), failure, 4)
     assert [row.plain.strip() for row in rows[:-1]] == ["no answer", "a waits at a.py:3", "more"]
 
 
@@ -70,8 +70,8 @@ def test_a_hang_keeps_its_first_waiting_lines_on_a_small_screen():
     [("WARNING: DATA RACE", "data race"), ("bdb.BdbQuit", "breakpoint"), (NO_PROMPT, "breakpoint"), ("KeyError", "")],
 )
 def test_the_error_of_a_server_is_classified_only_once(printed, error):
-    finding = classified(Finding(), f"a has ended.\n{printed}")
-    assert classified(finding, "panic: Get is still to be written: p/client.go").server_error == error
+    finding = with_server_error(Finding(), f"a has ended.\n{printed}")
+    assert with_server_error(finding, "panic: Get is still to be written: p/client.go").server_error == error
 
 
 def test_a_headline_keeps_a_line_of_code_that_ends_with_a_colon():
@@ -91,7 +91,7 @@ def test_a_headline_keeps_a_line_of_code_that_ends_with_a_colon():
     ],
 )
 def test_unwritten_code_gets_one_line(message, line):
-    assert unwritten(unwritten_in(message), "mine") == line
+    assert unimplemented_headline(find_unimplemented(message), "mine") == line
 
 
 TEST = """
@@ -119,7 +119,7 @@ def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):
 
 def test_a_wrapped_line_of_a_stack_has_a_hanging_indent():
     failure = Failure("it waits\n  at a.py:3 in f: await self.lock.acquire()", 1, "", "")
-    rows = [row.plain for row in failure_text.whole(Console(width=30), failure, is_simplified=False)]
+    rows = [row.plain for row in failure_text.format_full(Console(width=30), failure, is_simplified=False)]
     assert rows[:3] == ["  it waits", "    at a.py:3 in f: await", "        self.lock.acquire()"]
 
 

@@ -86,7 +86,7 @@ def test_a_sweep_whose_episodes_do_not_arise_says_so_and_keeps_its_points(counte
     action = 'stage.increment("ck-2" if cluster.episode else "ck-1"), stage.another_clerk_adds_one)'
     changed(counter_sweep, 'stage.increment("ck-1"), stage.another_clerk_adds_one, stage.the_clerk_goes_on)', action)
     changed(counter_sweep, "from labs.testing", "import labs.cluster.sweep\nfrom labs.testing")
-    changed(counter_sweep, 'SUITE = "counter"', 'SUITE = "counter"\nlabs.cluster.sweep.ARISES_WITHIN = 0.05')
+    changed(counter_sweep, 'SUITE = "counter"', 'SUITE = "counter"\nlabs.cluster.sweep.STEP_TIMEOUT = 0.05')
     said = lab("test", counter_sweep, "--world", world, "--seed", 1, status=0).stdout
     assert "0 episodes, 5 more did not arise)" in said
     assert "* in 1 test, a sweep played few episodes or none" in said

@@ -19,7 +19,7 @@ import pytest
 from labs.course import inherited_course
 from labs.runner.order import in_learning_order
 from labs.runner.selection import select
-from labs.runner.watching import plan, syntax_errors, watched
+from labs.runner.watching import plan, syntax_errors, watched_paths
 from tests.commands import LIMIT, ROOT
 from tests.marked import MARK, marked
 
@@ -66,15 +66,15 @@ def test_without_stages_the_failed_tests_run_first():
 
 def test_the_tested_packages_are_watched(tmp_path: Path) -> None:
     (tmp_path / "lab3_shardkv").mkdir()
-    assert watched(inherited_course(), None, ["lab1_pbservice"]) == [ROOT / "lab1_pbservice"]
+    assert watched_paths(inherited_course(), None, ["lab1_pbservice"]) == [ROOT / "lab1_pbservice"]
     both = ["lab3_shardkv", "lab2_kvpaxos"]
-    assert watched(inherited_course(), tmp_path, both) == [tmp_path / "lab3_shardkv", ROOT / "lab2_kvpaxos"], (
+    assert watched_paths(inherited_course(), tmp_path, both) == [tmp_path / "lab3_shardkv", ROOT / "lab2_kvpaxos"], (
         "lab 3 uses the Paxos of the reference solution"
     )
     (tmp_path / "lab2_kvpaxos").mkdir()
-    assert watched(inherited_course(), tmp_path, both) == [tmp_path / "lab3_shardkv", tmp_path / "lab2_kvpaxos"]
+    assert watched_paths(inherited_course(), tmp_path, both) == [tmp_path / "lab3_shardkv", tmp_path / "lab2_kvpaxos"]
     (tmp_path / "lab.toml").write_text('[lab1_pbservice]\ncommand = ["sh"]\n')
-    assert watched(inherited_course(), tmp_path, ["lab1_pbservice"]) == [tmp_path]
+    assert watched_paths(inherited_course(), tmp_path, ["lab1_pbservice"]) == [tmp_path]
 
 
 def test_syntax_errors_are_found_without_executing_the_code(tmp_path: Path) -> None:

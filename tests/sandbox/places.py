@@ -174,17 +174,17 @@ def _refuse(place: Place) -> None:
     """Install a filter for the system calls that the container does not allow."""
     machine = platform.machine()
     refused = dict.fromkeys((*OTHER_CALLS[machine], *NEW_CALLS), errno.EPERM) | {CLONE3: errno.ENOSYS}
-    steps = seccomp.first_steps()
+    steps = seccomp.prologue()
     if not place.namespaces:
         refused |= dict.fromkeys(NAMESPACE_CALLS[machine], errno.EPERM)
         clone = system_calls.number_of("clone")
-        steps.append(seccomp.for_call(clone, *seccomp.refuse_flags(0, NEW_NAMESPACES), seccomp.ALLOWED))
+        steps.append(seccomp.for_syscall(clone, *seccomp.refuse_flags(0, NEW_NAMESPACES), seccomp.ALLOW))
     if SYS_PTRACE not in place.capabilities and not place.namespaces:  # only Docker refuses these calls
         refused |= dict.fromkeys(TRACE_CALLS[machine], errno.EPERM)
     if place.landlock:
         refused |= dict.fromkeys(LANDLOCK, place.landlock)
-    steps += [seccomp.for_call(number, seccomp.refuse(error)) for number, error in refused.items()]
-    seccomp.load(b"".join([*steps, seccomp.ALLOWED]))
+    steps += [seccomp.for_syscall(number, seccomp.refuse(error)) for number, error in refused.items()]
+    seccomp.load(b"".join([*steps, seccomp.ALLOW]))
 
 
 # --- limits of processor time and memory -----------------------------------------------------------------------------

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from labs.sandbox.compiled import MOST_COMPILED
+from labs.sandbox.compiled import MAX_BYTECODE_BYTES
 
 pytestmark = pytest.mark.slow
 
@@ -14,10 +14,10 @@ pytestmark = pytest.mark.slow
 IMPORT = """
 import importlib, sys
 from pathlib import Path
-from labs.sandbox.compiled import CompiledModules
+from labs.sandbox.compiled import BytecodeFinder
 
 package = Path(sys.argv[1])
-sys.meta_path.insert(0, CompiledModules([package]))
+sys.meta_path.insert(0, BytecodeFinder([package]))
 sys.path.insert(0, str(package.parent))
 for name in sys.argv[2:]:
     module = importlib.import_module(name)
@@ -67,4 +67,4 @@ def test_the_compiler_prints_no_warnings(tmp_path: Path) -> None:
 
 def test_the_compiler_writes_only_a_limited_number_of_bytes(tmp_path: Path) -> None:
     imported(tmp_path, {"broken.py": "(", **{f"module{number}.py": long_texts(250) for number in range(10)}})
-    assert MOST_COMPILED < sum(file.stat().st_size for file in tmp_path.rglob("*.pyc")) < 2 * MOST_COMPILED
+    assert MAX_BYTECODE_BYTES < sum(file.stat().st_size for file in tmp_path.rglob("*.pyc")) < 2 * MAX_BYTECODE_BYTES

@@ -43,9 +43,9 @@ from labs.sandbox import (
     seccomp,
     system_calls,
 )
-from labs.sandbox.consumption import Usage, excess
-from labs.sandbox.limits import Limits, parse_size, show_size
-from labs.sandbox.plan import Sandbox, _without, harmless
+from labs.sandbox.consumption import Usage, find_limit_violation
+from labs.sandbox.limits import Limits, format_size, parse_size
+from labs.sandbox.plan import Sandbox, _without, allowed_environment
 from labs.support.files import remove_tree
 from labs.support.text import printable
 from labs.support.usage import BadUsage
@@ -124,7 +124,7 @@ def test_landlock_allows_only_the_given_folders(tmp_path: Path, offered: Offered
 
 def test_landlock_allows_signals_only_to_own_children(offered: Offered) -> None:
     needs(offered, "landlock")
-    if landlock.version() < landlock.SCOPED_SINCE:
+    if landlock.version() < landlock.MIN_ABI_FOR_SCOPES:
         pytest.skip(f"Landlock {landlock.version()} does not restrict signals")
     assert restricted(lambda: os.kill(os.getppid(), 0), [], []) == "EPERM"
 
@@ -196,8 +196,8 @@ def test_a_thread_cannot_wait_for_another_one_as_in_vfork(offered: Offered) -> N
     """The kernel would refuse these flags, too, but with another error. So no thread is started."""
     needs(offered, "calls")
     clone, vfork = system_calls.number_of("clone"), 0x4000
-    assert filtered(lambda: kernel.syscall(clone, seccomp.THREAD, 0, 0, 0, 0)) == "EINVAL"
-    assert filtered(lambda: kernel.syscall(clone, seccomp.THREAD | vfork, 0, 0, 0, 0)) == "EPERM"
+    assert filtered(lambda: kernel.syscall(clone, seccomp.THREAD_CLONE_FLAGS, 0, 0, 0, 0)) == "EINVAL"
+    assert filtered(lambda: kernel.syscall(clone, seccomp.THREAD_CLONE_FLAGS | vfork, 0, 0, 0, 0)) == "EPERM"
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="this depends on how Linux delivers signals")
@@ -386,7 +386,7 @@ def test_root_without_capabilities_has_no_special_rights() -> None:
 
     def outcome(deed: Callable[[], object]) -> str:
         def confined() -> None:
-            kernel.bar_capabilities()
+            kernel.forbid_new_capabilities()
             kernel.drop_capabilities()
             deed()
 
@@ -408,7 +408,7 @@ def test_limits_can_be_parsed_and_printed() -> None:
     assert Limits.parse("memory=1.5GiB, processes=7") == Limits(memory=3 * 2**29, processes=7)
     assert Limits.parse(str(Limits(files=5, disk=2**40))) == Limits(files=5, disk=2**40)
     assert [parse_size(text) for text in ("1", "2KiB", "0.5MiB")] == [1, 2048, 2**19]
-    assert [show_size(size) for size in (1, 2048, 3 * 2**29)] == ["1 bytes", "2 KiB", "1.5 GiB"]
+    assert [format_size(size) for size in (1, 2048, 3 * 2**29)] == ["1 bytes", "2 KiB", "1.5 GiB"]
 
 
 @pytest.mark.parametrize("text", ["memory", "memory=", "memory=much", "memory=-1", "memory=0", "colour=3", "files=1.5"])
@@ -419,14 +419,14 @@ def test_invalid_limits_are_refused(text: str) -> None:
 
 def test_the_server_that_uses_most_is_stopped() -> None:
     limits = Limits(memory=100, processes=10, disk=100, output=50)
-    assert excess({"a": Usage(60, 5, 60, 50), "b": Usage(40, 5, 40, 50)}, limits) is None
-    assert excess({"a": Usage(memory=70), "b": Usage(memory=31)}, limits) == (
+    assert find_limit_violation({"a": Usage(60, 5, 60, 50), "b": Usage(40, 5, 40, 50)}, limits) is None
+    assert find_limit_violation({"a": Usage(memory=70), "b": Usage(memory=31)}, limits) == (
         "a",
         "it held 70 bytes of memory, all servers together 101 bytes, and 100 bytes are allowed",
     )
-    assert (excess({"a": Usage(processes=5), "b": Usage(processes=6)}, limits) or "")[0] == "b"
-    assert (excess({"a": Usage(disk=1), "b": Usage(disk=101)}, limits) or "")[0] == "b"
-    assert excess({"a": Usage(output=50), "b": Usage(output=51)}, limits) == (
+    assert (find_limit_violation({"a": Usage(processes=5), "b": Usage(processes=6)}, limits) or "")[0] == "b"
+    assert (find_limit_violation({"a": Usage(disk=1), "b": Usage(disk=101)}, limits) or "")[0] == "b"
+    assert find_limit_violation({"a": Usage(output=50), "b": Usage(output=51)}, limits) == (
         "b",
         "it wrote 51 bytes of output, and 50 bytes are allowed",
     )
@@ -435,7 +435,7 @@ def test_the_server_that_uses_most_is_stopped() -> None:
 def test_memory_and_disk_use_is_measured(tmp_path: Path) -> None:
     if sys.platform != "linux":
         pytest.skip("/proc is Linux only")
-    before = consumption.of_processes([os.getpid()], tmp_path, Limits())
+    before = consumption.measure_usage([os.getpid()], tmp_path, Limits())
     eaten = mmap.mmap(-1, 50_000_000, mmap.MAP_PRIVATE)  # new pages: `bytes` may reuse those of an earlier test
     eaten.write(b"x" * len(eaten))
     (tmp_path / "file").write_bytes(eaten[:1_000_000])
@@ -443,7 +443,7 @@ def test_memory_and_disk_use_is_measured(tmp_path: Path) -> None:
         (tmp_path / "nameless").unlink()
         nameless.write(eaten[:2_000_000])
         nameless.flush()
-        after = consumption.of_processes([os.getpid(), os.getpid()], tmp_path, Limits())
+        after = consumption.measure_usage([os.getpid(), os.getpid()], tmp_path, Limits())
     assert before.processes >= 1
     assert after.processes >= 2
     assert after.memory - 2 * before.memory > 80_000_000  # because the same process was passed twice
@@ -457,9 +457,9 @@ from labs.sandbox import kernel, namespaces
 shown, root, linux = sys.argv[1:]
 if linux == "old":
     kernel.SYS_mount_setattr = -1
-if namespaces.fork_server():
+if namespaces.fork_into_namespaces():
     sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
-namespaces.keep_user()
+namespaces.map_current_user()
 kernel.mount("none", "/", "none", kernel.MS_REC | kernel.MS_PRIVATE)
 kernel.mount("tmpfs", f"{shown}/a mount", "tmpfs", 0)
 namespaces.enter_root(root, [shown], [])
@@ -519,7 +519,7 @@ def test_a_process_cannot_hide_by_getting_a_new_first_thread(
     """A process that is dying is also without its first thread for a moment, but does not get a new one."""
     statuses = itertools.chain([{"Threads": 2}], itertools.repeat(then))
     monkeypatch.setattr(consumption, "status_of", lambda _: next(statuses))
-    assert bool(consumption.of_processes([os.getpid()], tmp_path, Limits()).hidden) == hidden
+    assert bool(consumption.measure_usage([os.getpid()], tmp_path, Limits()).hidden) == hidden
 
 
 def test_space_behind_the_end_of_a_log_is_measured(tmp_path: Path) -> None:
@@ -528,7 +528,7 @@ def test_space_behind_the_end_of_a_log_is_measured(tmp_path: Path) -> None:
     with (tmp_path / "log").open("wb") as log:
         keep_size = 1
         ctypes.CDLL(None).fallocate(log.fileno(), keep_size, ctypes.c_long(0), ctypes.c_long(1_000_000))
-        assert consumption.space_of(tmp_path / "log") >= 1_000_000
+        assert consumption.disk_usage_of(tmp_path / "log") >= 1_000_000
 
 
 def test_strange_names_do_not_prevent_the_measurement(tmp_path: Path) -> None:
@@ -543,7 +543,7 @@ def test_strange_names_do_not_prevent_the_measurement(tmp_path: Path) -> None:
             file.flush()
             kept = mmap.mmap(file.fileno(), 1)
             (tmp_path / "one\x0ctwo").unlink()
-            assert consumption.of_processes([os.getpid()], tmp_path, Limits()).memory > 0
+            assert consumption.measure_usage([os.getpid()], tmp_path, Limits()).memory > 0
             kept.close()
 
     assert in_a_child(choose_names) == "done"
@@ -558,7 +558,7 @@ def test_no_server_can_hide_files_in_a_folder_that_is_nested_too_deeply(tmp_path
             os.chdir("d" * 200)
     finally:
         os.chdir(here)
-    assert "File name too long" in consumption.of_processes([], tmp_path, Limits()).hidden
+    assert "File name too long" in consumption.measure_usage([], tmp_path, Limits()).hidden
     remove_tree(tmp_path)
     assert not tmp_path.exists()
 
@@ -571,7 +571,7 @@ def test_no_server_can_hide_files_in_a_folder_that_it_closes(mode: int) -> None:
         folder = Path(tempfile.mkdtemp())
         (folder / "closed" / "inner").mkdir(parents=True)
         (folder / "closed").chmod(mode)
-        found = consumption.of_processes([], folder, Limits()).hidden
+        found = consumption.measure_usage([], folder, Limits()).hidden
         remove_tree(folder)
         assert "Permission denied" in found
         assert not folder.exists()
@@ -619,14 +619,14 @@ def test_processor_time_is_measured_and_servers_get_a_low_priority() -> None:
     busy = subprocess.Popen([sys.executable, "-c", "while True: pass"], start_new_session=True)
     beside = subprocess.Popen(["sleep", "60"])  # unlike `busy`, this process is in the session of the test
     try:
-        watched = measuring.Processors()
+        watched = measuring.CpuTimeMeter()
         deadline = time.monotonic() + 30
         watched.add([busy.pid, beside.pid])
         while watched.seconds() < 0.2 and time.monotonic() < deadline:
             time.sleep(0.05)
         assert 0.2 <= watched.seconds() < 30
         ours = _autogroup(os.getpid())
-        consumption.make_way([busy.pid, beside.pid])
+        consumption.lower_priority([busy.pid, beside.pid])
         assert os.getpriority(os.PRIO_PROCESS, busy.pid) == consumption.LOWEST_PRIORITY
         assert _autogroup(busy.pid).endswith(f"nice {consumption.LOWEST_PRIORITY}")
         assert _autogroup(os.getpid()) == ours, "our own session must keep its priority"
@@ -684,8 +684,8 @@ def test_submissions_cannot_be_graded_in_a_folder_that_every_server_may_read(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """In Docker, people also keep their own files in /usr/src or /usr/local."""
-    assert not any(Path("/usr/src").is_relative_to(path) for path in plan.readable())
-    monkeypatch.setattr(plan, "readable", lambda _: iter([tmp_path / "usr"]))
+    assert not any(Path("/usr/src").is_relative_to(path) for path in plan.readable_paths())
+    monkeypatch.setattr(plan, "readable_paths", lambda _: iter([tmp_path / "usr"]))
     sandbox = Sandbox([layers.Layer("landlock", True, "")], Limits())
     sandbox.check_secret(tmp_path / "out")
     with pytest.raises(BadUsage, match=r"Every submission can read .*usr, so it could also read .*out"):
@@ -698,9 +698,9 @@ def test_a_link_does_not_open_a_private_folder(tmp_path: Path, monkeypatch: pyte
     for folder in (usr / "src", usr / "lib", private):
         folder.mkdir(parents=True)
     (usr / "tmp").symlink_to(private)
-    monkeypatch.setattr(plan, "SYSTEM", [usr])
-    monkeypatch.setattr(plan, "PRIVATE", [f"{tmp_path}{folder}" for folder in plan.PRIVATE])
-    assert [path for path in plan.readable() if path.is_relative_to(tmp_path)] == [usr / "lib"]
+    monkeypatch.setattr(plan, "SYSTEM_FOLDERS", [usr])
+    monkeypatch.setattr(plan, "HIDDEN_SYSTEM_FOLDERS", [f"{tmp_path}{folder}" for folder in plan.HIDDEN_SYSTEM_FOLDERS])
+    assert [path for path in plan.readable_paths() if path.is_relative_to(tmp_path)] == [usr / "lib"]
 
 
 @pytest.mark.skipif(sys.platform != "linux" or not shutil.which("javac"), reason="needs Linux and Java")
@@ -722,14 +722,14 @@ def test_other_environments_of_conda_are_hidden(tmp_path: Path, monkeypatch: pyt
         (tmp_path / name).mkdir(parents=True)
     monkeypatch.setattr(sys, "base_prefix", str(tmp_path))
     monkeypatch.setattr(sys, "prefix", str(tmp_path / "envs/ours"))
-    found = {path for path in plan.readable() if path.is_relative_to(tmp_path)}
+    found = {path for path in plan.readable_paths() if path.is_relative_to(tmp_path)}
     assert found == {tmp_path / "lib", tmp_path / "envs/ours"}
 
 
 @pytest.mark.parametrize("handed_in", ["eve", "eve/lab"])
 @pytest.mark.parametrize("layer", ["landlock", "user"])
 def test_a_submission_that_has_become_a_link_is_not_followed(
-    handed_in: str, layer: layers.Name, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    handed_in: str, layer: layers.LayerName, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A student who can still change the submission could otherwise stop the grading, or let root close any folder."""
     target = tmp_path / "usr"
@@ -737,7 +737,7 @@ def test_a_submission_that_has_become_a_link_is_not_followed(
     for folder in (target, target / "lab"):
         folder.chmod(0o777)
     (tmp_path / "eve").symlink_to(target)
-    monkeypatch.setattr(plan, "readable", lambda _: iter([target]))
+    monkeypatch.setattr(plan, "readable_paths", lambda _: iter([target]))
     monkeypatch.setattr(plan, "packages_folder", lambda: target / "lab")
     changed: list[int] = []
     for name in ("chmod", "fchmod"):  # the real ones would close this machine's /tmp
@@ -769,7 +769,7 @@ def test_without_landlock_servers_cannot_change_code_that_root_runs(
 
 def test_servers_do_not_inherit_secrets_from_the_environment(monkeypatch) -> None:
     monkeypatch.setattr(os, "environ", {"PATH": "/bin", "LC_ALL": "C", "API_TOKEN": "hunter2", "LD_PRELOAD": "x"})
-    assert harmless().keys() == {"PATH", "LC_ALL", "PYTHONIOENCODING"}
+    assert allowed_environment().keys() == {"PATH", "LC_ALL", "PYTHONIOENCODING"}
 
 
 def test_no_text_of_a_server_keeps_the_harness_busy() -> None:
@@ -787,20 +787,20 @@ def test_control_characters_are_made_visible() -> None:
 
 
 def test_lab_doctor_lists_every_layer_and_the_consequences(monkeypatch: pytest.MonkeyPatch) -> None:
-    missing = [layers.Layer(name, name == "limits", "as found") for name in layers.MEANING]
-    monkeypatch.setattr(layers, "probe", lambda _: layers.Findings(missing, exposed=False))
+    missing = [layers.Layer(name, name == "limits", "as found") for name in layers.LAYER_DESCRIPTIONS]
+    monkeypatch.setattr(layers, "probe", lambda _: layers.ProbeResult(missing, exposed=False))
     findings = {finding.what: finding for finding in doctor._sandbox()}
-    assert [*findings] == [f"Sandbox: {name}" for name in layers.MEANING]
+    assert [*findings] == [f"Sandbox: {name}" for name in layers.LAYER_DESCRIPTIONS]
     assert [finding.good for finding in findings.values()] == [True] + [False] * (len(findings) - 1)
     assert findings["Sandbox: limits"].follows == ""
     assert "can ignore cut links" in findings["Sandbox: links"].follows
     assert "you need not do anything" in findings["Sandbox: user"].follows
-    monkeypatch.setattr(layers, "probe", lambda _: layers.Findings(missing, exposed=True))
+    monkeypatch.setattr(layers, "probe", lambda _: layers.ProbeResult(missing, exposed=True))
     assert "Use another machine to grade" in doctor._sandbox()[-1].follows
 
 
 def test_staff_are_warned_if_servers_can_read_each_others_command_lines() -> None:
-    assert "can ignore cut links" in layers.consequence(["landlock", "processes", "network"])
+    assert "can ignore cut links" in layers.explain_missing_layers(["landlock", "processes", "network"])
 
 
 def test_a_layer_that_kills_the_process_counts_as_missing(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -808,20 +808,20 @@ def test_a_layer_that_kills_the_process_counts_as_missing(monkeypatch: pytest.Mo
         os._exit(3)
 
     monkeypatch.setenv("LAB_RUN", "test")
-    with pytest.raises(probing.Missing, match="it ended the process"):
-        probing._confined(["limits"], [check], probing.Outside([], tmp_path, 0))
+    with pytest.raises(probing.LayerUnavailable, match="it ended the process"):
+        probing._confined(["limits"], [check], probing.ProbeTargets([], tmp_path, 0))
 
 
 def test_a_server_is_measured_again_when_it_has_worked_or_ended(monkeypatch: pytest.MonkeyPatch) -> None:
     worked = 1.0
     monkeypatch.setattr(time, "clock_gettime", lambda _: worked)
-    monkeypatch.setattr(consumption, "OLDEST", 1000.0)
-    meter = consumption.Meter()
+    monkeypatch.setattr(consumption, "MAX_MEASUREMENT_AGE", 1000.0)
+    meter = consumption.UsageMeter()
     assert [meter.is_due([7]), meter.is_due([7])] == [True, False]
-    worked += 2 * consumption.SOME_WORK
+    worked += 2 * consumption.REMEASURE_CPU_SECONDS
     assert [meter.is_due([7]), meter.is_due([7])] == [True, False]
     assert [meter.is_due([]), meter.is_due([])] == [True, False]
-    monkeypatch.setattr(consumption, "OLDEST", 0.0)
+    monkeypatch.setattr(consumption, "MAX_MEASUREMENT_AGE", 0.0)
     assert meter.is_due([])
 
 
@@ -878,7 +878,7 @@ def test_a_socket_cannot_hide_in_a_mapping() -> None:
 def test_a_lab_is_hidden_even_among_the_programs_of_the_system(tmp_path, monkeypatch):
     (tmp_path / "bin").mkdir()
     course = read_course(str(shutil.copytree(ROOT / "examples/counter", tmp_path / "lab")))
-    monkeypatch.setattr(plan, "SYSTEM", [tmp_path])
-    assert [path for path in plan.readable(plan._of_other_labs(course)) if path.is_relative_to(tmp_path)] == [
+    monkeypatch.setattr(plan, "SYSTEM_FOLDERS", [tmp_path])
+    assert [path for path in plan.readable_paths(plan._of_other_labs(course)) if path.is_relative_to(tmp_path)] == [
         tmp_path / "bin"
     ]

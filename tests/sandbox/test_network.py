@@ -28,19 +28,19 @@ from common.tcp import MAX_RUNNING
 from labs.cluster import NotInTime, ServerStopped
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
-from labs.cluster.traps import MOST_CAUGHT
+from labs.cluster.traps import MAX_HELD_MESSAGES
 from labs.course import inherited_course
 from labs.processes import files, logs
 from labs.processes.files import TamperedFile
-from labs.processes.leftovers import Leftovers, belonging, sweep
+from labs.processes.leftovers import Leftovers, belonging, kill_leftovers
 from labs.processes.process_cluster import ServerSuspected
-from labs.processes.servers import ANSWER_LIMIT, KeeperFailed, NotConfined, ServerProcess
+from labs.processes.servers import FORK_SERVER_TIMEOUT, ForkServerFailed, NotConfined, ServerProcess
 from labs.sandbox import consumption, foreign, gate, kernel, layers, seccomp
 from labs.sandbox.confined_cluster import ConfinedCluster
-from labs.sandbox.confined_forkserver import MOST_PAUSES
-from labs.sandbox.confined_starter import ConfinedStarter
-from labs.sandbox.gate import is_pending, socket_at
-from labs.sandbox.limits import UNCHECKED, Limits
+from labs.sandbox.confined_forkserver import MAX_MISSED_CHECKS
+from labs.sandbox.confined_starter import ConfinedForkServerClient
+from labs.sandbox.gate import is_pending, listener_inode_at
+from labs.sandbox.limits import WATCHDOG_TIMEOUT, Limits
 from labs.sandbox.plan import Sandbox
 from tests.commands import LIMIT
 from tests.sandbox.places import TRACE_CALLS
@@ -60,21 +60,21 @@ pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture(scope="session")
-def keeper(offered: dict[str, layers.Layer]) -> Iterator[ConfinedStarter]:
+def keeper(offered: dict[str, layers.Layer]) -> Iterator[ConfinedForkServerClient]:
     """The keeper of rogue servers. Its sandbox has all layers except the network namespace."""
     if not offered["links"].works:
         pytest.skip(f"the layer links is missing: {offered['links'].found}")
     sandbox = Sandbox([layer for layer in offered.values() if layer.name != "network"], Limits())
-    keeper = ConfinedStarter(
+    keeper = ConfinedForkServerClient(
         "rogue_lab", f"test-{uuid.uuid4().hex}", [HERE], course=inherited_course(), sandbox=sandbox
     )
     yield keeper
     keeper.close()
-    assert sweep(keeper.run) == Leftovers(0, 0)
+    assert kill_leftovers(keeper.run) == Leftovers(0, 0)
 
 
 @pytest.fixture
-async def cluster(keeper: ConfinedStarter, tmp_path: Path) -> AsyncIterator[ConfinedCluster]:
+async def cluster(keeper: ConfinedForkServerClient, tmp_path: Path) -> AsyncIterator[ConfinedCluster]:
     """A cluster for rogue servers."""
     async with ConfinedCluster("rogue_lab", keeper, folder=tmp_path) as cluster:
         yield cluster
@@ -186,7 +186,7 @@ def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
         found = gate._listener(theirs.getsockname()[1])
         assert found is not None
         patch.setattr(gate, "_listener", lambda _: found._replace(user=7))
-        assert gate.own_socket(claimer.pid, theirs.getsockname()[1]) is None
+        assert gate.owned_listener_inode(claimer.pid, theirs.getsockname()[1]) is None
         claimer.communicate(b"\n")
 
 
@@ -216,8 +216,8 @@ async def test_a_blocking_socket_of_a_server_does_not_block_the_harness(
     """A server can keep its socket locked for seconds."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
-    take = WaitsForTheLoop(foreign.take)
-    monkeypatch.setattr(foreign, "take", take)
+    take = WaitsForTheLoop(foreign.duplicate_descriptor)
+    monkeypatch.setattr(foreign, "duplicate_descriptor", take)
     assert await cluster.call("a", Call("b"), LIMIT) == "b"
     take.check()
 
@@ -232,8 +232,8 @@ async def test_a_server_that_delays_its_measurement_does_not_block_the_harness(
     delay the measurement of its resources by changing its own memory map.
     """
     await cluster.start("rogue", "a")
-    measure = WaitsForTheLoop(consumption.of_processes)
-    monkeypatch.setattr(consumption, "of_processes", measure)
+    measure = WaitsForTheLoop(consumption.measure_usage)
+    monkeypatch.setattr(consumption, "measure_usage", measure)
     await cluster.check_resources()
     measure.check()
 
@@ -244,7 +244,7 @@ async def test_a_server_that_delays_the_search_for_hidden_files_is_stopped(
 ) -> None:
     await cluster.start("rogue", "a")
     over = threading.Event()
-    monkeypatch.setattr("labs.sandbox.confined_cluster.SEARCH_LIMIT", 0.0)
+    monkeypatch.setattr("labs.sandbox.confined_cluster.HIDDEN_FILE_SCAN_TIMEOUT", 0.0)
     monkeypatch.setattr(consumption, "hidden_files", lambda *_: over.wait(SOON))
     with pytest.raises(ServerSuspected, match="it prevented a search for hidden files"):
         await cluster.check_resources()
@@ -283,8 +283,8 @@ async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ConfinedCl
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     cluster.hold("a", "b")
-    await flood(cluster, Flood("b", "Hello"), lambda: cluster.calls("b"), 2 * MOST_CAUGHT + 1)
-    assert len(cluster.held("a", "b")) == MOST_CAUGHT
+    await flood(cluster, Flood("b", "Hello"), lambda: cluster.calls("b"), 2 * MAX_HELD_MESSAGES + 1)
+    assert len(cluster.held("a", "b")) == MAX_HELD_MESSAGES
 
 
 @pytest.mark.slow
@@ -317,7 +317,7 @@ async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: Confined
 
 @pytest.mark.slow
 async def test_the_logs_of_dead_servers_count_as_files(
-    cluster: ConfinedCluster, keeper: ConfinedStarter, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, keeper: ConfinedForkServerClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """In some tests, fast clerks are replaced more often. So a submission can choose the number of its logs."""
     monkeypatch.setattr(keeper, "sandbox", Sandbox(keeper.sandbox.layers, Limits(disk=2**20)))
@@ -379,7 +379,7 @@ async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster
 async def test_servers_are_killed_if_the_harness_cannot_check_them_for_long(cluster: ConfinedCluster) -> None:
     """Otherwise, they could exceed a limit just before the pause, and keep what they took."""
     await cluster.start("rogue", "a")
-    server, deadline = psutil.Process(cluster.pid("a")), time.monotonic() + MOST_PAUSES * UNCHECKED + SOON
+    server, deadline = psutil.Process(cluster.pid("a")), time.monotonic() + MAX_MISSED_CHECKS * WATCHDOG_TIMEOUT + SOON
     while server.is_running():
         assert time.monotonic() < deadline
         time.sleep(0.05)  # noqa: ASYNC251 (this blocks the checks)
@@ -421,9 +421,11 @@ async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: Confi
 
 @pytest.mark.slow
 async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_keeper(
-    keeper: ConfinedStarter, tmp_path: Path
+    keeper: ConfinedForkServerClient, tmp_path: Path
 ) -> None:
-    own = ConfinedStarter(keeper.package, keeper.run, [HERE], course=inherited_course(), sandbox=keeper.sandbox)
+    own = ConfinedForkServerClient(
+        keeper.package, keeper.run, [HERE], course=inherited_course(), sandbox=keeper.sandbox
+    )
     async with ConfinedCluster("rogue_lab", own, folder=tmp_path) as cluster:
         await cluster.start("rogue", "a")
         server = psutil.Process(cluster.pid("a"))
@@ -470,10 +472,10 @@ async def test_a_locked_log_does_not_delay_the_check_of_resources(
         return 0
 
     monkeypatch.setattr(logs, "shorten", shorten)
-    monkeypatch.setattr(logs, "MOST_BYTES", -1)  # every log is too long
+    monkeypatch.setattr(logs, "MAX_LOG_BYTES", -1)  # every log is too long
     try:
         await cluster.until(waits.is_set, SOON, "the harness to shorten the log")
-        monkeypatch.setattr(consumption, "excess", lambda *_: ("a", "it used too much"))
+        monkeypatch.setattr(consumption, "find_limit_violation", lambda *_: ("a", "it used too much"))
         with pytest.raises(ServerStopped, match="it used too much"):
             await cluster.until(lambda: False, SOON, "the server to be stopped")
     finally:
@@ -553,7 +555,7 @@ async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster
 async def test_a_long_log_is_shortened_only_once(cluster: ConfinedCluster) -> None:
     """A test that passes closes its cluster twice. The note in the log must still say how much was left out."""
     await cluster.start("rogue", "a")
-    logs.append(cluster._logs.files["a"], "line\n" * logs.MOST_KEPT)
+    logs.append(cluster._logs.files["a"], "line\n" * logs.MAX_SAVED_LOG_BYTES)
     await cluster.close()
     kept = cluster.log("a")
     await cluster.close()
@@ -646,13 +648,13 @@ async def test_no_signal_goes_to_a_process_that_has_got_the_id_of_a_server(
 
 @pytest.mark.slow
 async def test_no_server_runs_on_if_the_harness_fails_to_note_its_start(
-    cluster: ConfinedCluster, keeper: ConfinedStarter, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, keeper: ConfinedForkServerClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await cluster.start("rogue", "a")
     asyncio.get_running_loop().set_exception_handler(lambda *_: None)
     with monkeypatch.context() as patch:
         patch.setattr(keeper, "_handle_message", Mock(side_effect=MemoryError))
-        with pytest.raises(KeeperFailed, match="could not handle a message"):
+        with pytest.raises(ForkServerFailed, match="could not handle a message"):
             await cluster.start("rogue", "b")
     assert not list(belonging(keeper.run))
 
@@ -740,7 +742,7 @@ def test_only_a_listener_that_gets_our_connections_counts(
         monkeypatch.setattr(gate, "_kernel_answers", lambda: False)
     with socket.create_server((host, 0)) as listener:
         inode = os.fstat(listener.fileno()).st_ino
-        assert (socket_at(listener.getsockname()[1]) == inode) == counts
+        assert (listener_inode_at(listener.getsockname()[1]) == inode) == counts
 
 
 def test_a_connection_is_pending_until_it_has_two_ends() -> None:
@@ -785,13 +787,15 @@ async def test_a_restarted_server_can_be_called(cluster: ConfinedCluster) -> Non
 
 
 @pytest.mark.slow
-async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submission(keeper: ConfinedStarter) -> None:
+async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submission(
+    keeper: ConfinedForkServerClient,
+) -> None:
     """Another submission can keep a folder locked that the keeper has to read."""
-    late = ConfinedStarter(
+    late = ConfinedForkServerClient(
         keeper.package,
         keeper.run,
         [HERE],
-        import_limit=-ANSWER_LIMIT,
+        import_limit=-FORK_SERVER_TIMEOUT,
         course=inherited_course(),
         sandbox=keeper.sandbox,
     )
@@ -800,8 +804,10 @@ async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submis
 
 
 @pytest.mark.slow
-async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_keeper_has_died(keeper: ConfinedStarter) -> None:
-    own = ConfinedStarter(
+async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_keeper_has_died(
+    keeper: ConfinedForkServerClient,
+) -> None:
+    own = ConfinedForkServerClient(
         keeper.package, f"test-{uuid.uuid4().hex}", [HERE], course=inherited_course(), sandbox=keeper.sandbox
     )
     await own.open()
@@ -817,6 +823,6 @@ async def test_memory_is_not_reported_as_0_if_the_first_thread_has_ended(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await cluster.start("rogue", "a")
-    monkeypatch.setattr(consumption, "is_headless", lambda _: True)
+    monkeypatch.setattr(consumption, "has_main_thread_exited", lambda _: True)
     with pytest.raises(ServerStopped, match="it ended its first thread"):
         cluster.memory("a")

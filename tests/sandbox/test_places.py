@@ -13,7 +13,7 @@ import msgspec
 import pytest
 
 from labs.processes import quota
-from labs.sandbox.layers import FOUND, Findings, Layer
+from labs.sandbox.layers import PROBE_RESULT_ENV_VAR, Layer, ProbeResult
 from tests.building.projects import PROJECTS, TEST, project
 from tests.commands import LAB, ROOT, python
 from tests.sandbox.conftest import make_submission
@@ -122,7 +122,7 @@ def check_at_once(place: str, came: Graded) -> None:
     """
     has_both = place == "new machine" and "landlock" not in came.grade("good")["missing_layers"]
     results = json.loads((came.out / "results.json").read_text())
-    assert results["efforts"][0]["at_once"] == (min(2, quota.tests_at_once(6)) if has_both else 1)
+    assert results["efforts"][0]["at_once"] == (min(2, quota.max_parallel_tests(6)) if has_both else 1)
 
 
 def check_missing_layers_are_named(came: Graded) -> None:
@@ -149,8 +149,8 @@ def test_no_server_starts_without_a_layer_that_worked_before(new_folder: Callabl
     """Another submission could use up what a layer needs. Here, a layer is said to have worked, and now it fails."""
     folder = new_folder()
     make_submission(folder / "submissions")
-    before = Findings([Layer("landlock", True, "version 5"), Layer("user", True, "")], exposed=False)
-    told = {FOUND: msgspec.json.encode(before).decode()}
+    before = ProbeResult([Layer("landlock", True, "version 5"), Layer("user", True, "")], exposed=False)
+    told = {PROBE_RESULT_ENV_VAR: msgspec.json.encode(before).decode()}
     came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", "test_first_primary", **told)
     assert came.statuses("good") == {"test_first_primary": "inconclusive"}, came.said
 

@@ -20,7 +20,7 @@ from common.host import CallFailed
 from common.protocol import GetView
 from labs.cluster import ServerStopped
 from labs.course import inherited_course
-from labs.processes.leftovers import Leftovers, sweep
+from labs.processes.leftovers import Leftovers, kill_leftovers
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.layers import Layer
 from labs.sandbox.limits import Limits
@@ -49,7 +49,7 @@ SUITE = "viewservice"
 @graded(part="A", points=1, within=20.0)
 async def test_blind(cluster):
     """The harness does not notice what a server uses."""
-    consumption.excess = lambda *_: None
+    consumption.find_limit_violation = lambda *_: None
     await cluster.start("viewserver", "vs-1")
 
 
@@ -222,7 +222,7 @@ def why_stopped(submission: Path, limits: str, offered: Offered) -> str:
 
     with closing(launcher.keepers), pytest.raises(ServerStopped) as stopped:
         asyncio.run(run())
-    assert sweep(launcher.keepers.run) == Leftovers(0, 0)
+    assert kill_leftovers(launcher.keepers.run) == Leftovers(0, 0)
     return str(stopped.value)
 
 

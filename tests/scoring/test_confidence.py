@@ -3,10 +3,10 @@
 import pytest
 
 from labs.scoring.confidence import (
-    ERROR,
-    MOST_RUNS,
-    RELIABLE,
-    UNRELIABLE,
+    ERROR_PROBABILITY,
+    MAX_RUNS,
+    RELIABLE_PASS_RATE,
+    UNRELIABLE_PASS_RATE,
     Decision,
     Policy,
     RunCounts,
@@ -20,7 +20,7 @@ def probabilities(rate: float) -> dict[Decision, float]:
     """Return the exact probability of each decision about a test with this pass rate. "" means no decision."""
     found: dict[Decision, float] = {"reliable": 0.0, "unreliable": 0.0, "": 0.0}
     going_on = {0: 1.0}  # number of failed runs: probability
-    for runs in range(1, MOST_RUNS + 1):
+    for runs in range(1, MAX_RUNS + 1):
         after: dict[int, float] = {}
         for failed, chance in going_on.items():
             after[failed] = after.get(failed, 0.0) + chance * rate
@@ -37,12 +37,12 @@ def probabilities(rate: float) -> dict[Decision, float]:
 
 
 def test_reliable_tests_are_recognised() -> None:
-    assert probabilities(RELIABLE)["unreliable"] <= ERROR
+    assert probabilities(RELIABLE_PASS_RATE)["unreliable"] <= ERROR_PROBABILITY
     assert probabilities(1.0)["reliable"] == 1.0
 
 
 def test_unreliable_tests_are_recognised() -> None:
-    assert probabilities(UNRELIABLE)["reliable"] <= ERROR
+    assert probabilities(UNRELIABLE_PASS_RATE)["reliable"] <= ERROR_PROBABILITY
     assert probabilities(0.5)["reliable"] < 0.001
 
 

@@ -7,8 +7,8 @@ import pytest
 from labs.cluster.grading import GradingInfo
 from labs.grade.ledger import grades
 from labs.grade.output import classpage, classroom, studentpage
-from labs.scoring.points import limits, max_points, total
-from labs.scoring.results import Attempt, assume
+from labs.scoring.points import cap_explanations, max_points, total
+from labs.scoring.results import Attempt, result_with_status
 from tests.commands import lab
 
 LIMIT = 'paxos gives 5 points instead of 8, because the essential test "Survives" fails, which limits it to half'
@@ -60,8 +60,8 @@ def attempts(essential="failed", other="passed"):
     ],
 )
 def test_a_failed_essential_test_limits_its_own_suite_to_half(essential, other, points, explained):
-    tests = [assume(each, each.status) for each in attempts(essential, other)]
-    assert (str(total(tests)), str(max_points(tests)), limits(tests)) == (points, "30", explained)
+    tests = [result_with_status(each, each.status) for each in attempts(essential, other)]
+    assert (str(total(tests)), str(max_points(tests)), cap_explanations(tests)) == (points, "30", explained)
 
 
 def grade_with(name, essential):
@@ -90,7 +90,7 @@ def test_the_pages_show_who_fails_an_essential_test():
 def test_services_that_add_up_the_tests_themselves_get_the_limited_points():
     grade = grade_with("a", "failed")
     assert sum(test["score"] for test in classroom.results(grade)["tests"]) == 25
-    result = classroom.classroom50(grade, dict.fromkeys(classroom.IDENTITY.values(), ""))
+    result = classroom.classroom50(grade, dict.fromkeys(classroom.IDENTITY_VARIABLES.values(), ""))
     assert [(row["score"], row["max-score"]) for row in result["tests"]] == [(5, 10), (20, 20)]
     assert (result["score"], result["max-score"]) == (25, 30)
 

@@ -12,8 +12,8 @@ from labs.runner.failures import line_of_test
 from labs.runner.graded_item import GradedItem
 from labs.runner.suites_run import _status
 from labs.scoring.confidence import Policy, RunCounts
-from labs.scoring.results import Attempt, Failure, Status, folder_name, summarise, tally_of
-from labs.support.usage import FAILED, INCONCLUSIVE, PASSED
+from labs.scoring.results import Attempt, Failure, Status, count_runs, folder_name, summarise
+from labs.support.usage import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED
 from labs.traces.findings import Frame
 
 
@@ -70,7 +70,7 @@ def test_the_policy_decides_the_points(policy: Policy, status: Status, points: f
 def test_a_worker_s_death_counts_as_a_failure() -> None:
     died = attempt("error")
     died.runs, died.failed_seeds = 0, []  # a worker that dies reports no runs
-    assert tally_of([attempt("passed"), died]) == RunCounts(1, 1)
+    assert count_runs([attempt("passed"), died]) == RunCounts(1, 1)
 
 
 def test_a_batch_can_fail_although_all_its_runs_passed() -> None:
@@ -107,10 +107,10 @@ def test_a_failure_outweighs_an_inconclusive_run() -> None:
 @pytest.mark.parametrize(
     ("statuses", "status"),
     [
-        (["passed", "passed"], PASSED),
-        (["passed", "inconclusive"], INCONCLUSIVE),
-        (["failed", "inconclusive"], FAILED),
-        (["passed", "error"], FAILED),
+        (["passed", "passed"], EXIT_PASSED),
+        (["passed", "inconclusive"], EXIT_INCONCLUSIVE),
+        (["failed", "inconclusive"], EXIT_FAILED),
+        (["passed", "error"], EXIT_FAILED),
     ],
 )
 def test_exit_status(statuses: list[Status], status: int) -> None:

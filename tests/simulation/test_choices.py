@@ -13,10 +13,10 @@ from plays import passes, play
 from repeated import break_everything
 
 from labs.cluster import Cluster
-from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Fate, Faults
+from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults, MessageFate
 from labs.cluster.storm import Storm
 from labs.simulation.choices import Choice, Choices
-from labs.simulation.network import USUAL_DELAY
+from labs.simulation.network import NORMAL_DELAY_RANGE
 from labs.simulation.sim_cluster import SimCluster
 
 HERE = Path(__file__).parent
@@ -60,14 +60,14 @@ def test_a_fixed_choice_replaces_the_random_or_scheduled_outcome() -> None:
 @pytest.mark.parametrize(
     ("faults", "fate"),
     [
-        (NONE, Fate((0.0,), False, 0.0)),
-        (EVIL, Fate((0.0,), False, 0.0)),
-        (Faults(delay=0.4, reply_lost=0.9), Fate((0.4,), False, 0.0)),
-        (Faults(request_lost=1.0), Fate((), False, 0.0)),
-        (Faults(reply_lost=1.0, duplicate=1.0), Fate((0.0, 0.0), True, 0.0)),
+        (NONE, MessageFate((0.0,), False, 0.0)),
+        (EVIL, MessageFate((0.0,), False, 0.0)),
+        (Faults(delay=0.4, reply_lost=0.9), MessageFate((0.4,), False, 0.0)),
+        (Faults(request_lost=1.0), MessageFate((), False, 0.0)),
+        (Faults(reply_lost=1.0, duplicate=1.0), MessageFate((0.0, 0.0), True, 0.0)),
     ],
 )
-def test_the_simplest_fate_has_only_faults_that_always_happen(faults: Faults, fate: Fate) -> None:
+def test_the_simplest_fate_has_only_faults_that_always_happen(faults: Faults, fate: MessageFate) -> None:
     assert faults.simplest == fate
 
 
@@ -99,7 +99,7 @@ async def relays(cluster: SimCluster) -> list[str]:
 def test_a_run_with_an_empty_schedule_has_no_faults_and_the_shortest_delays() -> None:
     async def scenario(cluster: SimCluster) -> None:
         assert "failed" not in await relays(cluster)
-        assert cluster.network.delay("a", "b") == USUAL_DELAY[0]
+        assert cluster.network.delay("a", "b") == NORMAL_DELAY_RANGE[0]
 
     assert passes(scenario, schedule=[]).choices == []
     assert "failed" in play(scenario).message

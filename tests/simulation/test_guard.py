@@ -16,7 +16,7 @@ from echo_lab import mischief
 from echo_lab.roles import Echo, Misbehave
 from plays import passes, play
 
-from labs.course.tracebacks import is_own_code
+from labs.course.tracebacks import is_user_code
 from labs.simulation import event_loop, guard
 from labs.simulation.one_run import Outcome
 from labs.simulation.sim_cluster import SimCluster
@@ -111,7 +111,7 @@ def test_code_that_never_waits_is_stopped() -> None:
 
 
 def test_a_loop_in_which_time_does_not_pass_is_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(event_loop, "STEPS_AT_ONE_INSTANT", 1000)
+    monkeypatch.setattr(event_loop, "MAX_STEPS_PER_INSTANT", 1000)
     outcome = misbehave("busy_waiting")
     assert outcome.status == "failed"
     assert outcome.runaway
@@ -183,9 +183,9 @@ def test_the_code_of_servers_and_tests_is_recognised() -> None:
         "labs/graded/lab1/test_pbservice.py",
         "tests/simulation/plays.py",
     ):
-        assert is_own_code(str(root / own))
+        assert is_user_code(str(root / own))
     for foreign in (guard.__file__, str(root / "common" / "host.py"), os.__file__, pytest.__file__, "<string>"):
-        assert not is_own_code(foreign)
+        assert not is_user_code(foreign)
 
 
 def test_the_guard_is_removed_after_a_run() -> None:

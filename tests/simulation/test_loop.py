@@ -8,7 +8,7 @@ import pytest
 
 from labs.simulation import guard
 from labs.simulation.errors import Deadlock, TimeLimit
-from labs.simulation.event_loop import FEW_TIMERS, OWNER, SimLoop
+from labs.simulation.event_loop import OWNER, TIMER_CLEANUP_THRESHOLD, SimLoop
 
 T = TypeVar("T")
 
@@ -178,12 +178,12 @@ def test_the_order_of_tasks_in_a_set_does_not_depend_on_addresses() -> None:
 
 def test_cancelled_timers_are_removed() -> None:
     async def main(loop: SimLoop) -> int:
-        for _ in range(20 * FEW_TIMERS):
+        for _ in range(20 * TIMER_CLEANUP_THRESHOLD):
             loop.call_later(1000, print).cancel()
             await asyncio.sleep(0.001)
         return len(loop._timers)
 
-    assert run(main) < 2 * FEW_TIMERS
+    assert run(main) < 2 * TIMER_CLEANUP_THRESHOLD
 
 
 def test_an_abandoned_generator_is_closed() -> None:

@@ -10,8 +10,8 @@ from plays import play
 from common.host import CallFailed, CallRefused
 from labs.cluster import Cluster
 from labs.cluster.faults import UNRELIABLE, Faults
-from labs.cluster.stuck import cuts
-from labs.simulation.network import LONG_DELAY, USUAL_DELAY, Network
+from labs.cluster.stuck import describe_cuts
+from labs.simulation.network import LONG_DELAY_RANGE, NORMAL_DELAY_RANGE, Network
 from labs.simulation.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.simulated("echo_lab")
@@ -41,12 +41,12 @@ async def test_messages_have_delays_and_overtake_each_other(cluster: SimCluster)
     await two(cluster)
     start = cluster.now()
     await relays(cluster, 300)
-    assert USUAL_DELAY[0] < cluster.now() - start < 2 * LONG_DELAY[1] + 0.01
+    assert NORMAL_DELAY_RANGE[0] < cluster.now() - start < 2 * LONG_DELAY_RANGE[1] + 0.01
     texts = await cluster.call("b", Texts())
     assert texts != sorted(texts, key=int)
     delays = [cluster.network.delay("a", "b") for _ in range(5000)]
-    assert 50 < sum(delay > LONG_DELAY[0] for delay in delays) < 150
-    assert USUAL_DELAY[0] <= min(delays) < max(delays) <= LONG_DELAY[1]
+    assert 50 < sum(delay > LONG_DELAY_RANGE[0] for delay in delays) < 150
+    assert NORMAL_DELAY_RANGE[0] <= min(delays) < max(delays) <= LONG_DELAY_RANGE[1]
 
 
 async def test_a_call_without_a_link_fails(cluster: SimCluster) -> None:
@@ -104,7 +104,7 @@ async def test_a_clerk_calls_only_its_servers_and_nobody_calls_a_clerk(cluster: 
         for src, dst in itertools.permutations(cluster.names, 2):
             answer = "x" if (src, dst) in works else "failed"
             assert await cluster.call(src, Relay(dst, "x")) == answer, f"{src} called {dst}"
-    assert cuts(cluster) == []
+    assert describe_cuts(cluster) == []
 
 
 async def test_lost_requests_fail_at_once_and_have_not_been_executed(cluster: SimCluster) -> None:

@@ -9,7 +9,7 @@ from plays import play
 from common.host import CallFailed
 from labs.cluster import ServerStopped
 from labs.cluster.faults import Faults
-from labs.course import Rules
+from labs.course import LabTestSettings
 from labs.simulation.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.simulated("echo_lab")
@@ -310,8 +310,8 @@ def test_checks_after_the_run_happen_only_if_it_passed() -> None:
         seen.append(cluster)
         raise AssertionError("the history is not linearizable")
 
-    assert play(scenario, rules=Rules(unhappy)).status == "failed"
-    assert play(failing, rules=Rules(unhappy)).message.endswith("failed before")
+    assert play(scenario, rules=LabTestSettings(unhappy)).status == "failed"
+    assert play(failing, rules=LabTestSettings(unhappy)).message.endswith("failed before")
     assert len(seen) == 1
 
 

@@ -2,7 +2,7 @@
 
 from common.snapshot import CodeLine, Snapshot, Task
 from labs.cluster import waiting_tasks
-from labs.cluster.stuck import Wait
+from labs.cluster.stuck import WaitingCall
 from labs.go import stacks
 
 
@@ -15,7 +15,7 @@ def goroutine(state: str, callee: str, function: str, creator: str) -> str:
 
 
 def shown(*tasks: Task) -> str:
-    return "\n".join(waiting_tasks.of_servers({"px-0": Snapshot(tasks=list(tasks))}, (), "goroutine"))
+    return "\n".join(waiting_tasks.describe_servers({"px-0": Snapshot(tasks=list(tasks))}, (), "goroutine"))
 
 
 def handler(line: int, activity: str) -> Task:
@@ -47,4 +47,4 @@ def test_a_count_says_if_it_is_incomplete() -> None:
 
 
 def test_a_call_in_go_finds_its_handler() -> None:
-    assert Wait("a", "b", "PBServer.Get", 1.0).handler == "Get"
+    assert WaitingCall("a", "b", "PBServer.Get", 1.0).handler == "Get"

@@ -7,7 +7,7 @@ import pytest
 from labs.course import inherited_course
 from labs.course.mistakes import changed_files, load_all, plant
 from labs.mistakes.measuring import expected_tests
-from labs.runner.failures import failure_of, header_of_simulation, keep
+from labs.runner.failures import failure_of, header_of_simulation, save_artifacts
 from labs.runner.options import TestOptions as Options
 from labs.simulation.workers import SimWorker
 from labs.traces import events
@@ -49,7 +49,7 @@ def test_a_mistake_is_noticed_and_its_story_rests_on_its_trace(lab, mistake, tmp
     place = tmp_path / str(outcome.seed)
     if not (place / events.FILE).exists():
         pytest.skip("a run that never ends, or that cannot be simulated, has no trace")
-    keep(outcome, place, failure_of(first.playing(outcome.episode), outcome, "", str(place)))
+    save_artifacts(outcome, place, failure_of(first.playing(outcome.episode), outcome, "", str(place)))
     check_story(*events.read(place / events.FILE))
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from labs.course import Course, editions, read_course
 from labs.starter import starting_files
-from labs.support.files import copy_all, matching
+from labs.support.files import copy_all, glob_files
 
 HERE = Path(__file__).parent
 
@@ -22,8 +22,8 @@ def write_solution(course: Course, name: str, stage: int, folder: Path) -> None:
     lab = course.known[name]
     files = starting_files(course, lab)
     if stage:
-        files |= matching(HERE / "solution" / lab.package)
-        files |= matching(HERE / course.settings.edition / lab.package)
+        files |= glob_files(HERE / "solution" / lab.package)
+        files |= glob_files(HERE / course.settings.edition / lab.package)
     copy_all(files, folder / lab.package)
     (folder / lab.package / "stage.py").write_text(f"STAGE: int = {stage}\n")
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.course import VARIABLE
+from labs.course import ENVIRONMENT_VARIABLE
 from labs.runner.options import TestOptions as Options
 from labs.runner.selection import select
 from labs.simulation.workers import SimWorker
@@ -42,5 +42,5 @@ def test_a_stage_fails_until_it_is_written(lab, stage, tmp_path):
 @pytest.mark.parametrize(("lab", "stage"), STAGES)
 def test_a_stage_of_an_edition_needs_no_later_one(lab, stage, edition, tmp_path, monkeypatch):
     course = course_of(edition)
-    monkeypatch.setenv(VARIABLE, str(course.file))
+    monkeypatch.setenv(ENVIRONMENT_VARIABLE, str(course.file))
     assert list(failures(course, lab, stage, [stage], tmp_path)) == []

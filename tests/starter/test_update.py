@@ -12,7 +12,7 @@ from labs.course import inherited_course
 from labs.course.version import version
 from labs.grade.intake import finding
 from labs.handout import handout
-from labs.starter.update import BEFORE, apply, write_list
+from labs.starter.update import BACKUP_FOLDER, apply, write_checksums
 from tests.commands import lab_of
 
 OWN: Final = "mine/lab1_pbservice/viewservice/server.py"
@@ -50,7 +50,7 @@ def corrected(first: Path, tmp_path: Path) -> Path:
     for name in (TEST, GUIDE, OWN, LATER, "docs/new.md"):
         (folder / name).write_text("corrected")
     (folder / "docs/students/traces.md").unlink()
-    write_list(folder)
+    write_checksums(folder)
     return folder
 
 
@@ -92,7 +92,7 @@ def test_an_update_changes_the_handout_but_not_the_students_code(
     assert (repository / "lab").stat().st_mode & 0o100
 
     assert "To undo this" not in lab_of(repository, "update", source).stdout  # a second update has nothing to do
-    undone = lab_of(repository, "update", BEFORE)
+    undone = lab_of(repository, "update", BACKUP_FOLDER)
     assert undone.returncode == 0, undone.stderr
     assert contents(repository) == before
 
@@ -101,7 +101,7 @@ def test_new_code_is_never_mixed_with_the_students_code(repository: Path, correc
     """The new handout can contain the official solution of a lab that the student has begun."""
     for name in ("mine/lab1_pbservice/viewservice/core.py", "mine/lab1_pbservice/viewservice/more.py"):
         (corrected / name).write_text("official")
-    write_list(corrected)
+    write_checksums(corrected)
     apply(corrected, repository)
     assert (repository / "mine/lab1_pbservice/viewservice/core.py").read_text() == "my other code"
     assert not (repository / "mine/lab1_pbservice/viewservice/more.py").exists()
@@ -130,7 +130,7 @@ def test_a_whole_repository_is_graded_by_the_students_own_code(repository: Path,
     assert lab_of(repository, "update", tmp_path / "later").returncode == 0
     source = repository if form == "folder" else Path(shutil.make_archive(str(tmp_path / "x"), form, repository))
     (entry,) = finding.find(inherited_course(), [source], None)
-    unpacking.take(inherited_course(), entry.source or source, tmp_path / "taken")
+    unpacking.unpack_submission(inherited_course(), entry.source or source, tmp_path / "taken")
     assert {file.name for file in (tmp_path / "taken").iterdir()} == {"lab1_pbservice", "lab3_shardkv", "transactions"}
     assert (tmp_path / "taken" / OWN.removeprefix("mine/")).read_text() == "my code"
 

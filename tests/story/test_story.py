@@ -12,7 +12,7 @@ from labs.story.shortening import shortened
 from labs.traces.events import HARNESS, Event, Header
 from labs.traces.naming import named_run
 from labs.traces.shapes import Shape
-from labs.traces.wording import NamedMessage, is_below
+from labs.traces.wording import NamedMessage, is_lower_layer
 from tests.story.runs import HEADER, REAL, STALE, Run, lost_write
 
 
@@ -179,7 +179,7 @@ def test_without_shapes_the_layer_below_is_found_by_its_traffic():
     run.message(1.1, "kv-1", "kv-2", "Agree", [2])
     run.message(1.2, "kv-1", "kv-2", "Pull", ["Pull", 7])
     run.message(1.3, "kv-1", "sm-1", "Ask", [])
-    assert {event.method for event in named_run(run.events) if is_below(event)} == {"Agree"}
+    assert {event.method for event in named_run(run.events) if is_lower_layer(event)} == {"Agree"}
 
 
 TEXTS = st.sampled_from(["hex", "0x1f", "91a161", "93…", "…", "", "a", "new", "Config", "… (cut)"])

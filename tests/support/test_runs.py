@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 from threading import Thread
 
-from labs.support.runfolders import KEPT, MARKER, MOST_BYTES, Run, RunLock, prune
+from labs.support.runfolders import MARKER_FILE, MAX_KEPT_RUNS, MAX_TOTAL_BYTES, Run, RunLock, prune
 
 A_WHILE = 0.2
 """Seconds for which a test waits to see that nothing happens."""
@@ -17,7 +17,7 @@ def make_runs(folder: Path, count: int) -> list[Path]:
     made = [folder / f"20260101-{number:06}-abcd" for number in range(count)]
     for run in made:
         (run / "pbservice").mkdir(parents=True)
-        (run / MARKER).touch()
+        (run / MARKER_FILE).touch()
     return made
 
 
@@ -40,18 +40,18 @@ def test_runs_that_begin_at_the_same_time_have_different_ids() -> None:
 
 
 def test_the_newest_runs_are_kept(tmp_path: Path) -> None:
-    runs = make_runs(tmp_path, KEPT + 3)
+    runs = make_runs(tmp_path, MAX_KEPT_RUNS + 3)
     (tmp_path / "latest").symlink_to(runs[-1].name)
     prune(tmp_path)
     assert [run for run in runs if run.exists()] == runs[3:]
-    assert (tmp_path / "latest" / MARKER).exists()
+    assert (tmp_path / "latest" / MARKER_FILE).exists()
 
 
 def test_old_runs_are_deleted_if_they_are_too_large_but_never_the_last_two(tmp_path: Path) -> None:
     runs = make_runs(tmp_path, 5)
-    for size, kept in ((MOST_BYTES // 3, 3), (2 * MOST_BYTES, 2)):
+    for size, kept in ((MAX_TOTAL_BYTES // 3, 3), (2 * MAX_TOTAL_BYTES, 2)):
         for run in filter(Path.exists, runs):
-            (run / MARKER).write_text("")
+            (run / MARKER_FILE).write_text("")
             with (run / "trace.jsonl").open("wb") as file:
                 file.truncate(size)
         prune(tmp_path)
@@ -59,8 +59,8 @@ def test_old_runs_are_deleted_if_they_are_too_large_but_never_the_last_two(tmp_p
 
 
 def test_a_run_in_progress_is_kept(tmp_path: Path) -> None:
-    runs = make_runs(tmp_path, KEPT + 2)
-    with (runs[0] / MARKER).open("rb") as held:
+    runs = make_runs(tmp_path, MAX_KEPT_RUNS + 2)
+    with (runs[0] / MARKER_FILE).open("rb") as held:
         fcntl.flock(held, fcntl.LOCK_SH)
         prune(tmp_path)
     assert runs[0].exists()
@@ -71,15 +71,15 @@ def test_a_folder_that_the_user_chose_is_kept(tmp_path: Path) -> None:
     chosen = tmp_path / "20250101-000000-abcd"  # looks like the name of an ordinary run
     Run("20250101-000000-abcd", chosen).make_folder()
     (tmp_path / "notes").mkdir()
-    make_runs(tmp_path, KEPT + 1)
+    make_runs(tmp_path, MAX_KEPT_RUNS + 1)
     prune(tmp_path)
     assert chosen.exists()
-    assert not (chosen / MARKER).exists()
+    assert not (chosen / MARKER_FILE).exists()
     assert (tmp_path / "notes").exists()
 
 
 def test_a_new_run_deletes_the_oldest_one(tmp_path: Path) -> None:
-    runs = make_runs(tmp_path, KEPT)
+    runs = make_runs(tmp_path, MAX_KEPT_RUNS)
     run = Run("20270101-000000-abcd", tmp_path / "20270101-000000-abcd", prunable=True)
     for _ in range(2):  # every test of a run calls this
         run.make_folder()

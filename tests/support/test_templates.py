@@ -8,7 +8,7 @@ import pytest
 from jinja2 import UndefinedError
 
 from labs.support.html import render
-from labs.support.paths import LABS
+from labs.support.paths import HARNESS_FOLDER
 
 
 def test_values_cannot_become_markup() -> None:
@@ -19,7 +19,7 @@ def test_values_cannot_become_markup() -> None:
 
 def test_templates_escape_every_value() -> None:
     """Jinja does not protect an attribute without quotes, or a value that is marked as safe."""
-    templates = {str(file.relative_to(LABS)): file.read_text() for file in LABS.glob("**/*.html")}
+    templates = {str(file.relative_to(HARNESS_FOLDER)): file.read_text() for file in HARNESS_FOLDER.glob("**/*.html")}
     assert not [name for name, text in templates.items() if re.search(r"=\{\{", text)]
     assert [name for name, text in templates.items() if re.search(r"\| *safe\b", text)] == ["report/page.html"]
     assert templates["report/page.html"].count("safe") == 1  # our own script

@@ -6,7 +6,7 @@ from typing import Final
 
 import pytest
 
-from labs.traces.causality import Clock, clocks, future, lane, past
+from labs.traces.causality import VectorClock, causal_future, causal_past, lane, vector_clocks
 from labs.traces.events import HARNESS, Event
 
 NAMES: Final = ("a", "b", "c", HARNESS)
@@ -62,7 +62,7 @@ def before_by_force(events: list[Event], harness_in_order: bool) -> set[tuple[in
     return found
 
 
-def is_before(one: Clock, other: Clock) -> bool:
+def is_before(one: VectorClock, other: VectorClock) -> bool:
     return one != other and all(count <= other.get(name, 0) for name, count in one.items())
 
 
@@ -70,7 +70,7 @@ def is_before(one: Clock, other: Clock) -> bool:
 def test_vector_clocks_show_which_events_happened_before_others(seed: int) -> None:
     events = random_trace(Random(seed))
     expected = before_by_force(events, harness_in_order=True)
-    found = clocks(events)
+    found = vector_clocks(events)
     for one, other in product(range(len(events)), repeat=2):
         assert is_before(found[one], found[other]) == ((one, other) in expected), (events[one], events[other])
 
@@ -80,14 +80,14 @@ def test_past_and_future_are_the_events_that_happened_before_and_after(seed: int
     events = random_trace(Random(seed))
     before = before_by_force(events, harness_in_order=False)
     for place in range(len(events)):
-        assert past(events, place) == {place, *(one for one, other in before if other == place)}
-        assert future(events, place) == {place, *(other for one, other in before if one == place)}
+        assert causal_past(events, place) == {place, *(one for one, other in before if other == place)}
+        assert causal_future(events, place) == {place, *(other for one, other in before if one == place)}
 
 
 def test_each_lane_counts_from_one() -> None:
     events = random_trace(Random(1))
     counts: dict[str, list[int]] = {}
-    for event, clock in zip(events, clocks(events), strict=True):
+    for event, clock in zip(events, vector_clocks(events), strict=True):
         counts.setdefault(lane(event), []).append(clock[lane(event)])
     assert len(counts) == len(NAMES)
     assert all(each == list(range(1, len(each) + 1)) for each in counts.values())
@@ -102,4 +102,4 @@ def test_calls_of_the_test_do_not_connect_the_events_of_servers() -> None:
         Event(0.4, "request", HARNESS, "b", 2, "Status"),
         Event(0.5, "arrive", HARNESS, "b", 2, "Status"),
     ]
-    assert past(events, 5) == {4, 5}
+    assert causal_past(events, 5) == {4, 5}

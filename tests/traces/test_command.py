@@ -16,7 +16,7 @@ from syrupy.assertion import SnapshotAssertion
 from labs import cli
 from labs.support.usage import BadUsage
 from labs.traces import perfetto, shiviz
-from labs.traces.causality import clocks, lane
+from labs.traces.causality import lane, vector_clocks
 from labs.traces.events import FILE, HARNESS, Event, Header, RunVerdict, write
 from labs.traces.recorder import Recorder
 from tests.commands import ROOT
@@ -176,7 +176,7 @@ def test_the_first_line_of_a_shiviz_log_is_a_pattern_for_the_others(folder: Path
     found = list(re.finditer(pattern.replace("(?<", "(?P<"), rest))  # named groups have another syntax in JavaScript
     assert "".join(each[0] + "\n" for each in found) == rest, "a part of the log does not match"
     assert len(found) == len(EVENTS)
-    expected = [{name.replace(" ", "-"): count for name, count in clock.items()} for clock in clocks(EVENTS)]
+    expected = [{name.replace(" ", "-"): count for name, count in clock.items()} for clock in vector_clocks(EVENTS)]
     assert [msgspec.json.decode(each["clock"]) for each in found] == expected
     counts: dict[str, int] = {}
     for each in found:

@@ -6,8 +6,8 @@ from typing import Any, get_args
 import msgspec
 import pytest
 
-from labs.debugger.event_lines import in_words
-from labs.traces.bodies import LARGE, body_of, is_cut
+from labs.debugger.event_lines import describe_event
+from labs.traces.bodies import MAX_DECODED_BYTES, body_of, is_truncated
 from labs.traces.events import Event, EventData, Header, read, write
 from labs.traces.filters import EventSelector, TraceFilter
 from labs.traces.kinds import KINDS, Kind, Subkind
@@ -44,7 +44,7 @@ def test_a_state_lasts_until_an_event_of_the_same_server_or_link_ends_it() -> No
 
 
 def test_held_replies_are_a_fault_of_a_link_whatever_their_text() -> None:
-    assert in_words(HOLD) == "a > b: replies are held back"
+    assert describe_event(HOLD) == "a > b: replies are held back"
     assert all(EventSelector(TraceFilter(kinds=(name,))).fits(HOLD) for name in ("fault", "note"))
 
 
@@ -94,9 +94,9 @@ def test_a_new_trace_needs_no_upgrade(tmp_path: Path) -> None:
         ([b"\xff" * 600], True, False),
         (list(range(600)), True, False),
         (dict.fromkeys(range(600)), True, False),
-        (["x" * 2 * LARGE], True, True),
+        (["x" * 2 * MAX_DECODED_BYTES], True, True),
     ],
 )
 def test_a_cut_body_is_recognised(value: Any, cut: bool, large: bool) -> None:
     body = body_of(msgspec.msgpack.encode(value))
-    assert (is_cut(body), is_cut(body, large=True)) == (cut, large)
+    assert (is_truncated(body), is_truncated(body, large=True)) == (cut, large)

@@ -12,9 +12,9 @@ from labs.course import inherited_course
 from labs.traces.bodies import body_of
 from labs.traces.events import Event
 from labs.traces.filters import EventSelector, TraceFilter
-from labs.traces.naming import named
-from labs.traces.shapes import MOST, Shape, shapes_in
-from labs.traces.wording import content, format_value, is_below
+from labs.traces.naming import with_field_names
+from labs.traces.shapes import MAX_SHAPES_BYTES, Shape, shapes_in
+from labs.traces.wording import content, format_value, is_lower_layer
 
 
 class Reconfigure(Record, tag=True):
@@ -51,7 +51,7 @@ def call(request: Request[Any], reply: Any = None, number: int = 1) -> list[Even
 
 
 def words(events: list[Event], shapes: Any = SHAPES) -> list[str]:
-    _, *messages = named([Event(0.0, "start", "a", body=shapes), *events])
+    _, *messages = with_field_names([Event(0.0, "start", "a", body=shapes), *events])
     with_body = [each for each in messages if each.body is not None]
     return [format_value(content(each), each.method if each.kind == "request" else "") for each in with_body]
 
@@ -91,7 +91,7 @@ def test_messagepack_inside_bytes_is_decoded_as_far_as_it_was_kept(entry: bytes,
     ],
 )
 def test_a_search_uses_the_named_field_or_else_all_fields(wish: TraceFilter, found: bool) -> None:
-    events = named([Event(0.0, "start", "a", body=SHAPES), *call(Agree(1, encode(Change("k", "v", 7))))])
+    events = with_field_names([Event(0.0, "start", "a", body=SHAPES), *call(Agree(1, encode(Change("k", "v", 7))))])
     assert bool(list(EventSelector(wish).of(events))) == found
 
 
@@ -105,7 +105,7 @@ def test_a_body_that_does_not_fit_its_class_gets_no_names() -> None:
         "text",
         [{"name": "Order", "fields": {"x": 99}, "reply": -5}],
         [{"name": "Order", "fields": {"x": ["or", *[["or", 0, 0, 0]] * 50]}, "reply": {}}],
-        [{"name": "Order", "fields": {"x" * MOST: "any"}, "reply": 0}],
+        [{"name": "Order", "fields": {"x" * MAX_SHAPES_BYTES: "any"}, "reply": 0}],
     ],
 )
 def test_invalid_shapes_give_no_names(shapes: Any) -> None:
@@ -114,7 +114,7 @@ def test_invalid_shapes_give_no_names(shapes: Any) -> None:
 
 
 def test_a_trace_without_shapes_gets_the_names_of_official_messages() -> None:
-    (ping,) = named([Event(1.0, "request", "a", "vs", 1, "Ping", ["a", 2])], inherited_course())
+    (ping,) = with_field_names([Event(1.0, "request", "a", "vs", 1, "Ping", ["a", 2])], inherited_course())
     assert format_value(content(ping)) == 'Ping(me="a", viewnum=2)'
 
 
@@ -129,5 +129,5 @@ def test_only_requests_of_other_packages_are_of_the_layer_below() -> None:
 def test_the_request_of_a_clerk_is_never_of_the_layer_below() -> None:
     shapes = [Shape("Agree", reply="any", below=True)]
     for role, expected in (("server", True), ("clerk", False)):
-        _, request, *_ = named([Event(0.0, "start", "a", body=shapes, text=role), *call(Agree(1, b""))])
-        assert is_below(request) == expected
+        _, request, *_ = with_field_names([Event(0.0, "start", "a", body=shapes, text=role), *call(Agree(1, b""))])
+        assert is_lower_layer(request) == expected

@@ -9,9 +9,9 @@ import pytest
 from click.testing import CliRunner
 
 from labs.cli import lab
-from labs.traces.bodies import BODY_CHARACTERS
+from labs.traces.bodies import MAX_BODY_LENGTH
 from labs.traces.events import Event, Header, Kind, RunVerdict
-from labs.traces.recorder import END, START
+from labs.traces.recorder import HEAD_LIMIT, TAIL_LIMIT
 from tests.traces.page import TEXT, record
 
 BLOCK: Final = re.compile(r"^```(\w+) ?([^\n]*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -53,7 +53,10 @@ def test_the_page_shows_the_output_of_the_command(trace: Path) -> None:
 
 
 def test_the_page_has_the_limits_of_the_code() -> None:
-    assert f"at most {START.events + END.events:,} events and {(START.bytes + END.bytes) >> 20} MiB" in TEXT
-    assert f"first {START.events:,} ({START.bytes >> 20} MiB)" in " ".join(TEXT.split())
-    assert f"last {END.events:,} ({END.bytes >> 20} MiB)" in " ".join(TEXT.split())
-    assert f"a body has more than {BODY_CHARACTERS} characters" in TEXT
+    assert (
+        f"at most {HEAD_LIMIT.events + TAIL_LIMIT.events:,} events and {(HEAD_LIMIT.bytes + TAIL_LIMIT.bytes) >> 20} MiB"
+        in TEXT
+    )
+    assert f"first {HEAD_LIMIT.events:,} ({HEAD_LIMIT.bytes >> 20} MiB)" in " ".join(TEXT.split())
+    assert f"last {TAIL_LIMIT.events:,} ({TAIL_LIMIT.bytes >> 20} MiB)" in " ".join(TEXT.split())
+    assert f"a body has more than {MAX_BODY_LENGTH} characters" in TEXT

@@ -10,9 +10,9 @@ import msgspec
 import pytest
 
 from common.wire import encode
-from labs.traces.bodies import BODY_CHARACTERS, LARGE, body_of, plain
-from labs.traces.events import Event, Header, Unreadable, append, read
-from labs.traces.recorder import Limit, Recorder
+from labs.traces.bodies import MAX_BODY_LENGTH, MAX_DECODED_BYTES, body_of, to_json_value
+from labs.traces.events import Event, Header, UnreadableTrace, append, read
+from labs.traces.recorder import Recorder, SizeLimit
 
 HEADER = Header(world="process", package="lab1_pbservice", test="test_x", seed=7)
 
@@ -63,7 +63,7 @@ def test_a_late_event_is_written_in_the_order_of_time(file: Path) -> None:
 
 @pytest.mark.parametrize("flush_every", [1, 7, 1000])
 def test_only_the_beginning_and_the_end_of_a_long_trace_are_kept(file: Path, flush_every: int) -> None:
-    with closing(Recorder(HEADER, file, start=Limit(10, 10_000), end=Limit(5, 10_000))) as recorder:
+    with closing(Recorder(HEADER, file, start=SizeLimit(10, 10_000), end=SizeLimit(5, 10_000))) as recorder:
         for time, event in enumerate(notes(*map(float, range(100)))):
             recorder.add(event)
             if time % flush_every == 0:
@@ -74,7 +74,7 @@ def test_only_the_beginning_and_the_end_of_a_long_trace_are_kept(file: Path, flu
 
 
 def test_the_size_of_a_trace_is_limited(file: Path) -> None:
-    with closing(Recorder(HEADER, file, start=Limit(1000, 5000), end=Limit(1000, 3000))) as recorder:
+    with closing(Recorder(HEADER, file, start=SizeLimit(1000, 5000), end=SizeLimit(1000, 3000))) as recorder:
         for time in range(10_000):
             recorder.add(Event(float(time), "log", "a", text="x" * (time % 100)))
     assert 7000 < file.stat().st_size < 8500
@@ -100,7 +100,7 @@ def test_the_verdict_can_be_added_later(file: Path) -> None:
 def test_an_invalid_trace_is_refused(file: Path, content: bytes, complaint: str) -> None:
     file.parent.mkdir()
     file.write_bytes(content)
-    with pytest.raises(Unreadable, match=complaint):
+    with pytest.raises(UnreadableTrace, match=complaint):
         read(file)
 
 
@@ -120,8 +120,8 @@ def test_an_invalid_trace_is_refused(file: Path, content: bytes, complaint: str)
     ],
 )
 def test_a_body_is_converted_to_json_values(value: Any, expected: Any) -> None:
-    assert plain(value) == expected
-    assert msgspec.json.decode(msgspec.json.encode(plain(value))) == expected
+    assert to_json_value(value) == expected
+    assert msgspec.json.decode(msgspec.json.encode(to_json_value(value))) == expected
 
 
 @pytest.mark.parametrize(
@@ -136,20 +136,20 @@ def test_a_body_is_converted_to_json_values(value: Any, expected: Any) -> None:
     ],
 )
 def test_a_long_body_is_cut_and_marked(value: Any) -> None:
-    for cut in (plain(value), body_of(msgspec.msgpack.encode(value))):
+    for cut in (to_json_value(value), body_of(msgspec.msgpack.encode(value))):
         text = msgspec.json.encode(cut).decode()
-        assert len(text) < 4 * BODY_CHARACTERS
+        assert len(text) < 4 * MAX_BODY_LENGTH
         assert "…" in text
 
 
 def test_a_deep_body_is_cut() -> None:
     deep = b"\x91" * 900 + b"\xc0"  # nested lists
-    assert len(msgspec.json.encode(body_of(deep))) < 2 * BODY_CHARACTERS
+    assert len(msgspec.json.encode(body_of(deep))) < 2 * MAX_BODY_LENGTH
 
 
 def test_the_small_parts_of_a_large_body_are_kept() -> None:
-    encoded = msgspec.msgpack.encode(["key", "x" * LARGE * 2, 7])
-    assert body_of(encoded) == ["key", f"… ({LARGE * 2 + 3} bytes)", 7]
+    encoded = msgspec.msgpack.encode(["key", "x" * MAX_DECODED_BYTES * 2, 7])
+    assert body_of(encoded) == ["key", f"… ({MAX_DECODED_BYTES * 2 + 3} bytes)", 7]
 
 
 def test_invalid_messagepack_is_shown_as_bytes() -> None:

@@ -20,7 +20,7 @@ from common.main import new_event_loop
 from labs.cluster import Cluster, ServerStopped
 from labs.cluster.faults import Faults
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import Keepers
+from labs.processes.servers import ForkServerPool
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.events import FILE, HARNESS, Event, Header, read
 from labs.traces.recorder import Recorder
@@ -114,14 +114,14 @@ async def _unrecorded(cluster: SimCluster) -> None:
 def in_processes(folder: Path) -> list[Event]:
     """Run the script with real processes, and return its trace."""
 
-    async def main(keepers: Keepers) -> None:
+    async def main(keepers: ForkServerPool) -> None:
         header = Header(world="process", package="echo_lab")
         keeper = keepers.get("echo_lab", [ECHO_LAB])
         with closing(Recorder(header, folder / FILE)) as recorder:
             async with ProcessCluster("echo_lab", keeper, recorder=recorder, tap_all=True) as cluster:
                 await script(cluster)
 
-    keepers = Keepers(f"test-{uuid.uuid4().hex}")
+    keepers = ForkServerPool(f"test-{uuid.uuid4().hex}")
     try:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:
             runner.run(main(keepers))

@@ -9,10 +9,10 @@ import pytest
 
 from common.protocol import Status
 from labs.course import read_course
-from labs.story.table_text import at_the_end, at_the_failure
+from labs.story.table_text import at_the_end, table_at_failure
 from labs.traces.events import Event, Header, Kind, LastAnswer, RunVerdict, Subject
 from labs.traces.state_table import NO_SUBJECT, Cell, StateTable
-from labs.traces.tables import TableFeed, TableHistory, follow
+from labs.traces.tables import TableFeed, TableHistory, build_table_history
 
 COURSE = read_course("")
 
@@ -25,7 +25,7 @@ def call(method: str, request: Any, reply: Any, src: str = "a", dst: str = "b") 
 
 def rows(package: str, *events: Event) -> list[str]:
     starts = [Event(0, "start", name, text="server") for name in "ab"]
-    history = follow(Header(world="sim", package=package), [*starts, *events], COURSE)
+    history = build_table_history(Header(world="sim", package=package), [*starts, *events], COURSE)
     assert history
     assert not history.feed.problem
     return [" ".join(line.split()) for line in at_the_end(history.feed, 200)[2:-1]]
@@ -36,7 +36,7 @@ def started(role: str, names: str) -> list[Event]:
 
 
 def history_of(package: str, events: list[Event], subject: Subject = NO_SUBJECT) -> TableHistory:
-    history = follow(Header(world="sim", package=package), events, COURSE, subject)
+    history = build_table_history(Header(world="sim", package=package), events, COURSE, subject)
     assert history
     assert not history.feed.problem
     return history
@@ -44,7 +44,7 @@ def history_of(package: str, events: list[Event], subject: Subject = NO_SUBJECT)
 
 def screen(package: str, events: list[Event], subject: Subject = NO_SUBJECT, story: Iterable[str] = ()) -> list[str]:
     """Return the lines below the heading of a failure's table."""
-    lines = at_the_failure(Header(world="sim", package=package), events, 0, COURSE, 96, subject, frozenset(story))
+    lines = table_at_failure(Header(world="sim", package=package), events, 0, COURSE, 96, subject, frozenset(story))
     return [" ".join(line.split()) for line in lines[1:]]
 
 
@@ -192,7 +192,9 @@ def test_only_a_clear_yes_shows_an_accepted_value(reply: Any, shown: list[str]) 
 
 
 def test_a_peer_whose_max_has_fallen_is_still_asked_about_its_forgotten_instances():
-    history = follow(Header(world="sim", package="lab2_kvpaxos"), [Event(0, "start", "a", text="paxos")], COURSE)
+    history = build_table_history(
+        Header(world="sim", package="lab2_kvpaxos"), [Event(0, "start", "a", text="paxos")], COURSE
+    )
     for question, seq in (("Max", -1), ("Min", 3)):
         history.feed.see_answer(LastAnswer("a", {"class": question}, {"seq": seq}))
     assert list(history.feed.questions("a"))[2:] == [Status(0), Status(1), Status(2)]
@@ -215,7 +217,7 @@ def test_the_last_answers_replace_what_messages_have_shown() -> None:
 
 def test_the_terminal_shows_no_state_from_after_the_failure():
     views = [Event(number, "log", "a", text=f"view {number}: primary a, backup b") for number in (1, 2)]
-    heading, _, row, *_ = at_the_failure(Header(world="sim", package="lab1_pbservice"), views, 1.5, COURSE, 80)
+    heading, _, row, *_ = table_at_failure(Header(world="sim", package="lab1_pbservice"), views, 1.5, COURSE, 80)
     assert heading.startswith("Views at 1.5000 s")
     assert row.split() == ["a", "1", "a", "b"]
 

@@ -3,15 +3,24 @@
 import re
 from typing import Final, NamedTuple
 
-from labs.grade.intake.headings import FIRST_AND_LAST, IDS, NAMES, TEAMS, key, title
+from labs.grade.intake.headings import ID_HEADINGS, NAME_HEADINGS, NAME_PART_HEADINGS, TEAM_HEADINGS, key, title
 from labs.grade.intake.platforms import PLATFORMS
 from labs.grade.intake.platforms.list_format import maximum_in_column
 from labs.grade.intake.roster import Roster
-from labs.grade.intake.spreadsheet import number
+from labs.grade.intake.spreadsheet import parse_number
 from labs.support.usage import BadUsage
 
-_NO_GRADES: Final = (*IDS, *NAMES, *FIRST_AND_LAST, *TEAMS, "path", "section", "status", "maximum grade")
-_OTHER_WORK: Final = re.compile(
+_NON_GRADE_HEADINGS: Final = (
+    *ID_HEADINGS,
+    *NAME_HEADINGS,
+    *NAME_PART_HEADINGS,
+    *TEAM_HEADINGS,
+    "path",
+    "section",
+    "status",
+    "maximum grade",
+)
+_OTHER_WORK_HEADING: Final = re.compile(
     r"check|milestone|report|write|quiz|part|bonus|extra|design|demo|review|survey|style|late|comment|pre\W?lab|\d[a-z]\b"
     r"|\d\.\d",
     re.IGNORECASE,
@@ -50,7 +59,7 @@ def grade_in(cell: str) -> str:
 def number_in(cell: str, target: Column) -> float | None:
     """Return the grade in a cell as a number, or None. In a column out of 100, 80 may be written as "80.00 %"."""
     grade = grade_in(cell)
-    return number(grade.removesuffix("%") if target.maximum == 100 else grade)
+    return parse_number(grade.removesuffix("%") if target.maximum == 100 else grade)
 
 
 def is_blank(cell: str) -> bool:
@@ -92,7 +101,7 @@ def _takes_points(table: Roster, position: int) -> bool:
     heading = table.head[position].strip()
     if not heading or any(reader.excludes_column(position) for reader in table.readers):
         return False
-    return all(table.column(name) != position for name in _NO_GRADES)
+    return all(table.column(name) != position for name in _NON_GRADE_HEADINGS)
 
 
 def _named(table: Roster, usable: list[int], wanted: str) -> list[int]:
@@ -126,7 +135,7 @@ def _is_clear(table: Roster, position: int, lab: str) -> bool:
     name = title(table.head[position])
     if position == _assignment_column(table) or _pattern(lab).fullmatch(name):
         return True
-    return not _OTHER_WORK.search(name) and all(is_blank(row.cells[position]) for row in table.student_rows)
+    return not _OTHER_WORK_HEADING.search(name) and all(is_blank(row.cells[position]) for row in table.student_rows)
 
 
 def _maximum(table: Roster, position: int) -> float | None:

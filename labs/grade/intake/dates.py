@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from labs.grade.ledger.deadlines import zone_named
 
-LONGEST: Final = 100
+MAX_DATE_LENGTH: Final = 100
 """A longer text is no date."""
 _MONTHS: Final = (
     "january januar janner janvier enero janeiro gennaio januari",
@@ -24,7 +24,7 @@ _MONTHS: Final = (
     "december dezember decembre diciembre dezembro dicembre",
 )
 """The names of each month in the languages of `headings`, without accents. A name may be abbreviated."""
-_SHORTEST_MONTH: Final = 3
+_MIN_MONTH_LETTERS: Final = 3
 """An abbreviation of a month needs this many letters."""
 _WEEKDAYS: Final = (
     "monday tuesday wednesday thursday friday saturday sunday "
@@ -33,7 +33,7 @@ _WEEKDAYS: Final = (
     "segunda terca quarta quinta sexta lunedi martedi mercoledi giovedi venerdi sabato domenica "
     "maandag dinsdag woensdag donderdag vrijdag zaterdag zondag"
 )
-_FILLERS: Final = {
+_FILLER_WORDS: Final = {
     "st", "nd", "rd", "th", "er", "of", "at", "on", "until", "bis", "um", "uhr", "a", "as", "de", "del", "las", "om",
     "ore", "alle", "feira", "t", "年", "月", "日",
 }  # fmt: skip
@@ -46,24 +46,34 @@ _ZONE: Final = re.compile(
     r"|((UTC|GMT) ?| |(?<=:\d\d)|(?<=[ap]m)|(?<=\d{4}-\d\d-\d\d))(?P<sign>[-+])(?P<hours>\d\d?)(:?(?P<minutes>\d\d))?$",
     re.IGNORECASE,
 )
-_HALF: Final = r" ?(?P<half>[ap])\.? ?m\b\.?"
+_AM_PM: Final = r" ?(?P<half>[ap])\.? ?m\b\.?"
 """Matches "am" and "p.m."."""
-_CLOCKS: Final = (
-    re.compile(rf"(?<!\d)(?P<hour>\d\d?)(:| ?h ?)(?P<minute>\d\d)(?!\d)({_HALF})?", re.IGNORECASE),
-    re.compile(rf"(?<=\d{{4}}),? (?P<hour>\d\d?)\.(?P<minute>\d\d)({_HALF}| Uhr)?$", re.IGNORECASE),
-    re.compile(rf"(?<![^ ])(?P<hour>\d\d?){_HALF}", re.IGNORECASE),
+_TIME_PATTERNS: Final = (
+    re.compile(rf"(?<!\d)(?P<hour>\d\d?)(:| ?h ?)(?P<minute>\d\d)(?!\d)({_AM_PM})?", re.IGNORECASE),
+    re.compile(rf"(?<=\d{{4}}),? (?P<hour>\d\d?)\.(?P<minute>\d\d)({_AM_PM}| Uhr)?$", re.IGNORECASE),
+    re.compile(rf"(?<![^ ])(?P<hour>\d\d?){_AM_PM}", re.IGNORECASE),
 )
 """The three forms of a time of day: "23:59" or "23h59"; "23.59", which must follow the year; and "11 pm"."""
 _DURATION: Final = re.compile(r"\+?(\d{1,3}(?:[.,]\d+)?) ?([a-z]*)")
-_DAYS_IN: Final = {"": 1, "d": 1, "day": 1, "tag": 1, "tage": 1, "jour": 1, "week": 7, "h": 1 / 24, "hour": 1 / 24}
+_DAYS_PER_UNIT: Final = {
+    "": 1,
+    "d": 1,
+    "day": 1,
+    "tag": 1,
+    "tage": 1,
+    "jour": 1,
+    "week": 7,
+    "h": 1 / 24,
+    "hour": 1 / 24,
+}
 _EXAMPLE: Final = "Write it like 2026-03-09 23:59"
 
 
-class UnclearTime(ValueError):
+class TimeParseError(ValueError):
     """A text is no time, or could mean several. The message says why, and what to write instead."""
 
 
-class Moment(NamedTuple):
+class ParsedTime(NamedTuple):
     """A time as it was written."""
 
     clock: datetime
@@ -77,24 +87,24 @@ class Moment(NamedTuple):
         return self.clock.replace(tzinfo=zone).isoformat(" ", "minutes")
 
 
-def read(text: str) -> Moment:
-    """Read a date, perhaps with a time and a zone. A day alone means its last minute. Raises `UnclearTime`."""
-    if len(text) > LONGEST:
-        raise UnclearTime(f"it is too long. {_EXAMPLE}")
+def parse_time(text: str) -> ParsedTime:
+    """Read a date, perhaps with a time and a zone. A day alone means its last minute. Raises `TimeParseError`."""
+    if len(text) > MAX_DATE_LENGTH:
+        raise TimeParseError(f"it is too long. {_EXAMPLE}")
     words = unicodedata.normalize("NFKC", text).split()
     rest = _SECONDS.sub("", " ".join(words))
     rest, zone = _split_zone(rest)
     try:
         rest, clock = _split_clock(rest)
-        return Moment(datetime.combine(_day(rest), clock), zone)
-    except UnclearTime:
+        return ParsedTime(datetime.combine(_day(rest), clock), zone)
+    except TimeParseError:
         raise
     except ValueError:
-        raise UnclearTime(f"there is no such day or time. {_EXAMPLE}") from None
+        raise TimeParseError(f"there is no such day or time. {_EXAMPLE}") from None
 
 
-def extension(text: str) -> tuple[float, str]:
-    """Read the extension of a deadline. Raises `UnclearTime`.
+def parse_extension(text: str) -> tuple[float, str]:
+    """Read the extension of a deadline. Raises `TimeParseError`.
 
     For a duration such as "2 days", return `(days, "")`. For a new deadline, return `(0, its time in ISO format)`.
     """
@@ -103,9 +113,9 @@ def extension(text: str) -> tuple[float, str]:
         return 0.0, ""
     if duration := _DURATION.fullmatch(words):
         amount, unit = duration.groups()
-        if days_per_unit := _DAYS_IN.get(unit.removesuffix("s")):
+        if days_per_unit := _DAYS_PER_UNIT.get(unit.removesuffix("s")):
             return float(amount.replace(",", ".")) * days_per_unit, ""
-    return 0.0, read(text).iso
+    return 0.0, parse_time(text).iso
 
 
 def _split_zone(text: str) -> tuple[str, str]:
@@ -121,7 +131,7 @@ def _split_zone(text: str) -> tuple[str, str]:
     try:
         zone_named(zone)
     except (ValueError, KeyError, OSError):
-        raise UnclearTime(f"there is no zone {zone}. Name one such as America/Detroit or -05:00") from None
+        raise TimeParseError(f"there is no zone {zone}. Name one such as America/Detroit or -05:00") from None
     return _without(match).strip(), zone
 
 
@@ -131,7 +141,7 @@ def _without(match: re.Match[str]) -> str:
 
 
 def _split_clock(text: str) -> tuple[str, time]:
-    for pattern in _CLOCKS:
+    for pattern in _TIME_PATTERNS:
         if match := pattern.search(text):
             hour = int(match["hour"])
             minute = int(match.groupdict().get("minute", 0))
@@ -151,21 +161,21 @@ def _day(text: str) -> date:
         day, year = reversed(numbers) if len(numbers[0]) == 4 else numbers
         return date(_year(year), month, int(day))
     if re.fullmatch(r"\d{5}([.,]\d+)?", text.strip()):
-        raise UnclearTime("it looks like a spreadsheet's number of a day. Format the cell as a date")
+        raise TimeParseError("it looks like a spreadsheet's number of a day. Format the cell as a date")
     if month or len(numbers) != 3:
-        raise UnclearTime(f"it needs a day, a month and a year. {_EXAMPLE}")
+        raise TimeParseError(f"it needs a day, a month and a year. {_EXAMPLE}")
     first, second, third = map(int, numbers)
     if len(numbers[0]) == 4:
         return date(_year(numbers[0]), second, third)
     if len(numbers[2]) == 2 and first > 12 and re.search(r"\d-\d", text):
-        raise UnclearTime(f"it is ambiguous whether the year comes first. {_EXAMPLE}")
+        raise TimeParseError(f"it is ambiguous whether the year comes first. {_EXAMPLE}")
     if second > 12:
         return date(_year(numbers[2]), first, second)
     if first > 12 or first == second or re.search(r"\d\. ?\d+\. ?\d", text):  # with dots, the day comes first
         return date(_year(numbers[2]), second, first)
     day_first = date(_year(numbers[2]), second, first)
     month_first = date(_year(numbers[2]), first, second)
-    raise UnclearTime(
+    raise TimeParseError(
         f"the order of day and month is ambiguous. Write {month_first} or {day_first}. "
         "From a spreadsheet, you can also save the file as .xlsx, which has exact dates"
     )
@@ -173,16 +183,16 @@ def _day(text: str) -> date:
 
 def _year(digits: str) -> int:
     if not re.fullmatch(r"[12]\d{3}|[2-9]\d", digits):  # "09" is refused: 26/03/09 may begin with its year
-        raise UnclearTime(f"the year {digits} needs four digits. {_EXAMPLE}")
+        raise TimeParseError(f"the year {digits} needs four digits. {_EXAMPLE}")
     return int(digits) if len(digits) == 4 else 2000 + int(digits)
 
 
 def _month_in(text: str, is_needed: bool) -> int | None:
     """Return the month that is named in a date, or None. `is_needed` means that no number gives the month.
 
-    Raises `UnclearTime` for a word that we do not know, because it could change the meaning.
+    Raises `TimeParseError` for a word that we do not know, because it could change the meaning.
     """
-    words = [word for word in re.findall(r"[^\W\d_]+", text) if _plain(word) not in _FILLERS]
+    words = [word for word in re.findall(r"[^\W\d_]+", text) if _plain(word) not in _FILLER_WORDS]
     # Drop a weekday at the beginning. But "mar." can mean Tuesday or March, so keep it if nothing else gives the month.
     is_only_month = is_needed and len(words) == 1 and _month(words[0])
     begins_with_weekday = words and len(words[0]) > 1 and _begins_one_of(_plain(words[0]), _WEEKDAYS)
@@ -190,16 +200,16 @@ def _month_in(text: str, is_needed: bool) -> int | None:
         del words[0]
     for word in words:
         if not _month(word) and re.fullmatch(r"[A-Z]{1,4}[TZ]", word):
-            raise UnclearTime(f"{word} can mean several zones. Name one such as America/Detroit or -05:00")
+            raise TimeParseError(f"{word} can mean several zones. Name one such as America/Detroit or -05:00")
         if not _month(word) or word != words[0]:
-            raise UnclearTime(f"the word {word!r} is not understood. {_EXAMPLE}")
+            raise TimeParseError(f"the word {word!r} is not understood. {_EXAMPLE}")
     return _month(words[0]) if words else None
 
 
 def _month(word: str) -> int | None:
     start = _plain(word)
     fitting = [number for number, names in enumerate(_MONTHS, 1) if _begins_one_of(start, names)]
-    return fitting[0] if len(fitting) == 1 and len(start) >= _SHORTEST_MONTH else None
+    return fitting[0] if len(fitting) == 1 and len(start) >= _MIN_MONTH_LETTERS else None
 
 
 def _begins_one_of(start: str, names: str) -> bool:

@@ -10,7 +10,7 @@ from os.path import isdir
 from pathlib import Path
 
 from labs.archives import unpacking
-from labs.archives.apart import SubmissionRefused, apart
+from labs.archives.apart import SubmissionRefused, run_with_limits
 from labs.grade.intake.entry import StudentEntry, Upload
 from labs.grade.intake.platforms import PLATFORMS
 from labs.grade.intake.platforms.download_format import DownloadPart
@@ -46,7 +46,7 @@ class Download:
 
     def _content(self, name: str) -> bytes:
         try:
-            return apart(unpacking.read_file, self.source, self.above + name)
+            return run_with_limits(unpacking.read_file, self.source, self.above + name)
         except SubmissionRefused:
             raise BadUsage(f"Cannot read {name} in {self.source}. Download the submissions again.") from None
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
-LONGEST: Final = 80
+MAX_FOLDER_ID_LENGTH: Final = 80
 """A folder's name contains at most this many characters of the id."""
 
 
@@ -69,7 +69,7 @@ class StudentEntry:
         If the id is not safe as a name, it is simplified, and `~` and a long hash of the id are added. No other name
         contains `~`. So students cannot choose an id that leads to the folder of another student.
         """
-        plain = re.sub(r"[^A-Za-z0-9._-]", "_", self.id)[:LONGEST]
+        plain = re.sub(r"[^A-Za-z0-9._-]", "_", self.id)[:MAX_FOLDER_ID_LENGTH]
         plain = plain.lstrip(".-").rstrip(".")  # FAT ignores a last dot
         if plain and plain == self.id:
             return plain

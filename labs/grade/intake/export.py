@@ -8,14 +8,14 @@ from typing import NamedTuple
 
 from labs.grade.intake import spreadsheet
 from labs.grade.intake.columns import Column, awaits_grade, column, grade_in, is_blank, new_column, number_in
-from labs.grade.intake.roster import Index, Roster, canonical
-from labs.grade.intake.spreadsheet import Row, number
-from labs.grade.intake.typed_grades import TypedGrades
+from labs.grade.intake.roster import IdIndex, Roster, canonical_id
+from labs.grade.intake.spreadsheet import Row, parse_number
+from labs.grade.intake.typed_grades import ManualGrades
 from labs.grade.ledger.gradebook import CellHistory, ExportedGrade
 from labs.grade.ledger.grades import ClassResult, Grade
 from labs.support.usage import BadUsage
 
-__all__ = ["CellUpdate", "Column", "Plan", "column", "plan"]
+__all__ = ["CellUpdate", "Column", "ExportPlan", "column", "plan"]
 
 
 class CellUpdate(NamedTuple):
@@ -27,7 +27,7 @@ class CellUpdate(NamedTuple):
     new: str
 
 
-class Plan(NamedTuple):
+class ExportPlan(NamedTuple):
     """An export, and what staff must know about it."""
 
     column: Column
@@ -39,10 +39,10 @@ class Plan(NamedTuple):
     lines: list[str]
     """Plain text for the terminal."""
     needs_attention: bool
-    typed: TypedGrades
+    typed: ManualGrades
 
 
-class Kept(Enum):
+class SkipReason(Enum):
     """Why a cell stays as it is."""
 
     EXCUSED = "excused"
@@ -60,7 +60,7 @@ class Kept(Enum):
 
 def plan(
     table: Roster, result: ClassResult, wanted: str | None = None, histories: Mapping[str, CellHistory] | None = None
-) -> Plan:
+) -> ExportPlan:
     """Return the class list with the points in the column `wanted`, or else in the lab's column.
 
     If the column is unclear, a new one is added. The tests have run by now, so it is too late to refuse.
@@ -77,7 +77,7 @@ def plan(
         problems.append(f"Not exported, as the class list has no row for it: {', '.join(map(_named, strays))}")
     if ungraded:
         problems.append(f"Left unchanged (there is no grade yet. Run lab grade): {'; '.join(ungraded)}")
-    typed = TypedGrades(table, target, histories or {})
+    typed = ManualGrades(table, target, histories or {})
     changes, kept = _changes(table, target, typed, grades, bool(strays))
     lines = [_summary(target, result, changes)]
     if target.position is None and table.writer.new_column_advice:
@@ -85,7 +85,7 @@ def plan(
     lines += [f"Replaced for {each.student}: {each.old} -> {each.new}" for each in changes if not is_blank(each.old)]
     for why, students in kept.items():
         message = f"Left unchanged ({why.value}): {'; '.join(students)}"
-        if why in (Kept.EXCUSED, Kept.NO_WORK, Kept.AWAITED, Kept.TYPED):
+        if why in (SkipReason.EXCUSED, SkipReason.NO_WORK, SkipReason.AWAITED, SkipReason.TYPED):
             lines.append(message)
         else:
             problems.append(message)
@@ -98,7 +98,7 @@ def plan(
     if len(typed.questions) > 1:
         lines.append("To give the same answer about all numbers in the gradebook, leave out --student below.")
     content, workbook = _files(table, target, cells, result)
-    return Plan(target, content, workbook, changes, lines + problems, bool(problems or typed.questions), typed)
+    return ExportPlan(target, content, workbook, changes, lines + problems, bool(problems or typed.questions), typed)
 
 
 def _empty_own_column(table: Roster, lab: str) -> str:
@@ -149,13 +149,13 @@ def _lacks_verdicts(grade: Grade) -> bool:
     return has_gaps or bool(grade.unclear)
 
 
-def _unreliable(grade: Grade) -> Kept | None:
+def _unreliable(grade: Grade) -> SkipReason | None:
     """Return why the results of the tests must not be exported, or None."""
     never_began = grade.outcome == "not built" or (grade.outcome == "timed out" and not _has_results(grade))
     is_doubtful_zero = _lacks_verdicts(grade) and not grade.points
     if grade.harness_failed or never_began or not grade.max_points or is_doubtful_zero:
-        return Kept.NOT_GRADED
-    return Kept.MAYBE_TOO_HIGH if any(test.essential for test in grade.unclear) else None
+        return SkipReason.NOT_GRADED
+    return SkipReason.MAYBE_TOO_HIGH if any(test.essential for test in grade.unclear) else None
 
 
 def _named(grade: Grade) -> str:
@@ -176,13 +176,13 @@ def _summary(target: Column, result: ClassResult, changes: list[CellUpdate]) -> 
 def _by_line(table: Roster, grades: list[Grade]) -> tuple[dict[int, Grade], list[Grade], list[str]]:
     """Return the grade for each line of the list, the work that belongs to no line, and the ids without a grade."""
     ids = {row.line: name for row, name in table.students([grade.id] for grade in grades)}
-    index = Index((name, line) for line, name in ids.items())
+    index = IdIndex((name, line) for line, name in ids.items())
     exact = set(ids.values())
     by_line: dict[int, Grade] = {}
     strays = []
     # There may be a student 101 and an old submission "copy 101". The exact ids go first.
     for grade in sorted(grades, key=lambda each: each.id not in exact):
-        line = index.find(grade.id if grade.outcome == "refused" else canonical(grade.id))
+        line = index.find(grade.id if grade.outcome == "refused" else canonical_id(grade.id))
         if line is not None and line not in by_line:
             by_line[line] = grade
         elif grade.outcome != "missing":
@@ -192,8 +192,8 @@ def _by_line(table: Roster, grades: list[Grade]) -> tuple[dict[int, Grade], list
 
 
 def _changes(
-    table: Roster, target: Column, typed: TypedGrades, grades: dict[int, Grade], has_strays: bool
-) -> tuple[list[CellUpdate], dict[Kept, list[str]]]:
+    table: Roster, target: Column, typed: ManualGrades, grades: dict[int, Grade], has_strays: bool
+) -> tuple[list[CellUpdate], dict[SkipReason, list[str]]]:
     """Return the cells that change, and the students whose points are not written."""
     changes = []
     kept = defaultdict(list)
@@ -210,18 +210,18 @@ def _changes(
         is_outdated = typed.read(grade.id, listed, new)
         why = _why_kept(grade, old, listed, new, is_outdated, table.may_have_work(row, target.name), has_strays)
         if why is None and not typed.offer(grade, listed, new):
-            why = Kept.NO_WORK if is_outdated and not grade.has_work else Kept.TYPED
+            why = SkipReason.NO_WORK if is_outdated and not grade.has_work else SkipReason.TYPED
         if why:
             student = _named(grade)
             kept[why].append(student if is_blank(old) else f"{student} keeps {old}")
-        elif number(old) != new:
+        elif parse_number(old) != new:
             changes.append(CellUpdate(row.line, _named(grade), old, f"{new:.10g}".replace(".", mark)))
     return changes, kept
 
 
 def _why_kept(
     grade: Grade, cell: str, listed: float | None, new: float, is_outdated: bool, may_have_work: bool, has_strays: bool
-) -> Kept | None:
+) -> SkipReason | None:
     """Return why a cell with the number `listed` must not get the points `new`.
 
     `is_outdated` means that `listed` is an earlier export of this folder. `may_have_work` means that the class list
@@ -236,23 +236,23 @@ def _why_kept(
     # Either the cell has these points already, or it has a grade that a 0 will not replace.
     is_settled = listed == new or (has_grade_to_keep and not grade.points)
     if old.lower() in ("ex", "excused", "exempt"):
-        return Kept.EXCUSED
+        return SkipReason.EXCUSED
     if why := _unreliable(grade):
         return why
     if grade.unmatched or (grade.outcome == "refused" and not grade.source):
-        return Kept.AMBIGUOUS
+        return SkipReason.AMBIGUOUS
     if grade.is_awaited:
-        return Kept.AWAITED
+        return SkipReason.AWAITED
     if is_missing and (awaits_grade(cell) or (may_have_work and not is_settled)):
-        return Kept.NOT_DOWNLOADED
+        return SkipReason.NOT_DOWNLOADED
     if has_grade_to_keep and not grade.has_work and not grade.points:
-        return Kept.NO_WORK
+        return SkipReason.NO_WORK
     if has_grade_to_keep and grade.outcome == "refused" and listed not in (None, 0, new):
-        return Kept.ONLY_CORRECTED
+        return SkipReason.ONLY_CORRECTED
     if is_missing and has_strays:
-        return Kept.MAYBE_THEIRS
+        return SkipReason.MAYBE_THEIRS
     if old and listed is None:
-        return Kept.NO_NUMBER
+        return SkipReason.NO_NUMBER
     return None
 
 
@@ -295,4 +295,4 @@ def _rows(table: Roster, position: int, cells: dict[int, str]) -> Iterator[list[
 def _with_names_as_text(table: Roster, row: Row) -> Iterator[str]:
     for position, cell in enumerate(row.cells):
         is_formula = position in table.name_columns and re.search(r"(^|[;\t\r\n]) *[=+@-].", cell)
-        yield spreadsheet.as_text(cell) if is_formula else cell
+        yield spreadsheet.escape_formula(cell) if is_formula else cell

@@ -17,25 +17,25 @@ from pathlib import Path
 from typing import Final
 
 from labs.archives import unpacking
-from labs.archives.apart import SubmissionRefused, apart
+from labs.archives.apart import SubmissionRefused, run_with_limits
 from labs.course import Course
-from labs.course.submission import FILE
+from labs.course.submission import CONFIG_FILE
 from labs.go import go_submission
 from labs.grade.intake import matching
 from labs.grade.intake.downloads import Download
 from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.platforms import PLATFORMS
-from labs.starter.update import HARNESS, LIST
-from labs.support.files import LEFT_OUT, is_system_file
+from labs.starter.update import CHECKSUM_FILE, HARNESS_PATHS
+from labs.support.files import EXCLUDED_PATHS, is_system_file
 from labs.support.paths import root
-from labs.support.text import readable, visible
+from labs.support.text import printable_filename, printable_line
 from labs.support.usage import BadUsage
 
 __all__ = ["StudentEntry", "find", "real_paths", "repositories"]
 
-SIGNS: Final = (FILE, "roles.py", LIST)
+SUBMISSION_MARKERS: Final = (CONFIG_FILE, "roles.py", CHECKSUM_FILE)
 """A folder that contains one of these files has a lab directly in it."""
-PARTS: Final = {*HARNESS, "examples", "mine", "runs"}
+REPOSITORY_ENTRIES: Final = {*HARNESS_PATHS, "examples", "mine", "runs"}
 """The usual files and folders of a student's repository. Labs inside them are not the work of further students."""
 
 
@@ -52,22 +52,22 @@ def find(
     """Return all submissions, sorted by id. Raises `BadUsage`. If the roster has a mistake, the message names the line.
 
     A source can contain several submissions only if no other source is given. If `single` is true, even this source is
-    one submission. `earlier` are the ids that have a grade already. `matching.listed` explains `lab`, `column` and
-    `fits`.
+    one submission. `earlier` are the ids that have a grade already. `matching.match_roster` explains `lab`, `column`
+    and `fits`.
     """
     if single and (len(sources) != 1 or class_list is not None):
         raise BadUsage(f"expected a single submission, got {'a roster' if class_list else len(sources)}")
     entries = list(_found(course, sources, single or len(sources) > 1))
     if class_list is not None:
-        entries = matching.listed(class_list, entries, earlier, lab, column, fits)
+        entries = matching.match_roster(class_list, entries, earlier, lab, column, fits)
     elif not entries:
         raise BadUsage("expected submissions: folders, archives, a folder that holds them, or --roster FILE")
     entries = sorted(_without_links(list(_unique(entries))), key=lambda entry: entry.id)
     for entry in entries:
         if entry.refused:  # staff can correct this before the tests run
-            print(f"{visible(entry.id)} is not graded: {entry.refused}")
+            print(f"{printable_line(entry.id)} is not graded: {entry.refused}")
         elif entry.remark:
-            print(visible(f"{entry.id}: {entry.remark}"))
+            print(printable_line(f"{entry.id}: {entry.remark}"))
     return entries
 
 
@@ -115,10 +115,12 @@ def _found(course: Course, sources: Sequence[Path], one_each: bool) -> Iterator[
         if not lexists(source):
             raise BadUsage(f"expected a submission, but there is no {source}")
         if not isdir(source) and not unpacking.is_archive(source) and not (one_each and islink(source)):
-            mistake = f"expected a folder or an archive ({', '.join(unpacking.ENDINGS)}), got {source}"
+            mistake = f"expected a folder or an archive ({', '.join(unpacking.ARCHIVE_SUFFIXES)}), got {source}"
             if len(sources) == 1:
                 raise BadUsage(mistake)
-            yield replace(_entry(source.absolute()), refused=readable(mistake))  # a student may have put it there
+            yield replace(
+                _entry(source.absolute()), refused=printable_filename(mistake)
+            )  # a student may have put it there
             continue
         inside = []
         if not one_each:
@@ -127,7 +129,7 @@ def _found(course: Course, sources: Sequence[Path], one_each: bool) -> Iterator[
 
 
 def _entry(source: Path) -> StudentEntry:
-    name = readable(unpacking.stem(source)).strip()
+    name = printable_filename(unpacking.stem(source)).strip()
     return StudentEntry(name, name, source)
 
 
@@ -135,8 +137,8 @@ def _in_folder(course: Course, folder: Path) -> list[StudentEntry]:
     """Return the submissions in a folder, or [] if the folder itself is one. Print what was found."""
     if _is_submission(course, folder):
         return []
-    paths = [path for path in sorted(folder.iterdir()) if not _is_ignored(readable(path.name))]
-    names = [readable(path.name) for path in paths]
+    paths = [path for path in sorted(folder.iterdir()) if not _is_ignored(printable_filename(path.name))]
+    names = [printable_filename(path.name) for path in paths]
     if len(paths) == 1 and _is_export_folder(paths[0]):
         return _in_folder(course, paths[0])
     named = dict(zip(names, paths, strict=True))
@@ -150,13 +152,15 @@ def _in_folder(course: Course, folder: Path) -> list[StudentEntry]:
     if entries:
         _report(folder, "a folder", entries)
     if entries and left_out:
-        print(f"Left out, because a submission is a folder or an archive: {unpacking.first_few(left_out)}")
+        print(f"Left out, because a submission is a folder or an archive: {unpacking.abbreviated_list(left_out)}")
     return entries
 
 
 def _is_export_folder(path: Path) -> bool:
     """Whether this is the folder into which a platform puts a whole download."""
-    name_fits = any(re.fullmatch(platform.download.outer_folder, readable(path.name)) for platform in PLATFORMS)
+    name_fits = any(
+        re.fullmatch(platform.download.outer_folder, printable_filename(path.name)) for platform in PLATFORMS
+    )
     return name_fits and isdir(path) and not islink(path)
 
 
@@ -173,13 +177,17 @@ def _is_submission(course: Course, folder: Path) -> bool:
         inside = {path.name for path in folder.iterdir() if isdir(path) or unpacking.is_archive(path)}
         if inside & expected and all(_is_ignored(name) for name in inside - expected):
             return True
-    signs = (*SIGNS, *(f"{package}/roles.py" for package in packages))
+    signs = (*SUBMISSION_MARKERS, *(f"{package}/roles.py" for package in packages))
     if not any(isfile(folder / sign) for sign in signs):
         others = (path for path in folder.iterdir() if path.name != "src" and not _is_ignored(path.name))
         if not go_submission.is_root(folder):
             return False
         return not any(go_submission.is_root(path) or unpacking.is_archive(path) for path in others)
-    others = (path for path in folder.iterdir() if path.name not in {*PARTS, *packages} and not _is_ignored(path.name))
+    others = (
+        path
+        for path in folder.iterdir()
+        if path.name not in {*REPOSITORY_ENTRIES, *packages} and not _is_ignored(path.name)
+    )
     return not any(map(_has_lab, others))
 
 
@@ -191,8 +199,8 @@ def _has_lab(path: Path) -> bool:
 
 
 def _may_be_lab(name: str) -> bool:
-    endings = (*unpacking.ENDINGS, *unpacking.OTHER_ENDINGS, ".go")
-    return name.rpartition("/")[2] in (FILE, "roles.py") or name.lower().endswith(endings)
+    endings = (*unpacking.ARCHIVE_SUFFIXES, *unpacking.UNSUPPORTED_SUFFIXES, ".go")
+    return name.rpartition("/")[2] in (CONFIG_FILE, "roles.py") or name.lower().endswith(endings)
 
 
 def _in_download(archive: Path) -> list[StudentEntry]:
@@ -203,7 +211,7 @@ def _in_download(archive: Path) -> list[StudentEntry]:
     names = [name for name in _files_in(archive) if not _is_ignored(name)]
     if not names:
         print(
-            f"{readable(archive.name)} is empty or cannot be read. If it is a download of the whole class, unpack it "
+            f"{printable_filename(archive.name)} is empty or cannot be read. If it is a download of the whole class, unpack it "
             "with another program and name the folder"
         )
         return []
@@ -217,11 +225,11 @@ def _in_download(archive: Path) -> list[StudentEntry]:
     foreign_names = (name for name in names if _top(name, above) in others)
     if foreign := next(foreign_names, None):
         print(
-            f"{readable(archive.name)} counts as one submission, because the name of {foreign} is not from "
+            f"{printable_filename(archive.name)} counts as one submission, because the name of {foreign} is not from "
             f"{entries[0].platform}. If it is a download of the whole class, unpack it and name the folder"
         )
         return []
-    unpacking.remember(archive)
+    unpacking.cache_zip_index(archive)
     _report(archive, f"a download from {entries[0].platform}", entries)
     return entries
 
@@ -240,23 +248,23 @@ def _report(source: Path, kind: str, entries: list[StudentEntry]) -> None:
     """Print how a source was understood, so that staff notice if a single submission poses as a class."""
     count = len({(entry.source, entry.only) for entry in entries})
     noun = "submission" if count == 1 else "submissions"
-    print(f"{readable(source.absolute().name)}: {kind} with {count} {noun}")
+    print(f"{printable_filename(source.absolute().name)}: {kind} with {count} {noun}")
 
 
 def _is_ignored(name: str) -> bool:
-    return name.startswith(".") or is_system_file(name) or LEFT_OUT.search(name) is not None
+    return name.startswith(".") or is_system_file(name) or EXCLUDED_PATHS.search(name) is not None
 
 
 def _files_in(source: Path) -> list[str]:
     """Return the names of the files in a folder or an archive. If it is unreadable, return []: grading reports that."""
     try:
-        return apart(_names_in, source)
+        return run_with_limits(_names_in, source)
     except SubmissionRefused:
         return []
 
 
 def _names_in(source: Path) -> list[str]:
-    return [item.name for item in unpacking.items(source, unpacking.EVERY_PART)]
+    return [item.name for item in unpacking.file_entries(source, unpacking.EVERY_PART)]
 
 
 def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
@@ -280,7 +288,7 @@ def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
         if entry.source is None or keeps_id(entry):
             yield entry
             continue
-        path = readable(entry.source.name if entry.only else relpath(entry.source, common))
+        path = printable_filename(entry.source.name if entry.only else relpath(entry.source, common))
         if isdir(entry.source) and not entry.only:
             path += " (folder)"
         name = path
@@ -289,15 +297,16 @@ def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
             number += 1
             name = f"{path} ({number})"
         seen.add(name.casefold())
-        yield replace(entry, id=name, name=entry.name if entry.only else readable(str(entry.source)))
+        yield replace(entry, id=name, name=entry.name if entry.only else printable_filename(str(entry.source)))
 
 
 def _without_links(entries: list[StudentEntry]) -> Iterator[StudentEntry]:
     """Refuse each submission whose path leads through a symbolic link that a student may have made.
 
     In `repos/eve/mine/lab1_pbservice`, the folder `mine` could be a link to the work of another student. The staff have
-    made the folders that all paths have in common, so these are allowed to be links. Later, `unpacking.take` checks the
-    path again, including its last part, because the student may have changed it meanwhile.
+    made the folders that all paths have in common, so these are allowed to be links. Later,
+    `unpacking.unpack_submission` checks the path again, including its last part, because the student may have changed
+    it meanwhile.
     """
     trusted = _common_folder(entry.source for entry in entries if entry.source)
     for entry in entries:
@@ -305,7 +314,7 @@ def _without_links(entries: list[StudentEntry]) -> Iterator[StudentEntry]:
         if link is None:
             yield replace(entry, trusted=trusted)
         else:
-            reason = f"{readable(link.name)} is a symbolic link: hand in the folder itself"
+            reason = f"{printable_filename(link.name)} is a symbolic link: hand in the folder itself"
             yield replace(entry, source=None, refused=reason)
 
 

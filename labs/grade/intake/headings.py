@@ -11,7 +11,7 @@ from labs.grade.intake.spreadsheet import Row
 
 _OF_PLATFORMS: Final = [platform.headings for platform in PLATFORMS]
 
-IDS: Final = (
+ID_HEADINGS: Final = (
     "id", "identifier",
     *chain.from_iterable(each.ids for each in _OF_PLATFORMS),
     "username", "id number", "student id", "student number",
@@ -19,25 +19,31 @@ IDS: Final = (
     "login", "netid", "user id", "github username", "roster identifier", "email address", "email",
 )  # fmt: skip
 """The columns that may identify a student, the best first."""
-NAMES: Final = ("name", "full name", "student", "student name")
-FIRST_AND_LAST: Final = ("first name", "last name")
-TEAMS: Final = ("team", "team name", "team id", "group name")
+NAME_HEADINGS: Final = ("name", "full name", "student", "student name")
+NAME_PART_HEADINGS: Final = ("first name", "last name")
+TEAM_HEADINGS: Final = ("team", "team name", "team id", "group name")
 """The columns that name a team. "Group" is often a tutorial group, so it is not among them."""
-HANDED_IN: Final = (
+HAND_IN_TIME_HEADINGS: Final = (
     "handed in",
     "handed in at",
     "hand-in time",
     *chain.from_iterable(each.handed_in for each in _OF_PLATFORMS),
 )
-SUBMITTED: Final = ("submitted at", "submitted on", "submission time", "submission date", "submission timestamp")
+SUBMITTED_AT_HEADINGS: Final = (
+    "submitted at",
+    "submitted on",
+    "submission time",
+    "submission date",
+    "submission timestamp",
+)
 """In a class list, these columns say when the work came. In a table of extensions, they may say when a request came."""
-EXTENSIONS: Final = (
+EXTENSION_HEADINGS: Final = (
     "extension", "extensions", "extension days", "extension (days)", "extension until", "extra days",
     "extended until", "extended to", "extended due date", "extension due date", "new due date", "new deadline",
 )  # fmt: skip
-MOST_TITLE_ROWS: Final = 50
+MAX_TITLE_ROWS: Final = 50
 """We look for the column names in this many rows at the top of a table."""
-_LONGEST_HEADING: Final = 500
+_MAX_HEADING_LENGTH: Final = 500
 
 _SYNONYMS: Final = {
     "identifier": ("identifiant", "identificador", "identificatie", "identificativo"),
@@ -57,7 +63,9 @@ _SYNONYMS: Final = {
     "grade": ("bewertung", "calificación", "valutazione", "cijfer"),
     "maximum grade": ("max points", "bestwertung", "note maximale", "calificación máxima", "nota máxima"),
 }  # fmt: skip
-_DECORATION: Final = re.compile("|".join(each.decoration for each in _OF_PLATFORMS if each.decoration), re.IGNORECASE)
+_PLATFORM_ADDITIONS: Final = re.compile(
+    "|".join(each.decoration for each in _OF_PLATFORMS if each.decoration), re.IGNORECASE
+)
 
 
 def _letters(heading: str) -> str:
@@ -72,34 +80,34 @@ def _english_headings() -> dict[str, str]:
     return english
 
 
-_ENGLISH: Final = _english_headings()
+_ENGLISH_HEADINGS: Final = _english_headings()
 
 
 def title(heading: str) -> str:
     """Return a heading without the platform's additions: "Lab 1" for "Lab 1 (4711)"."""
-    return _DECORATION.sub("", heading.strip())
+    return _PLATFORM_ADDITIONS.sub("", heading.strip())
 
 
 @lru_cache(maxsize=1024)
 def key(heading: str) -> str:
     """Return the same text for all spellings of a heading, such as "First Name", "first_name" and "Vorname"."""
-    heading = heading[:_LONGEST_HEADING]
+    heading = heading[:_MAX_HEADING_LENGTH]
     # Only text columns lose the platform's additions. An assignment "Team (4711)" has grades, not teams.
     letters = _letters(title(heading) if " Text" in heading else heading)
-    return _ENGLISH.get(letters, letters)
+    return _ENGLISH_HEADINGS.get(letters, letters)
 
 
-def from_headings(rows: list[Row]) -> list[Row]:
+def drop_title_rows(rows: list[Row]) -> list[Row]:
     """Remove titles above the column names. Return [] if there are no column names."""
-    ids = {key(name) for name in (*IDS, "first name")}
-    known = ids | {key(name) for name in (*NAMES, *FIRST_AND_LAST, *TEAMS, "path")}
+    ids = {key(name) for name in (*ID_HEADINGS, "first name")}
+    known = ids | {key(name) for name in (*NAME_HEADINGS, *NAME_PART_HEADINGS, *TEAM_HEADINGS, "path")}
 
     def known_headings(row: Row) -> int:
         """Count the known headings in a row. A row without an id or a first name has none."""
         keys = {key(cell) for cell in row.cells}
         return len(keys & known) if keys & ids else 0
 
-    counts = [known_headings(row) for row in rows[:MOST_TITLE_ROWS]]
+    counts = [known_headings(row) for row in rows[:MAX_TITLE_ROWS]]
     if any(counts):  # a title may contain one of the names, too: "Email, staff@example.org"
         return rows[counts.index(max(counts)) :]
     return rows if any(platform.list_reader.recognises_rows(rows[1:]) for platform in PLATFORMS) else []

@@ -11,17 +11,17 @@ from pathlib import Path
 from labs.archives import unpacking
 from labs.grade.intake import columns, dates, roster
 from labs.grade.intake.entry import StudentEntry
-from labs.grade.intake.owners import Owners, similar_teams
-from labs.support.text import readable
+from labs.grade.intake.owners import OwnerIndex, similar_teams
+from labs.support.text import printable_filename
 from labs.support.usage import BadUsage
 
-Lines = dict[int, StudentEntry]
+EntriesByLine = dict[int, StudentEntry]
 """An entry for each line of the class list."""
-Works = dict[int, list[StudentEntry]]
+SubmissionsByLine = dict[int, list[StudentEntry]]
 """The submissions that belong to each line of the class list."""
 
 
-def listed(
+def match_roster(
     file: Path,
     handed_in: list[StudentEntry],
     earlier: Collection[str],
@@ -35,7 +35,7 @@ def listed(
     A roster without a row for any submission is refused, unless `fits` says that it is the right one for this class.
     """
     table = roster.read(file)
-    owners = Owners(table, handed_in)
+    owners = OwnerIndex(table, handed_in)
     assignment = _assignment(table, lab, column)
     rows = _rows(file, table, owners.students, earlier, assignment)
     works, unknown = _assigned(handed_in, rows, owners)
@@ -57,7 +57,7 @@ def listed(
     return students + [_without_row(work, file, owners) for work in unknown]
 
 
-def _share_in_teams(entries: Lines, works: Works, table: roster.Roster, owners: Owners) -> None:
+def _share_in_teams(entries: EntriesByLine, works: SubmissionsByLine, table: roster.Roster, owners: OwnerIndex) -> None:
     """Change `entries`, so that the members of each team have its work."""
     team_of = {row.line: table.team(row) for row, _ in owners.students}
     teams = []
@@ -71,7 +71,7 @@ def _share_in_teams(entries: Lines, works: Works, table: roster.Roster, owners: 
         entries |= _as_team(team, {line: entries[line] for line in members}, works, owners, similar.get(team, ""))
 
 
-def _without_row(work: StudentEntry, file: Path, owners: Owners) -> StudentEntry:
+def _without_row(work: StudentEntry, file: Path, owners: OwnerIndex) -> StudentEntry:
     """Refuse a submission that has no row of its own in the class list."""
     if len(owners.of(work)) > 1:
         reason = f"several rows of {file.name} fit this submission. Staff can give it the student's id as its name"
@@ -90,7 +90,7 @@ def _assignment(table: roster.Roster, lab: str, column: str | None) -> str:
 
 def _rows(
     file: Path, table: roster.Roster, students: list[tuple[roster.Row, str]], earlier: Collection[str], assignment: str
-) -> Lines:
+) -> EntriesByLine:
     """Return an entry for each student of a roster.
 
     A row may contain the path of the submission, relative to the roster's folder. If there is no submission at a path,
@@ -116,9 +116,9 @@ def _rows(
         if path and not isdir(source) and not unpacking.is_archive(source):
             problem = "no archive that can be unpacked" if exists(source) else "not there"
             mistakes.append(f"{where}: expected a folder or an archive, but {source} is {problem}")
-            entry = _unmatched(entry, f"{readable(path)} is {problem}")
+            entry = _unmatched(entry, f"{printable_filename(path)} is {problem}")
         elif path:
-            team = readable(relpath(source, file.parent)) if paths[abspath(source)] > 1 else ""
+            team = printable_filename(relpath(source, file.parent)) if paths[abspath(source)] > 1 else ""
             entry = replace(entry, source=source, team=team)
         entries[row.line] = entry
     if mistakes and len(mistakes) == paths.total():
@@ -126,7 +126,9 @@ def _rows(
     return entries
 
 
-def _assigned(handed_in: list[StudentEntry], rows: Lines, owners: Owners) -> tuple[Works, list[StudentEntry]]:
+def _assigned(
+    handed_in: list[StudentEntry], rows: EntriesByLine, owners: OwnerIndex
+) -> tuple[SubmissionsByLine, list[StudentEntry]]:
     """Return the submissions of each line, and those without a line."""
     with_path = {abspath(entry.source) for entry in rows.values() if entry.source}
     work_ids = {work.id for work in handed_in}
@@ -146,7 +148,7 @@ def _assigned(handed_in: list[StudentEntry], rows: Lines, owners: Owners) -> tup
 
 def _loses_by_spelling(work: StudentEntry, row: StudentEntry, work_ids: set[str]) -> bool:
     """Whether another submission spells the row's id exactly. If the id is s1, then S1.zip loses against s1.zip."""
-    is_other_spelling = row.id != work.id and roster.loose(row.id) == roster.loose(work.id)
+    is_other_spelling = row.id != work.id and roster.loose_id(row.id) == roster.loose_id(work.id)
     return is_other_spelling and row.id in work_ids
 
 
@@ -168,7 +170,9 @@ def _matched(row: StudentEntry, submissions: list[StudentEntry]) -> StudentEntry
     return replace(entry, id=row.id, name=name, late=row.late or entry.late, listed_time=row.listed_time)
 
 
-def _as_team(team: str, members: Lines, works: Works, owners: Owners, similar: str = "") -> Lines:
+def _as_team(
+    team: str, members: EntriesByLine, works: SubmissionsByLine, owners: OwnerIndex, similar: str = ""
+) -> EntriesByLine:
     """Give the work of a team to all its members. If the team has several submissions, none of them is shared.
 
     `similar` is another team with nearly the same name, if there is one.
@@ -186,7 +190,7 @@ def _as_team(team: str, members: Lines, works: Works, owners: Owners, similar: s
     return _with_several_works(team, members, submissions)
 
 
-def _without_work(team: str, members: Lines, similar: str) -> Lines:
+def _without_work(team: str, members: EntriesByLine, similar: str) -> EntriesByLine:
     for member in members.values():
         if member.refused:
             return {line: _unmatched(each, member.refused) for line, each in members.items()}
@@ -199,7 +203,7 @@ def _without_work(team: str, members: Lines, similar: str) -> Lines:
     return {line: replace(each, team=team, refused=refused, unmatched=bool(refused)) for line, each in members.items()}
 
 
-def _with_shared_work(team: str, members: Lines, work: StudentEntry) -> Lines:
+def _with_shared_work(team: str, members: EntriesByLine, work: StudentEntry) -> EntriesByLine:
     submitters = [member for member in members.values() if member.source]
     times = [member.listed_time for member in members.values() if member.listed_time]
     shared = replace(
@@ -212,9 +216,9 @@ def _with_shared_work(team: str, members: Lines, work: StudentEntry) -> Lines:
     return {line: replace(shared, id=member.id, name=member.name) for line, member in members.items()}
 
 
-def _with_several_works(team: str, members: Lines, submissions: list[StudentEntry]) -> Lines:
+def _with_several_works(team: str, members: EntriesByLine, submissions: list[StudentEntry]) -> EntriesByLine:
     """Grade each member who has a submission as a single student, and refuse the other members."""
-    places = ", ".join(_place(work) for work in submissions[: unpacking.MOST_SHOWN])
+    places = ", ".join(_place(work) for work in submissions[: unpacking.MAX_NAMES_SHOWN])
     problem = f"team {team} has {len(submissions)} submissions: {places}"
     entries = {}
     for line, member in members.items():
@@ -230,12 +234,12 @@ def _with_several_works(team: str, members: Lines, submissions: list[StudentEntr
 def _lateness(time: str) -> datetime:
     """Return a sort key for a time in a class list. A time that cannot be read could be the latest, so it is last."""
     try:
-        return dates.read(time).clock
-    except dates.UnclearTime:
+        return dates.parse_time(time).clock
+    except dates.TimeParseError:
         return datetime.max
 
 
-def _seems_from_groups(rows: Lines, works: Works, owners: Owners) -> bool:
+def _seems_from_groups(rows: EntriesByLine, works: SubmissionsByLine, owners: OwnerIndex) -> bool:
     matches = defaultdict(list)
     for line, row in rows.items():
         for work in works[line]:
@@ -254,6 +258,6 @@ def _unmatched(entry: StudentEntry, reason: str) -> StudentEntry:
 def _place(entry: StudentEntry) -> str:
     """Return a submission's first name in a download, or else the last two parts of its path."""
     if entry.only:
-        return readable(entry.only[0].strip("/"))
+        return printable_filename(entry.only[0].strip("/"))
     parts = entry.source.parts[-2:] if entry.source else ()
-    return readable("/".join(parts).strip("/"))
+    return printable_filename("/".join(parts).strip("/"))

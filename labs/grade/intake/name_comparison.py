@@ -6,13 +6,13 @@ from typing import Final
 
 from labs.grade.intake.entry import StudentEntry
 
-LONGEST_ID: Final = 500
+MAX_ID_LENGTH: Final = 500
 """Longer cells are not normalised. Students write some cells, and normalising can take quadratic time."""
 
 
 def words_of(name: str) -> list[str]:
     """Split a name into words, without the accents and punctuation that platforms may remove from file names."""
-    text = unicodedata.normalize("NFKD", name[:LONGEST_ID]).casefold()
+    text = unicodedata.normalize("NFKD", name[:MAX_ID_LENGTH]).casefold()
     return re.sub(r"[^\w\s]", "", re.sub("[-_,]", " ", text)).split()
 
 

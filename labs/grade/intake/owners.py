@@ -9,10 +9,10 @@ from labs.grade.intake import platforms
 from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.name_comparison import letters_of, words_of
 from labs.grade.intake.platforms.matcher import Matcher
-from labs.grade.intake.roster import Index, Roster, Row, loose, plain
+from labs.grade.intake.roster import IdIndex, Roster, Row, loose_id, normalize_name
 
 
-class Owners:
+class OwnerIndex:
     """The students of a class list. Each is known by the number of its line."""
 
     def __init__(self, table: Roster, handed_in: list[StudentEntry]) -> None:
@@ -30,10 +30,10 @@ class Owners:
         # The following tables lead from a name or an id to the lines of the class list.
         without_path = [(row, name) for row, name in self.students if not table.cell(row, "path")]
         ids = [(spelling, row.line) for row, name in self.students for spelling in table.spellings(row, name)]
-        self._ids = Index(ids)
-        self._similar = _grouped((loose(spelling), line) for spelling, line in ids)
-        self._logins = Index((table.cell(row, "github_username"), row.line) for row, _ in without_path)
-        self._other_ids = Index((name, row.line) for row, _ in without_path for name in table.ids(row))
+        self._ids = IdIndex(ids)
+        self._similar = _grouped((loose_id(spelling), line) for spelling, line in ids)
+        self._logins = IdIndex((table.cell(row, "github_username"), row.line) for row, _ in without_path)
+        self._other_ids = IdIndex((name, row.line) for row, _ in without_path for name in table.ids(row))
         self._names = _grouped((name, row.line) for row, _ in without_path for name in self._names_of(row))
         self.namesakes = Counter(work.name for work in handed_in)
         """How many submissions have each name."""
@@ -56,7 +56,7 @@ class Owners:
     def with_id(self, name: str) -> list[int]:
         """Return the lines with this id in the column that was chosen for the ids."""
         line = self._ids.find(name)
-        return [line] if line else self._similar.get(loose(name), [])
+        return [line] if line else self._similar.get(loose_id(name), [])
 
     def with_login(self, name: str) -> list[int]:
         """Return the lines with this id in any column, or else those of the team with this name."""
@@ -67,17 +67,17 @@ class Owners:
 
     def with_team(self, name: str) -> list[int]:
         """Return the first member of the team with this name, or else of each team with the same letters."""
-        if members := self.teams.get(plain(name).casefold()):
+        if members := self.teams.get(normalize_name(name).casefold()):
             return members[:1]
         return self._team_letters.get(letters_of(name), [])
 
     def with_name(self, name: str) -> list[int]:
         """Return the lines of the students with this name."""
-        return self._names.get(in_any_order(name), [])
+        return self._names.get(name_key(name), [])
 
     def _names_of(self, row: Row) -> set[str]:
         """Return the name of a student, alone and with each id. Some sites add the username to the name."""
-        return {in_any_order(f"{each} {self._table.name(row)}") for each in ("", *self._table.ids(row))}
+        return {name_key(f"{each} {self._table.name(row)}") for each in ("", *self._table.ids(row))}
 
     def _common_prefix(self, works: list[StudentEntry]) -> str:
         """Return the text that stands before the student's login in the names of repositories, or "" if there is none.
@@ -116,7 +116,7 @@ def _misspellings(team: str) -> set[str]:
     Two names share a variant if a letter is missing, wrong or swapped. Numbers and short words must be the same,
     because "Team 1" and "Team 2", or "Team A" and "Team B", differ on purpose.
     """
-    words = [loose(word) for word in re.findall(r"team|group|\d+|[^\W\d]+", " ".join(words_of(team)))]
+    words = [loose_id(word) for word in re.findall(r"team|group|\d+|[^\W\d]+", " ".join(words_of(team)))]
     spellings = {"".join(words), "".join(word for word in words if word not in ("team", "group"))}
     for number, word in enumerate(words):
         if word.isalpha() and len(word) > 2:
@@ -126,7 +126,7 @@ def _misspellings(team: str) -> set[str]:
     return spellings - {""}
 
 
-def in_any_order(name: str) -> str:
+def name_key(name: str) -> str:
     """Return the same text for "Müller, Di" and "Di Muller"."""
     return " ".join(sorted(words_of(name)))
 

@@ -11,46 +11,62 @@ from pathlib import Path
 from typing import Final
 
 from labs.grade.intake import headings, spreadsheet
-from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, NAMES, SUBMITTED, TEAMS, key
-from labs.grade.intake.name_comparison import LONGEST_ID
+from labs.grade.intake.headings import (
+    EXTENSION_HEADINGS,
+    HAND_IN_TIME_HEADINGS,
+    ID_HEADINGS,
+    NAME_HEADINGS,
+    NAME_PART_HEADINGS,
+    SUBMITTED_AT_HEADINGS,
+    TEAM_HEADINGS,
+    key,
+)
+from labs.grade.intake.name_comparison import MAX_ID_LENGTH
 from labs.grade.intake.platforms import PLATFORMS
 from labs.grade.intake.platforms.list_format import ListReader, ListWriter
 from labs.grade.intake.spreadsheet import Row, Sheet
 from labs.support import size_limit
 from labs.support.usage import BadUsage
 
-__all__ = ["IDS", "Index", "Roster", "Row", "canonical", "loose", "plain", "read"]
+__all__ = ["ID_HEADINGS", "IdIndex", "Roster", "Row", "canonical_id", "loose_id", "normalize_name", "read"]
 
 _PLACEHOLDERS: Final = [platform.placeholders for platform in PLATFORMS]
 _TEST_STUDENTS: Final = tuple(chain.from_iterable(each.test_students for each in _PLACEHOLDERS))
-_STAFF: Final = ("teacher", "instructor", "hta", "ta")
+_STAFF_ROLES: Final = ("teacher", "instructor", "hta", "ta")
 """The roles of staff in Classroom 50."""
-_NO_WORK: Final = tuple(chain.from_iterable(each.no_work for each in _PLACEHOLDERS))
+_MISSING_STATUSES: Final = tuple(chain.from_iterable(each.no_work for each in _PLACEHOLDERS))
 """The statuses which say that nothing was handed in."""
-_ENROLLED: Final = ("", "-", "active", "enrolled")
+_ENROLMENT_STATUSES: Final = ("", "-", "active", "enrolled")
 """The statuses that are not about an assignment."""
-_SUMMARY: Final = re.compile(
+_SUMMARY_LABEL: Final = re.compile(
     r"((grand |sub|class |overall )?(totals?|average)|sum|mean|median|count|summe|gesamt|mittelwert|moyenne)"
     r"( ?[:(].*)?",
     re.IGNORECASE,
 )
-_NO_TEAM: Final = ("", "none", "n/a", "no team", "solo", *chain.from_iterable(each.no_team for each in _PLACEHOLDERS))
+_NO_TEAM_VALUES: Final = (
+    "",
+    "none",
+    "n/a",
+    "no team",
+    "solo",
+    *chain.from_iterable(each.no_team for each in _PLACEHOLDERS),
+)
 
 
-class Index:
+class IdIndex:
     """Finds the line of an id in constant time, however the id is spelled."""
 
     def __init__(self, ids: Iterable[tuple[str, int]]) -> None:
         self._exact: dict[str, set[int]] = defaultdict(set)
         self._loose: dict[str, set[int]] = defaultdict(set)
         for name, line in ids:
-            if loose(name):
-                self._exact[plain(name)].add(line)
-                self._loose[loose(name)].add(line)
+            if loose_id(name):
+                self._exact[normalize_name(name)].add(line)
+                self._loose[loose_id(name)].add(line)
 
     def find(self, spelling: str) -> int | None:
         """Return the only line with this id, or None. The exact spelling wins."""
-        lines = self._exact.get(plain(spelling)) or self._loose.get(loose(spelling), set())
+        lines = self._exact.get(normalize_name(spelling)) or self._loose.get(loose_id(spelling), set())
         return next(iter(lines)) if len(lines) == 1 else None
 
 
@@ -68,9 +84,13 @@ class Roster:
         self.readers: list[ListReader] = [platform.list_reader(self) for platform in PLATFORMS]
         for reader in self.readers:
             reader.find_columns()
-        self.name_columns: set[int | None] = {self.column(name) for name in (*NAMES, *FIRST_AND_LAST)} - {None}
-        self._team_column = self.column(*TEAMS, *chain.from_iterable(reader.team_headings for reader in self.readers))
-        id_columns = [self.column(name) for name in (*IDS, "path")]
+        self.name_columns: set[int | None] = {self.column(name) for name in (*NAME_HEADINGS, *NAME_PART_HEADINGS)} - {
+            None
+        }
+        self._team_column = self.column(
+            *TEAM_HEADINGS, *chain.from_iterable(reader.team_headings for reader in self.readers)
+        )
+        id_columns = [self.column(name) for name in (*ID_HEADINGS, "path")]
         self.label_columns = {*id_columns, *self.name_columns} - {None}
         """The columns that identify the student of a row."""
         self.student_columns = {each for each in (*self.label_columns, self._team_column) if each is not None}
@@ -87,7 +107,9 @@ class Roster:
 
     def has_english_headings(self) -> bool:
         """Whether a column with ids or names has an English heading. "ID" is used in other languages, too."""
-        return any(name.strip().lower() in (*IDS[1:], *NAMES, *FIRST_AND_LAST) for name in self.head)
+        return any(
+            name.strip().lower() in (*ID_HEADINGS[1:], *NAME_HEADINGS, *NAME_PART_HEADINGS) for name in self.head
+        )
 
     def column(self, *names: str) -> int | None:
         """Return the number of the first column with one of these names (in any spelling), or None."""
@@ -104,7 +126,7 @@ class Roster:
 
     def name(self, row: Row) -> str:
         """Return the name of a student, or "" if the list has no names."""
-        return self.cell(row, *NAMES) or " ".join(self.cell(row, part) for part in FIRST_AND_LAST).strip()
+        return self.cell(row, *NAME_HEADINGS) or " ".join(self.cell(row, part) for part in NAME_PART_HEADINGS).strip()
 
     def ids(self, row: Row) -> list[str]:
         """Return all ids of a student, such as number, login and email address."""
@@ -115,8 +137,8 @@ class Roster:
 
     def team(self, row: Row) -> str:
         """Return the team of a student, or ""."""
-        team = "" if self._team_column is None else plain(row.cells[self._team_column])
-        return "" if key(team) in map(key, _NO_TEAM) else team
+        team = "" if self._team_column is None else normalize_name(row.cells[self._team_column])
+        return "" if key(team) in map(key, _NO_TEAM_VALUES) else team
 
     @cached_property
     def assignments(self) -> list[str]:
@@ -130,7 +152,7 @@ class Roster:
     def handed_in(self, row: Row, assignment: str = "") -> str:
         """Return the time of a student's hand-in as it is written, or ""."""
         columns = [reader.time_column(assignment) for reader in self.readers]
-        columns.append(self.column(*HANDED_IN, *SUBMITTED))
+        columns.append(self.column(*HAND_IN_TIME_HEADINGS, *SUBMITTED_AT_HEADINGS))
         time = next((row.cells[column].strip() for column in columns if column is not None), "")
         return "" if is_empty(time) else time
 
@@ -140,7 +162,7 @@ class Roster:
             if extension := reader.extension(row):
                 return extension
         other_headings = chain.from_iterable(reader.extension_headings for reader in self.readers)
-        extension = self.cell(row, *EXTENSIONS, *other_headings)
+        extension = self.cell(row, *EXTENSION_HEADINGS, *other_headings)
         return "" if is_empty(extension) else extension
 
     def may_have_work(self, row: Row, assignment: str = "") -> bool:
@@ -149,7 +171,7 @@ class Roster:
         The status may be translated, so any unknown text can mean "submitted". Remarks may follow it after " - ".
         """
         status, _, _ = self.cell(row, "status").casefold().partition(" -")
-        if status not in (*_NO_WORK, *_ENROLLED):
+        if status not in (*_MISSING_STATUSES, *_ENROLMENT_STATUSES):
             return True
         return any(reader.may_have_work(row, assignment) for reader in self.readers)
 
@@ -162,26 +184,28 @@ class Roster:
         """Yield the row and the id of each student. `known` has the names of each submission, such as id and full name.
 
         The ids are taken from the column that matches the most submissions. So submissions may be named by number,
-        login, email address or name. If several columns are equally good, use the one that comes first in `IDS`.
+        login, email address or name. If several columns are equally good, use the one that comes first in
+        `ID_HEADINGS`.
 
         If the chosen column has empty or equal cells, the grading may stop. A student must not be able to cause this by
         naming a few files after that column. So such a column must match the submissions of more than half of the
-        class, and each of its matches counts only half. The best column according to `IDS` is exempt from this rule.
+        class, and each of its matches counts only half. The best column according to `ID_HEADINGS` is exempt from this
+        rule.
 
         A student with an empty cell, such as one who has no login yet, gets another id from the same row. The rows of
         staff are left out, unless there is a submission for them.
         """
         rows = self.student_rows
-        submissions = [{loose(canonical(name)) for name in names} - {""} for names in known]
+        submissions = [{loose_id(canonical_id(name)) for name in names} - {""} for names in known]
         preferred = self.id_columns()
         others = [number for number in range(len(self.head)) if number not in (*preferred, self._team_column)]
         columns = [self._ids(rows, number) for number in [*preferred, *others, None]]
         is_real = [
-            self.name(row) not in _TEST_STUDENTS and self.cell(row, "role").lower() not in _STAFF for row in rows
+            self.name(row) not in _TEST_STUDENTS and self.cell(row, "role").lower() not in _STAFF_ROLES for row in rows
         ]
 
         def rating(column: list[str]) -> float:
-            everybody = set(map(loose, column))
+            everybody = set(map(loose_id, column))
             hits = sum(not names.isdisjoint(everybody) for names in submissions)
             cells = [cell for cell, real in zip(column, is_real, strict=True) if real]
             is_complete_and_unique = len(set(cells) - {""}) == len(cells)
@@ -192,7 +216,7 @@ class Roster:
         def has_submission(student: str) -> bool:
             if not student:
                 return False
-            ending = f"-{loose(student)}"  # a repository has a name such as lab-1-alee
+            ending = f"-{loose_id(student)}"  # a repository has a name such as lab-1-alee
             return any(f"-{name}".endswith(ending) for names in submissions for name in names)
 
         ids = max(columns, key=rating)
@@ -208,7 +232,7 @@ class Roster:
         """
         current = {row.line: name for row, name in self.students([name] for name in earlier)}
         # A spreadsheet may have dropped the leading zeros since then.
-        listed = Index((name, line) for line, name in current.items())
+        listed = IdIndex((name, line) for line, name in current.items())
         taken = set(earlier)
         ids = dict(current)
         for name in earlier:
@@ -224,11 +248,11 @@ class Roster:
 
         Participant 101 may hand in "101" or "Participant 101". But "eve 101" is somebody else's submission.
         """
-        return {name, *(plain(cell) for cell in row.cells if canonical(cell) == name)}
+        return {name, *(normalize_name(cell) for cell in row.cells if canonical_id(cell) == name)}
 
     def id_columns(self) -> list[int]:
-        """Return the columns whose names are in `IDS`, the best first."""
-        columns = [self.column(name) for name in IDS]
+        """Return the columns whose names are in `ID_HEADINGS`, the best first."""
+        columns = [self.column(name) for name in ID_HEADINGS]
         return [column for column in columns if column is not None]
 
     def _ids(self, rows: list[Row], column: int | None) -> list[str]:
@@ -237,7 +261,7 @@ class Roster:
         Students choose their names, so "Eve 101" does not stand for participant 101. Neither does the name "101",
         unless most of the names are numbers.
         """
-        ids = [canonical(self.name(row) if column is None else row.cells[column]) for row in rows]
+        ids = [canonical_id(self.name(row) if column is None else row.cells[column]) for row in rows]
         for reader in self.readers:
             if bare_ids := reader.ids(column, ids):
                 return bare_ids
@@ -249,7 +273,7 @@ class Roster:
 
     def labels(self, row: Row) -> list[str]:
         """Return the cells that identify the student of a row, without the empty ones."""
-        cells = [plain(row.cells[column]) for column in self.label_columns if column is not None]
+        cells = [normalize_name(row.cells[column]) for column in self.label_columns if column is not None]
         return [cell for cell in cells if cell]
 
     def _is_student(self, row: Row) -> bool:
@@ -265,29 +289,29 @@ def is_empty(cell: str) -> bool:
 
 def is_summary(cell: str) -> bool:
     """Whether this is the label of a row about the whole class, such as "Total"."""
-    return any(cell in each.summary_rows for each in _PLACEHOLDERS) or bool(_SUMMARY.fullmatch(cell))
+    return any(cell in each.summary_rows for each in _PLACEHOLDERS) or bool(_SUMMARY_LABEL.fullmatch(cell))
 
 
-def canonical(name: str) -> str:
+def canonical_id(name: str) -> str:
     """Convert an id to a form that does not depend on the program that wrote it.
 
     For example, 101 is "Participant 101" in Moodle, and may be 101.0 in a spreadsheet.
     """
-    if len(name) > LONGEST_ID:
-        return plain(name)
-    return re.sub(r"^(\D+ )?(\d+)(\.0)?$", r"\2", plain(name))
+    if len(name) > MAX_ID_LENGTH:
+        return normalize_name(name)
+    return re.sub(r"^(\D+ )?(\d+)(\.0)?$", r"\2", normalize_name(name))
 
 
-def plain(name: str) -> str:
+def normalize_name(name: str) -> str:
     """Remove the spaces around a name, and choose one of the ways in which Unicode can write it."""
-    if len(name) > LONGEST_ID:
+    if len(name) > MAX_ID_LENGTH:
         return name.strip()
     return unicodedata.normalize("NFKC", name).strip()
 
 
-def loose(name: str) -> str:
+def loose_id(name: str) -> str:
     """Remove the differences in letter case, leading zeros, and the "#" that Brightspace puts before ids."""
-    name = plain(name).lstrip("#'").casefold()
+    name = normalize_name(name).lstrip("#'").casefold()
     if name.isdigit():
         return name.lstrip("0") or "0"
     return name
@@ -296,7 +320,7 @@ def loose(name: str) -> str:
 def read(file: Path) -> Roster:
     """Read a class list. Its format and the line with the columns are detected. Raises `BadUsage`."""
     try:
-        sheet = spreadsheet.read(size_limit.read(file), headings.from_headings)
+        sheet = spreadsheet.read(size_limit.read(file), headings.drop_title_rows)
     except (OSError, ValueError, csv.Error) as error:
         raise BadUsage(f"cannot read the roster {file}: {error}") from None
     if not sheet.rows:
@@ -304,9 +328,11 @@ def read(file: Path) -> Roster:
     table = Roster(sheet)
     width = len(table.head)
     for line, cells in sheet.rows:
-        ends_with_status = len(cells) - 1 == table.column("status") and cells[-1].strip().casefold() in _NO_WORK
+        ends_with_status = (
+            len(cells) - 1 == table.column("status") and cells[-1].strip().casefold() in _MISSING_STATUSES
+        )
         lacks_cells = any(table.head[len(cells) :])
-        is_too_short = lacks_cells and not _SUMMARY.fullmatch(cells[0].strip()) and not ends_with_status
+        is_too_short = lacks_cells and not _SUMMARY_LABEL.fullmatch(cells[0].strip()) and not ends_with_status
         is_too_long = any(cell.strip() for cell in cells[width:])
         if is_too_short or is_too_long:
             raise BadUsage(f"{file}, line {line}: expected {width} cells ({', '.join(table.head)}), got {len(cells)}")

@@ -18,8 +18,8 @@ from labs.support.paths import how_to_install
 if TYPE_CHECKING:
     from openpyxl import Workbook
 
-_WORKBOOK: Final = b"PK\x03\x04"
-_OLD_WORKBOOK: Final = b"\xd0\xcf\x11\xe0"
+_XLSX_MAGIC: Final = b"PK\x03\x04"
+_XLS_MAGIC: Final = b"\xd0\xcf\x11\xe0"
 """The first bytes of an .xlsx file, which is a zip archive, and of an .xls file."""
 _SEPARATORS: Final = str.maketrans(";\t\r\n", ",   ")
 
@@ -50,13 +50,13 @@ class Sheet(NamedTuple):
     """The names of the workbook's other sheets in which we have also found column names."""
 
 
-Trim = Callable[[list[Row]], list[Row]]
+RowTrimmer = Callable[[list[Row]], list[Row]]
 """Removes the rows above the column names. Returns [] if there are no column names."""
 
 
-def read(raw: bytes, trim: Trim) -> Sheet:
+def read(raw: bytes, trim: RowTrimmer) -> Sheet:
     """Read a table. Its format, encoding and separator are detected. Raises `ValueError` or `csv.Error`."""
-    if raw.startswith((_WORKBOOK, _OLD_WORKBOOK)):
+    if raw.startswith((_XLSX_MAGIC, _XLS_MAGIC)):
         return _sheet(raw, trim)
     text, encoding = _decoded(raw)
 
@@ -105,7 +105,7 @@ def _workbook(raw: bytes, values: bool) -> "Workbook":
         raise ValueError("it is no readable .xlsx workbook: save it as CSV, and pass that file") from error
 
 
-def _sheet(raw: bytes, trim: Trim) -> Sheet:
+def _sheet(raw: bytes, trim: RowTrimmer) -> Sheet:
     """Return the sheet that was open when the workbook was saved, or else the first one with column names."""
     with suppress(zipfile.BadZipFile, NotImplementedError), zipfile.ZipFile(io.BytesIO(raw)) as archive:
         size_limit.check(sum(each.file_size for each in archive.infolist()), "the unpacked workbook")
@@ -166,7 +166,7 @@ def _shown(value: object, number_format: str) -> str:
     return "" if value is None else str(value)
 
 
-def number(cell: str) -> float | None:
+def parse_number(cell: str) -> float | None:
     """Return the number in a cell, with a decimal point or comma, or None. 1,000.00 and 1.000,00 are a thousand."""
     match = re.fullmatch(r"(-?\d+(?:[.,\s]\d{3})*?)(?:[.,](\d+(?:[eE][+-]?\d\d?)?))?", cell.strip())
     if not match:
@@ -176,7 +176,7 @@ def number(cell: str) -> float | None:
     return float(f"{whole}.{fraction}")
 
 
-def as_text(value: str) -> str:
+def escape_formula(value: str) -> str:
     """Escape a cell that a spreadsheet could take for a formula. Names and notes come from students.
 
     In some countries, Excel separates cells by semicolons, even inside quotes. The text after a separator could then be
@@ -208,7 +208,7 @@ def as_workbook(sheet: Sheet, column: int, cells: Mapping[int, str], fixed: Coll
             replaced = book[sheet.title].cell(line, position + 1, result.value)
             replaced.data_type = result.data_type
     for line, cell in cells.items():
-        book[sheet.title].cell(line, column + 1, cell if number(cell) is None else number(cell))
+        book[sheet.title].cell(line, column + 1, cell if parse_number(cell) is None else parse_number(cell))
     content = io.BytesIO()
     book.save(content)
     return content.getvalue()

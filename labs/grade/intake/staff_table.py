@@ -14,33 +14,42 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from labs.grade.intake import roster, spreadsheet
-from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, MOST_TITLE_ROWS, NAMES, TEAMS, key
+from labs.grade.intake.headings import (
+    EXTENSION_HEADINGS,
+    HAND_IN_TIME_HEADINGS,
+    ID_HEADINGS,
+    MAX_TITLE_ROWS,
+    NAME_HEADINGS,
+    NAME_PART_HEADINGS,
+    TEAM_HEADINGS,
+    key,
+)
 from labs.grade.intake.spreadsheet import Row, Sheet
 from labs.support import size_limit
 from labs.support.usage import BadUsage
 
 HEADINGS: Final = {
-    "extension": EXTENSIONS,
-    "handed in": HANDED_IN,
+    "extension": EXTENSION_HEADINGS,
+    "handed in": HAND_IN_TIME_HEADINGS,
     "add": ("add", "add points", "points to add", "correction", "adjustment"),
     "reason": ("reason", "reasons", "grund"),
 }
 """The meaning of each column that we read, with its usual names."""
-_SIGNS: Final = {
+_HEADING_KEYWORDS: Final = {
     "extension": r"exten|verläng|\b(ext|extra|grace|new date|due|deadline|until|days?|hours?|frist)\b",
     "handed in": r"\bhand|submi|turned|upload|receiv|abgabe|\blate|^(date|time)$",
     "add": r"\badd\b|point|\bpts|bonus|penalt|deduct|adjust|correct|punkte|percent",
     "reason": r"reason|\bwhy\b",
 }
 """For each meaning, the words that suggest that a column with an unknown heading has this meaning."""
-_SIMILAR_ENOUGH: Final = 0.75
+_MIN_SIMILARITY: Final = 0.75
 """How close a heading must be to one of ours, from 0 to 1, to count as a misspelling."""
-_TEAMS: Final = (*TEAMS, "group")
-_ADDRESSES: Final = ("email", "email address")
-_PEOPLE: Final = (*IDS, *NAMES, *FIRST_AND_LAST, *_TEAMS)
+_TEAM_OR_GROUP_HEADINGS: Final = (*TEAM_HEADINGS, "group")
+_EMAIL_HEADINGS: Final = ("email", "email address")
+_PERSON_HEADINGS: Final = (*ID_HEADINGS, *NAME_HEADINGS, *NAME_PART_HEADINGS, *_TEAM_OR_GROUP_HEADINGS)
 
 
-class Entry(NamedTuple):
+class StaffTableRow(NamedTuple):
     """A row that has an extension, a time or a correction for a student or a team."""
 
     line: int
@@ -55,7 +64,7 @@ class Entry(NamedTuple):
 class StaffTable(NamedTuple):
     """The content of a file, and what staff must know about the rest."""
 
-    entries: list[Entry]
+    entries: list[StaffTableRow]
     notes: list[str]
     doubts: list[str]
     """Notes about unread columns and sheets that seem to be meant for us. These need attention."""
@@ -67,16 +76,16 @@ def read(file: Path, required: Sequence[str], optional: Sequence[str] = ()) -> S
     Both parameters name columns by their keys in `HEADINGS`. Raises `BadUsage`.
     """
     value_headings = [name for meaning in required for name in HEADINGS[meaning]]
-    sheet = _sheet(file, [_PEOPLE, value_headings])
+    sheet = _sheet(file, [_PERSON_HEADINGS, value_headings])
     if not sheet.rows:
-        rows = _sheet(file, [_PEOPLE]).rows
+        rows = _sheet(file, [_PERSON_HEADINGS]).rows
         names = [repr(name) for name in rows[0].cells if name.strip()] if rows else []
         instead = f", but has {', '.join(names)}" if names else ""
         wanted = " or ".join(map(repr, required))
         raise BadUsage(f"{file} needs a column 'student' or 'team', and a column {wanted}{instead}")
     head = sheet.rows[0].cells
     columns = _columns(file, head, (*required, *optional))
-    people = _positions(head, _PEOPLE)
+    people = _positions(head, _PERSON_HEADINGS)
     _check_cells(file, sheet, columns)
     rows = roster.Roster(sheet).rows
     entries = []
@@ -112,7 +121,7 @@ def _sheet(file: Path, kinds: list[Sequence[str]]) -> Sheet:
     """
 
     def from_headings(rows: list[Row]) -> list[Row]:
-        for number, row in enumerate(rows[:MOST_TITLE_ROWS]):
+        for number, row in enumerate(rows[:MAX_TITLE_ROWS]):
             if all(_positions(row.cells, names) for names in kinds):
                 return rows[number:]
         return []
@@ -151,7 +160,7 @@ def _check_cells(file: Path, sheet: Sheet, columns: Mapping[str, int]) -> None:
             raise BadUsage(f"{file}: the formulas in {head[position]!r} have no results. Open the file, and save it")
 
 
-def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> Entry | None:
+def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> StaffTableRow | None:
     """Return the content of a row, or None if it repeats the headings."""
     head = sheet.rows[0].cells
     if row.cells == head:
@@ -161,15 +170,15 @@ def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> Entry | None:
         texts = (row.cells[position].strip() for position in _positions(head, names))
         return [cell for cell in texts if not roster.is_empty(cell)]
 
-    team = next(iter(cells(_TEAMS)), "")
+    team = next(iter(cells(_TEAM_OR_GROUP_HEADINGS)), "")
     # Here the column "student" counts as an id, and not as a name. Email addresses do not count as ids.
-    id_headings = [heading for heading in (*IDS, "student") if heading not in _ADDRESSES]
+    id_headings = [heading for heading in (*ID_HEADINGS, "student") if heading not in _EMAIL_HEADINGS]
     ids = cells(id_headings)
-    names = [*cells([name for name in NAMES if name != "student"]), " ".join(cells(FIRST_AND_LAST))]
+    names = [*cells([name for name in NAME_HEADINGS if name != "student"]), " ".join(cells(NAME_PART_HEADINGS))]
     others = [name for name in names if name not in ("", team)]
     names_only_a_team = bool(team) and not ids and not others
     if not names_only_a_team:  # then an email address stands for a student, and is not just a team's contact
-        others += cells(_ADDRESSES)
+        others += cells(_EMAIL_HEADINGS)
     values = {}
     for meaning, position in columns.items():
         cell = row.cells[position].strip()
@@ -180,12 +189,14 @@ def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> Entry | None:
         if "%" in head[position] and "%" not in cell:  # under a heading such as "Add (%)", 5 means 5%
             cell += "%"
         values[meaning] = cell
-    return Entry(row.line, ids, others, team, values)
+    return StaffTableRow(row.line, ids, others, team, values)
 
 
 def _suggests(words: str, meaning: str) -> bool:
     """Whether the words of an unknown heading suggest that its column has this meaning."""
-    return bool(re.search(_SIGNS[meaning], words) or get_close_matches(words, [meaning], cutoff=_SIMILAR_ENOUGH))
+    return bool(
+        re.search(_HEADING_KEYWORDS[meaning], words) or get_close_matches(words, [meaning], cutoff=_MIN_SIMILARITY)
+    )
 
 
 def _report(table: StaffTable, heading: str, meanings: Sequence[str]) -> None:
@@ -200,7 +211,7 @@ def _report(table: StaffTable, heading: str, meanings: Sequence[str]) -> None:
         table.doubts.append(f"The column {heading!r} is not read. {advice}")
     elif _positions([heading], HEADINGS["add"]):
         table.notes.append(f"The column {heading!r} is not read. For corrections, name the file with --corrections")
-    elif _positions([heading], (*EXTENSIONS, *HANDED_IN)):
+    elif _positions([heading], (*EXTENSION_HEADINGS, *HAND_IN_TIME_HEADINGS)):
         table.notes.append(f"The column {heading!r} is not read. For times, name the file with --extensions")
     else:
         table.notes.append(f"The column {heading!r} is not read")

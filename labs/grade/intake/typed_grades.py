@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from labs.grade.intake.columns import Column, number_in
 from labs.grade.intake.roster import Roster
 from labs.grade.ledger.decisions import option
-from labs.grade.ledger.gradebook import CellHistory, ColumnFormat, Comparison, ExportedGrade
+from labs.grade.ledger.gradebook import CellComparison, CellHistory, ColumnFormat, ExportedGrade
 from labs.grade.ledger.grades import Answer, Grade, Question
 
 
-class TypedGrades:
+class ManualGrades:
     """Decides which numbers one export may replace, and collects the questions about the others."""
 
     def __init__(self, table: Roster, column: Column, histories: Mapping[str, CellHistory]) -> None:
@@ -18,7 +18,7 @@ class TypedGrades:
         self._format = ColumnFormat(column.maximum, _rounding_steps(table, column))
         self.histories = dict(histories)
         """The history of each student's cell, with this export."""
-        self.comparisons: dict[str, Comparison] = {}
+        self.comparisons: dict[str, CellComparison] = {}
         """For each student whose cell has a number."""
         self.questions: dict[str, Question] = {}
 
@@ -26,7 +26,7 @@ class TypedGrades:
         """Note the number `listed` in a student's cell. Return whether it is an export that differs from `computed`."""
         if listed is None or student not in self.histories:
             return False
-        cell = Comparison(self._column.name, listed, computed)
+        cell = CellComparison(self._column.name, listed, computed)
         history = self.histories[student] = self.histories[student].after_reading(cell, self._format)
         return listed != computed and history.origin(listed, self._format) is not None
 
@@ -35,14 +35,14 @@ class TypedGrades:
         history = self.histories.get(grade.id, CellHistory())
         is_taken = True
         if listed is not None:
-            cell = self.comparisons[grade.id] = Comparison(self._column.name, listed, computed)
+            cell = self.comparisons[grade.id] = CellComparison(self._column.name, listed, computed)
             is_taken = listed == computed or self._may_replace(grade, cell, history)
         if is_taken:
             history = history.after_export(ExportedGrade(grade.points, grade.max_points, computed, grade.has_work))
         self.histories[grade.id] = history
         return is_taken
 
-    def _may_replace(self, grade: Grade, cell: Comparison, history: CellHistory) -> bool:
+    def _may_replace(self, grade: Grade, cell: CellComparison, history: CellHistory) -> bool:
         if history.decided and not history.keeps:
             return True
         if history.decided:
@@ -59,7 +59,7 @@ class TypedGrades:
         # Either the gradebook or staff may have rounded 12.5 to 13. So the 13 stays until the grade changes.
         return self._format.is_exact(cell.listed, origin) or origin.scaled(self._column.maximum) != cell.computed
 
-    def _ask(self, grade: Grade, cell: Comparison, why: str) -> None:
+    def _ask(self, grade: Grade, cell: CellComparison, why: str) -> None:
         listed, computed = f"{cell.listed:g}", f"{cell.computed:g}"
         text = f"the gradebook has {listed}, {why}. The grade here is {computed}, but {listed} stays for now"
         answers = [

@@ -8,16 +8,16 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from labs.grade.ledger import deadlines
-from labs.grade.ledger.facts import Clues, Deadline, Extension, Work
+from labs.grade.ledger.facts import Deadline, Extension, TimeHints, Work
 
 
-class Evidence(NamedTuple):
+class ArrivalEvidence(NamedTuple):
     """All that a folder knows about the time of one hand-in."""
 
     work: Work
     named: str
     """The time that staff have named, or ""."""
-    clues: Clues
+    clues: TimeHints
     found_at: float
     """When a command first saw the hand-in, in seconds since 1970. 0 if an earlier release did not record that."""
     came_first: bool
@@ -25,7 +25,7 @@ class Evidence(NamedTuple):
 
 
 class Arrival(NamedTuple):
-    """When a hand-in arrived and how late it is, as far as its `Evidence` shows."""
+    """When a hand-in arrived and how late it is, as far as its `ArrivalEvidence` shows."""
 
     time: str = ""
     """When it was handed in, or "". If there is a due date, the time is in the zone of the due date."""
@@ -40,14 +40,14 @@ class Arrival(NamedTuple):
     """If there is a `doubt`: the time at which the work was probably handed in, or ""."""
 
 
-def arrival(evidence: Evidence, deadline: Deadline, extension: Extension | None) -> Arrival:
+def arrival(evidence: ArrivalEvidence, deadline: Deadline, extension: Extension | None) -> Arrival:
     """Return when a hand-in arrived, and how late that is for a student with this extension."""
     work, clues = evidence.work, evidence.clues
     time, source = _time(evidence, deadline)
     if not deadline.due:
         return Arrival(time, source)
     if time:
-        arrived = Arrival(deadlines.shown(time, deadline), source, deadlines.days_late(time, deadline, extension))
+        arrived = Arrival(deadlines.format_time(time, deadline), source, deadlines.days_late(time, deadline, extension))
         if evidence.named or work.time:
             return arrived
         return _from_list(arrived, evidence, deadline, extension)
@@ -65,11 +65,11 @@ def arrival(evidence: Evidence, deadline: Deadline, extension: Extension | None)
     return Arrival(doubt="was first seen after the due date, but has no time", likely=_listed_time(clues, deadline))
 
 
-def _listed_time(clues: Clues, deadline: Deadline) -> str:
-    return deadlines.shown(clues.listed, deadline) if clues.listed else ""
+def _listed_time(clues: TimeHints, deadline: Deadline) -> str:
+    return deadlines.format_time(clues.listed, deadline) if clues.listed else ""
 
 
-def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
+def _time(evidence: ArrivalEvidence, deadline: Deadline) -> tuple[str, str]:
     """Return the time of the hand-in from the most reliable source, and that source in words. Both may be ""."""
     work, clues = evidence.work, evidence.clues
     if evidence.named:
@@ -78,20 +78,20 @@ def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
         return work.time, f"from {work.platform}"
     if not clues.listed_counts:
         return "", ""
-    found_at = deadlines.at(evidence.found_at)
-    if deadline.due and deadlines.local(clues.listed, deadline) > deadlines.local(found_at, deadline):
+    found_at = deadlines.from_timestamp(evidence.found_at)
+    if deadline.due and deadlines.local_time(clues.listed, deadline) > deadlines.local_time(found_at, deadline):
         # We saw these files before the time in the class list. So that time must belong to a later upload.
         return "", ""
     return clues.listed, "from the class list"
 
 
-def _from_list(arrived: Arrival, evidence: Evidence, deadline: Deadline, extension: Extension | None) -> Arrival:
+def _from_list(arrived: Arrival, evidence: ArrivalEvidence, deadline: Deadline, extension: Extension | None) -> Arrival:
     """Check an arrival whose time comes from the class list against other evidence."""
     if relisted := evidence.clues.relisted:
         # The same files may have been uploaded again, or the first list may have been that of another lab.
         changes_days_late = deadlines.days_late(relisted, deadline, extension) != arrived.days_late
         if changes_days_late and not _was_here(evidence, deadline, extension):
-            other = deadlines.shown(relisted, deadline)
+            other = deadlines.format_time(relisted, deadline)
             doubt = f"has the time {arrived.time} in one class list, and {other} in a later one"
             return arrived._replace(doubt=doubt, likely=other)
     elif _is_marked(evidence.work, deadline, extension) and not arrived.days_late:
@@ -102,17 +102,19 @@ def _from_list(arrived: Arrival, evidence: Evidence, deadline: Deadline, extensi
     return arrived
 
 
-def _was_here(evidence: Evidence, deadline: Deadline, extension: Extension | None) -> bool:
+def _was_here(evidence: ArrivalEvidence, deadline: Deadline, extension: Extension | None) -> bool:
     """Whether we had the files by the student's due date."""
-    return bool(evidence.found_at) and not deadlines.days_late(deadlines.at(evidence.found_at), deadline, extension)
+    return bool(evidence.found_at) and not deadlines.days_late(
+        deadlines.from_timestamp(evidence.found_at), deadline, extension
+    )
 
 
 def _is_marked(work: Work, deadline: Deadline, extension: Extension | None) -> bool:
     """Whether the work is marked as late, and the student has no extension that could explain the mark."""
-    return work.late and deadlines.own_due(deadline, extension) == deadlines.own_due(deadline, None)
+    return work.late and deadlines.extended_due_date(deadline, extension) == deadlines.extended_due_date(deadline, None)
 
 
-def _doubts(work: Work, clues: Clues, deadline: Deadline, extension: Extension | None) -> Iterator[Arrival]:
+def _doubts(work: Work, clues: TimeHints, deadline: Deadline, extension: Extension | None) -> Iterator[Arrival]:
     """Yield the signs that work without a time is late, the strongest first."""
     signs = (
         (clues.relisted or clues.listed, "the class list shows"),
@@ -121,7 +123,7 @@ def _doubts(work: Work, clues: Clues, deadline: Deadline, extension: Extension |
     )
     for time, words in signs:
         if time and deadlines.days_late(time, deadline, extension):
-            likely = deadlines.shown(time, deadline)
+            likely = deadlines.format_time(time, deadline)
             yield Arrival(doubt=f"has no time, but {words} {likely}, after the due date", likely=likely)
     if clues.unreadable:
         yield Arrival(doubt=f"has no time, because we cannot read {clues.unreadable}")

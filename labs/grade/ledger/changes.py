@@ -10,7 +10,7 @@ from labs.grade.ledger import rules
 from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.grades import Grade
 from labs.grade.ledger.rules import Ledger
-from labs.support.text import counted
+from labs.support.text import pluralize
 
 
 class GradeChange(NamedTuple):
@@ -102,7 +102,7 @@ def _about_tests(old: Grade, new: Grade) -> Iterator[str]:
         yield f"it now passes {_first_and_count(better)}"
     if added := len(new.tests) - len(pairs):
         verb = "is" if added == 1 else "are"
-        yield f"there {verb} {counted(added, 'new test')}"
+        yield f"there {verb} {pluralize(added, 'new test')}"
     is_reweighted = any((was.max_points, was.essential) != (now.max_points, now.essential) for was, now in pairs)
     has_other_results = any((was.points, was.status) != (now.points, now.status) for was, now in pairs)
     if is_reweighted or len(pairs) < len(old_tests):
@@ -135,6 +135,6 @@ def _about_time(old: Grade, new: Grade) -> Iterator[str]:
             lateness = "its time is in doubt"
         else:
             lateness = "no longer late"
-        yield f"{lateness} (before: {counted(old.days_late, 'day')})"
+        yield f"{lateness} (before: {pluralize(old.days_late, 'day')})"
     elif old.penalty != new.penalty or (new.days_late and not old.days_late):
         yield new.lateness

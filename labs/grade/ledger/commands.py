@@ -7,7 +7,7 @@ from typing import NamedTuple
 from labs.support import paths
 
 
-class Commands(NamedTuple):
+class CommandBuilder(NamedTuple):
     """Makes the commands for one output folder. Print each at the end of a line, so that it is easy to copy."""
 
     out: Path
@@ -27,7 +27,7 @@ class Commands(NamedTuple):
 
     @property
     def _folder(self) -> str:
-        folder = paths.short(self.out)
+        folder = paths.display_path(self.out)
         return shlex.quote(f"./{folder}" if folder.startswith("-") else folder)
 
     def _line(self, *words: str) -> str:

@@ -11,13 +11,13 @@ from zoneinfo import ZoneInfo
 
 from labs.grade.ledger.facts import Deadline, Extension
 from labs.grade.ledger.grades import Correction
-from labs.scoring.results import Points, rounded
-from labs.support.text import counted
+from labs.scoring.results import Points, round_points
+from labs.support.text import pluralize
 
 MINUTES_PER_DAY: Final = 24 * 60
-EARLIEST: Final = timedelta(days=300)
+WRONG_YEAR_THRESHOLD: Final = timedelta(days=300)
 """If the time of a hand-in is more than this long before the due date, we assume that its year is wrong."""
-LONG_BEFORE: Final = timedelta(days=10)
+EARLY_THRESHOLD: Final = timedelta(days=10)
 """Hardly anybody hands in earlier than this before the due date."""
 
 
@@ -28,12 +28,12 @@ def zone_named(name: str) -> tzinfo | None:
     return ZoneInfo(name)
 
 
-def at(seconds: float) -> str:
+def from_timestamp(seconds: float) -> str:
     """Return the time that is this many seconds after the beginning of 1970."""
     return datetime.fromtimestamp(seconds, UTC).isoformat()
 
 
-def local(time: str, deadline: Deadline) -> datetime:
+def local_time(time: str, deadline: Deadline) -> datetime:
     """Return what a clock in the zone of the due date shows at this time."""
     moment = datetime.fromisoformat(time)
     if moment.tzinfo:
@@ -41,25 +41,25 @@ def local(time: str, deadline: Deadline) -> datetime:
     return moment.replace(tzinfo=None, second=0, microsecond=0)
 
 
-def shown(time: str, deadline: Deadline) -> str:
-    """Like `local`, as a text."""
-    return local(time, deadline).isoformat(" ", "minutes")
+def format_time(time: str, deadline: Deadline) -> str:
+    """Like `local_time`, as a text."""
+    return local_time(time, deadline).isoformat(" ", "minutes")
 
 
-def own_due(deadline: Deadline, extension: Extension | None) -> datetime:
+def extended_due_date(deadline: Deadline, extension: Extension | None) -> datetime:
     """Return the due date of a student with this extension."""
-    due = local(deadline.due, deadline)
+    due = local_time(deadline.due, deadline)
     if extension is None:
         return due
     if extension.until:
-        return max(due, local(extension.until, deadline))
+        return max(due, local_time(extension.until, deadline))
     return due + timedelta(minutes=round(extension.days * MINUTES_PER_DAY))
 
 
 def extension_text(extension: Extension | None, deadline: Deadline) -> str:
     """Return "of 2 days" or "until 2026-03-09 23:59", or "" if there is no extension."""
     if extension and extension.until:
-        return f"until {shown(extension.until, deadline)}"
+        return f"until {format_time(extension.until, deadline)}"
     if extension and extension.days:
         unit = "day" if extension.days == 1 else "days"
         return f"of {extension.days:.3g} {unit}"
@@ -68,21 +68,21 @@ def extension_text(extension: Extension | None, deadline: Deadline) -> str:
 
 def days_late(time: str, deadline: Deadline, extension: Extension | None) -> int:
     """Return the number of days that have begun between a student's due date and this time."""
-    delay = local(time, deadline) - own_due(deadline, extension)
+    delay = local_time(time, deadline) - extended_due_date(deadline, extension)
     return max(0, math.ceil(delay / timedelta(days=1)))
 
 
 def has_wrong_year(time: str, deadline: Deadline) -> bool:
     """Whether the time of a hand-in is so long before the due date that its year must be wrong."""
-    return local(time, deadline) < own_due(deadline, None) - EARLIEST
+    return local_time(time, deadline) < extended_due_date(deadline, None) - WRONG_YEAR_THRESHOLD
 
 
 def is_early(time: str, deadline: Deadline) -> bool:
     """Whether the time of a hand-in is suspiciously long before the due date. It may belong to an earlier lab."""
-    return local(time, deadline) < own_due(deadline, None) - LONG_BEFORE
+    return local_time(time, deadline) < extended_due_date(deadline, None) - EARLY_THRESHOLD
 
 
-def gives_nothing(days: int | None, deadline: Deadline, maximum: Points) -> bool:
+def forfeits_all_points(days: int | None, deadline: Deadline, maximum: Points) -> bool:
     """Whether even perfect work gets no points if it is this many days late."""
     correction = penalty(days, deadline, earned=maximum, maximum=maximum)
     if correction is None:
@@ -98,16 +98,16 @@ def penalty(days: int | None, deadline: Deadline, earned: Points, maximum: Point
     """
     if not days:
         return None
-    late = f"{counted(days, 'day')} late"
+    late = f"{pluralize(days, 'day')} late"
     if deadline.most_days is not None and days > deadline.most_days:
         return Correction(-earned, f"{late}, and the limit is {deadline.most_days}")
     points_per_day, share_per_day = deadline.points, deadline.penalty
     cost = days * points_per_day if points_per_day else days * share_per_day * maximum
-    lost = min(earned, rounded(cost))
+    lost = min(earned, round_points(cost))
     return Correction(-lost, late) if lost else None
 
 
-def described(deadline: Deadline) -> str:
+def describe_deadline(deadline: Deadline) -> str:
     """Return the due date and its penalty in words."""
     if not deadline.due:
         return "There is no due date."
@@ -120,5 +120,5 @@ def described(deadline: Deadline) -> str:
         cost = "no points"
     limit = ""
     if deadline.most_days is not None:
-        limit = f", and work more than {counted(deadline.most_days, 'day')} late gives 0"
+        limit = f", and work more than {pluralize(deadline.most_days, 'day')} late gives 0"
     return f"Due {deadline.due_with_zone}. Each day late costs {cost}{limit}."

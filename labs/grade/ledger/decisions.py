@@ -46,7 +46,7 @@ def choice(ledger: Ledger, chosen: Work, team: Iterable[str], time: float) -> Ha
     return HandedIn(works, time, is_chosen=True)
 
 
-def with_partners(students: Iterable[str], grades: Mapping[str, Grade]) -> tuple[str, ...]:
+def with_teammates(students: Iterable[str], grades: Mapping[str, Grade]) -> tuple[str, ...]:
     """Return these students and the other members of their teams."""
     students = set(students)
     teams = {(grades[name].team, grades[name].digest) for name in students if grades[name].team}

@@ -12,14 +12,14 @@ from typing import TypeVar
 import msgspec
 
 from labs.grade.ledger.grades import Grade, Outcome, TestGrade
-from labs.sandbox.layers import Name
+from labs.sandbox.layers import LayerName
 from labs.scoring.confidence import Policy
 from labs.scoring.results import Attempt, Points
 
 T = TypeVar("T")
 
 
-class Settings(msgspec.Struct, frozen=True):
+class GradingSettings(msgspec.Struct, frozen=True):
     """The settings that must be the same for all submissions in an output folder, so that grades are comparable."""
 
     tests: tuple[str, ...]
@@ -130,7 +130,7 @@ def by_team(students: Iterable[T], work_of: Callable[[T], Work | Grade]) -> list
     return list(teams.values())
 
 
-class Clues(msgspec.Struct, frozen=True, omit_defaults=True):
+class TimeHints(msgspec.Struct, frozen=True, omit_defaults=True):
     """Hints about the time of a hand-in, besides `Work.time`. Times are in ISO format, and "" means none."""
 
     listed: str = ""
@@ -159,7 +159,7 @@ class ListedExtension(msgspec.Struct, frozen=True, omit_defaults=True):
     until: str = ""
 
 
-class Results(msgspec.Struct, frozen=True):
+class WorkResults(msgspec.Struct, frozen=True):
     """The results of some tests on one piece of work. `Grade` describes the fields."""
 
     outcome: Outcome
@@ -169,7 +169,7 @@ class Results(msgspec.Struct, frozen=True):
     began: float = 0.0
     slot: int = 0
     version: str = ""
-    missing_layers: list[Name] = []
+    missing_layers: list[LayerName] = []
     repeated: bool = False
     """Whether the tests without a verdict have already run a second time."""
     digest: str = ""
@@ -214,7 +214,7 @@ class Extension(msgspec.Struct, frozen=True):
 class JournalHeader(msgspec.Struct, tag="opened", tag_field="event"):
     """The first line of a journal: how the submissions in this folder are graded."""
 
-    settings: Settings
+    settings: GradingSettings
     catalogue: list[Attempt]
     """The tests, each with an empty result. All grades use these tests, points and essential marks."""
     time: float
@@ -267,7 +267,7 @@ class Deadline(msgspec.Struct, frozen=True, tag="deadline", tag_field="event"):
         return f"{self.due} {self.zone}" if self.due else ""
 
 
-class Dated(msgspec.Struct, tag="dated", tag_field="event"):
+class DatesChanged(msgspec.Struct, tag="dated", tag_field="event"):
     """Staff have granted extensions, or named the times of the hand-ins that count for these students."""
 
     extensions: list[Extension]
@@ -287,7 +287,7 @@ class Collected(msgspec.Struct, tag="collected", tag_field="event"):
 
     Only then can we conclude that the others have handed in nothing. A few mailed hand-ins do not show that.
     """
-    clues: dict[str, dict[int, Clues]] = {}
+    clues: dict[str, dict[int, TimeHints]] = {}
     """By student, and by the number of the hand-in."""
     extensions: dict[str, ListedExtension] = {}
 
@@ -303,7 +303,7 @@ class Tested(msgspec.Struct, tag="tested", tag_field="event"):
     """Tests have run on the work of a student or a team."""
 
     students: list[str]
-    results: Results
+    results: WorkResults
     time: float
 
 
@@ -313,7 +313,7 @@ class Regraded(msgspec.Struct, tag="regraded", tag_field="event"):
     A whole regrade is one line of the journal, so either all grades change or none.
     """
 
-    results: dict[str, Results]
+    results: dict[str, WorkResults]
     time: float
     header: JournalHeader | None = None
     best: bool = False
@@ -352,7 +352,7 @@ Fact = (
     | SetAside
     | Dropped
     | Deadline
-    | Dated
+    | DatesChanged
     | Collected
     | Withdrawn
     | Tested

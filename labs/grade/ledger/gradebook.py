@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from labs.scoring.results import Points
 
-_PRECISION: Final = 0.0051
+_TOLERANCE: Final = 0.0051
 """Exports have two decimals, so numbers that are closer than this are equal."""
 
 
@@ -32,7 +32,7 @@ class ExportedGrade(msgspec.Struct, frozen=True):
         return round(self.points * factor, 2)
 
 
-class Comparison(msgspec.Struct, frozen=True):
+class CellComparison(msgspec.Struct, frozen=True):
     """The number in a student's cell of the class list, and the number that the folder's grade would put there."""
 
     column: str
@@ -49,13 +49,13 @@ class ColumnFormat(NamedTuple):
 
     def is_exact(self, listed: float, export: ExportedGrade) -> bool:
         """Whether a number in this column is the exported grade."""
-        return any(abs(listed - number) < _PRECISION for number in self._numbers(export))
+        return any(abs(listed - number) < _TOLERANCE for number in self._numbers(export))
 
     def is_rounded(self, listed: float, export: ExportedGrade) -> bool:
         """Whether a number in this column may be the exported grade after rounding."""
         distance = min(abs(listed - number) for number in self._numbers(export))
         steps = [step for step in self.steps if round(listed / step, 6).is_integer()]
-        return any(distance < step / 2 + _PRECISION for step in steps)
+        return any(distance < step / 2 + _TOLERANCE for step in steps)
 
     def _numbers(self, export: ExportedGrade) -> Iterable[float]:
         """If staff change the maximum of a column, a gradebook may scale its numbers or keep them."""
@@ -69,7 +69,7 @@ class CellHistory(msgspec.Struct, frozen=True, omit_defaults=True):
 
     exports: tuple[ExportedGrade, ...] = ()
     """The grades that the cell may have from us, oldest first. We do not know which files staff have imported."""
-    decided: Comparison | None = None
+    decided: CellComparison | None = None
     """The two numbers between which staff have chosen."""
     keeps: bool = False
     """Whether they have chosen the number in the class list."""
@@ -80,7 +80,7 @@ class CellHistory(msgspec.Struct, frozen=True, omit_defaults=True):
         fitting = exact or [export for export in self.exports if column.is_rounded(listed, export)]
         return fitting[0] if fitting else None
 
-    def after_reading(self, cell: Comparison, column: ColumnFormat) -> "CellHistory":
+    def after_reading(self, cell: CellComparison, column: ColumnFormat) -> "CellHistory":
         """Forget the exports and the decision that a class list shows to be outdated.
 
         Suppose that we export 100 and then 60, and a list has the 60. If a later list has 100, somebody has typed it.
@@ -95,6 +95,6 @@ class CellHistory(msgspec.Struct, frozen=True, omit_defaults=True):
         """Return the history with one more export."""
         return self if self.exports[-1:] == (export,) else replace(self, exports=(*self.exports, export))
 
-    def after_decision(self, cell: Comparison, keeps: bool) -> "CellHistory":
+    def after_decision(self, cell: CellComparison, keeps: bool) -> "CellHistory":
         """Return the history after staff have chosen to keep or to replace a number."""
         return replace(self, decided=cell, keeps=keeps)

@@ -5,13 +5,22 @@ from typing import Final, Literal, get_args
 
 import msgspec
 
-from labs.sandbox.layers import Name
+from labs.sandbox.layers import LayerName
 from labs.scoring.confidence import Policy
-from labs.scoring.points import limits, total
-from labs.scoring.results import Attempt, Points, Status, TestResult, assume, by_test, rounded, summarise
-from labs.support.text import counted, printable, shortened
+from labs.scoring.points import cap_explanations, total
+from labs.scoring.results import (
+    Attempt,
+    Points,
+    Status,
+    TestResult,
+    by_test,
+    result_with_status,
+    round_points,
+    summarise,
+)
+from labs.support.text import pluralize, printable, truncate_middle
 
-VERSION: Final = 1
+FORMAT_VERSION: Final = 1
 """The version of the format of `ClassResult`. Increase it when a field changes its meaning or is removed."""
 
 Outcome = Literal["graded", "timed out", "refused", "missing", "broken", "not built"]
@@ -25,10 +34,10 @@ Outcome = Literal["graded", "timed out", "refused", "missing", "broken", "not bu
 - broken: the harness itself failed twice. This does not judge the submission. Grade it again.
 - not built: the machine lacks something that the submission needs, such as its compiler. This does not judge it either.
 """
-UNJUDGED: Final = ("broken", "not built")
+RETRY_OUTCOMES: Final = ("broken", "not built")
 """After these outcomes, the next `lab grade` grades the submission again from the start."""
 OUTCOMES: Final[Sequence[Outcome]] = get_args(Outcome)
-BROKEN: Final = "the harness failed, so the submission must be graded again"
+HARNESS_ERROR_NOTE: Final = "the harness failed, so the submission must be graded again"
 """If the outcome is "broken", students see this text instead of the note."""
 
 
@@ -116,17 +125,17 @@ class HandIn(msgspec.Struct):
     counts: bool
     note: str
     source: str = ""
-    """Where the time comes from, as in `LateReason`."""
+    """Where the time comes from, as in `LatenessDetails`."""
 
     def __str__(self) -> str:
-        late = f"{counted(self.days_late, 'day')} late" if self.days_late else ""
+        late = f"{pluralize(self.days_late, 'day')} late" if self.days_late else ""
         earned = "" if self.points is None else f"{self.points:g} points in the tests"
         time = f"{self.time} ({self.source})" if self.time else self.source
         text = ", ".join(part for part in (self.label, time, late, earned, self.note) if part)
         return f"{text} (counts)" if self.counts else text
 
 
-class LateReason(msgspec.Struct, frozen=True):
+class LatenessDetails(msgspec.Struct, frozen=True):
     """Why a student's work is as late as it is. All times are in the zone of the due date."""
 
     due: str = ""
@@ -214,13 +223,13 @@ class Grade(msgspec.Struct, kw_only=True):
     """How long its grading took."""
     slot: int = 0
     """The number of the slot in which it was graded. Each slot grades one submission at a time."""
-    missing_layers: list[Name] = []
+    missing_layers: list[LayerName] = []
     """The protections of the sandbox that the machine does not support. docs/staff/sandbox.md explains them."""
     days_late: int | None = None
     """None if there is no due date or no work, or if the time is unknown."""
     penalty: Correction | None = None
     """What the days late cost."""
-    timing: LateReason = LateReason()
+    timing: LatenessDetails = LatenessDetails()
     is_awaited: bool = False
     """Whether there is no work, and we have seen no download of the class since the student's due date."""
     dropped: bool = False
@@ -256,7 +265,7 @@ class Grade(msgspec.Struct, kw_only=True):
             return f"{self.penalty.reason}: {self.penalty.points:g} points"
         if self.days_late is None:
             return "handed in late" if self.late else ""
-        return f"{counted(self.days_late, 'day')} late" if self.days_late else ""
+        return f"{pluralize(self.days_late, 'day')} late" if self.days_late else ""
 
     @property
     def remarks(self) -> str:
@@ -266,7 +275,7 @@ class Grade(msgspec.Struct, kw_only=True):
             self.note,
             self.lateness,
             f"no grade yet, as it is due {self.timing.own_due}" if self.is_awaited else "",
-            *limits(self.tests),
+            *cap_explanations(self.tests),
             *map(str, self.corrections),
         )
         return "; ".join(remark for remark in remarks if remark)
@@ -277,7 +286,7 @@ class Grade(msgspec.Struct, kw_only=True):
         If the harness failed, the note contains its output, which may have messages of hidden tests. With hidden tests,
         students do not see how long the grading took either.
         """
-        note = BROKEN if self.outcome == "broken" else self.note
+        note = HARNESS_ERROR_NOTE if self.outcome == "broken" else self.note
         seconds = 0.0 if any(test.hidden for test in self.tests) else self.seconds
         tests = [test.for_student() for test in self.tests]
         return msgspec.structs.replace(self, note=note, seconds=seconds, tests=tests, hand_ins=[], questions=[])
@@ -289,7 +298,7 @@ class Grade(msgspec.Struct, kw_only=True):
     @property
     def needs_attention(self) -> bool:
         """Whether the points may be wrong, for a reason that staff can remove."""
-        reasons = self.unclear, self.questions, self.harness_failed, self.unmatched, self.outcome in UNJUDGED
+        reasons = self.unclear, self.questions, self.harness_failed, self.unmatched, self.outcome in RETRY_OUTCOMES
         return any(reasons) and not self.dropped
 
     @property
@@ -313,7 +322,7 @@ class Grade(msgspec.Struct, kw_only=True):
         return [test for test in self.tests if test.is_unclear]
 
 
-class Effort(msgspec.Struct):
+class GradingStats(msgspec.Struct):
     """How long one `lab grade` or `lab regrade` took, and why."""
 
     began: float
@@ -341,7 +350,7 @@ class ClassResult(msgspec.Struct):
     tests: int
     max_points: Points
     policy: Policy
-    efforts: list[Effort]
+    efforts: list[GradingStats]
     """The duration of each `lab grade` and `lab regrade`, except those that graded nothing."""
     submissions: list[Grade]
     """All grades, sorted by id."""
@@ -401,22 +410,22 @@ def _ran(attempts: list[Attempt]) -> TestGrade:
 
 
 def _did_not_run(blank: Attempt, why: str) -> TestGrade:
-    grade = TestGrade(**msgspec.structs.asdict(assume(blank, "skipped")), part=blank.part, ran=False)
+    grade = TestGrade(**msgspec.structs.asdict(result_with_status(blank, "skipped")), part=blank.part, ran=False)
     grade.message = why
     return grade
 
 
 def points(tests: Iterable[TestGrade], corrections: Iterable[Correction] = ()) -> Points:
     """Add the points of these tests and corrections. Return an `int` if the sum is a whole number."""
-    return max(0, rounded(total(tests) + sum(each.points for each in corrections)))
+    return max(0, round_points(total(tests) + sum(each.points for each in corrections)))
 
 
 def catalogue_points(tests: Iterable[Attempt]) -> Points:
     """Return the points of all these tests."""
-    return rounded(sum(test.points for test in tests))
+    return round_points(sum(test.points for test in tests))
 
 
-def on_scale(
+def rescale(
     tests: Iterable[TestGrade], catalogue: Iterable[Attempt], policy: Policy, fill: bool = True
 ) -> list[TestGrade]:
     """Return these results with the order, points and essential marks of `catalogue`. No test has to run for this.
@@ -430,7 +439,7 @@ def on_scale(
             continue
         test = results.get(blank.test) or _did_not_run(blank, "it did not run")
         if test.max_points != blank.points:
-            earned = rounded(_share_of_points(test, policy) * blank.points)
+            earned = round_points(_share_of_points(test, policy) * blank.points)
             test = msgspec.structs.replace(test, points=earned, max_points=blank.points)
         scaled.append(msgspec.structs.replace(test, essential=blank.essential, stage=blank.stage, rank=blank.rank))
     return scaled
@@ -443,6 +452,6 @@ def _share_of_points(test: TestGrade, policy: Policy) -> float:
     return 1.0 if test.status == "passed" else 0.0
 
 
-def joined(*notes: str) -> str:
+def join_notes(*notes: str) -> str:
     """Join the parts of a grade's note."""
-    return "; ".join(printable(shortened(note)) for note in notes if note)
+    return "; ".join(printable(truncate_middle(note)) for note in notes if note)

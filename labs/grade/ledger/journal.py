@@ -14,18 +14,18 @@ from typing import Final
 
 import msgspec
 
-from labs.course import VARIABLE, Course, choose
+from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course
 from labs.grade.ledger import rules
 from labs.grade.ledger.facts import Fact, Graded, JournalHeader, Regraded, Rescaled, Tested
 from labs.grade.ledger.gradebook import CellHistory, ExportedGrade
-from labs.grade.ledger.grades import UNJUDGED, Effort, Grade, TestGrade, is_hidden
-from labs.grade.ledger.places import Places
+from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade, GradingStats, TestGrade, is_hidden
+from labs.grade.ledger.places import GradingPaths
 from labs.runner.discovery import current_id
 from labs.scoring.results import Attempt
 from labs.support import jsonlines, paths, space
 from labs.support.usage import BadUsage
 
-FILE: Final = "journal.jsonl"
+JOURNAL_FILE: Final = "journal.jsonl"
 
 
 class ColumnChosen(msgspec.Struct, tag="column", tag_field="event"):
@@ -71,7 +71,7 @@ class RunsDiscarded(msgspec.Struct, tag="discarded", tag_field="event"):
 class GradingTime(msgspec.Struct, tag="worked", tag_field="event"):
     """A `lab grade` or `lab regrade` has ended. `effort` says how long it took and why."""
 
-    effort: Effort
+    effort: GradingStats
     time: float
 
 
@@ -88,7 +88,7 @@ class CellsChanged(msgspec.Struct, tag="cells", tag_field="event"):
     cells: dict[str, CellHistory]
 
 
-Note = (
+JournalNote = (
     ColumnChosen
     | LimitsChosen
     | SourcesFound
@@ -97,9 +97,9 @@ Note = (
     | GradingTime
     | ChangesListed
     | CellsChanged
-    | Places
+    | GradingPaths
 )
-Event = Fact | Note
+JournalEvent = Fact | JournalNote
 
 
 class Journal:
@@ -108,7 +108,7 @@ class Journal:
     def __init__(self, course: Course, folder: Path, hidden: Path | None = None) -> None:
         """`hidden` is the new place of the folder's hidden tests, if staff have named one."""
         self.course = course
-        self._file = folder / FILE
+        self._file = folder / JOURNAL_FILE
         self.ledger = rules.Ledger()
         self.column: str | None = None
         self.limits = LimitsChosen(None, None)
@@ -119,7 +119,7 @@ class Journal:
         running."""
         self.runs: dict[str, int] = {}
         """The number of runs of each submission."""
-        self.efforts: list[Effort] = []
+        self.efforts: list[GradingStats] = []
         self._ids: dict[str, str | None] = {}
         """The current id of each test in the file, or None if the test no longer exists."""
         self._is_listed = False
@@ -143,7 +143,7 @@ class Journal:
         self.at_start = self.ledger.after()
         """The ledger as it was before the current command."""
 
-    def _replay(self, events: list[Event]) -> None:
+    def _replay(self, events: list[JournalEvent]) -> None:
         try:
             for event in events:
                 self._note(self._with_current_ids(event))
@@ -178,7 +178,7 @@ class Journal:
         graded = self.header.settings.tests if self.header else ()
         return {test for test in graded if test in self._ids and self._ids[test] is None}
 
-    def _with_current_ids(self, event: Event) -> Event:
+    def _with_current_ids(self, event: JournalEvent) -> JournalEvent:
         """Update the ids of tests that have moved to another file since the event was written."""
         match event:
             case JournalHeader():
@@ -209,11 +209,13 @@ class Journal:
     def add_places(self) -> None:
         """Record where the course and the hidden tests are now, so that later commands find them."""
         assert self.header
-        places = Places(str(self._file.parent.resolve()), os.environ.get(VARIABLE, ""), _hidden_of(self.header))
+        places = GradingPaths(
+            str(self._file.parent.resolve()), os.environ.get(ENVIRONMENT_VARIABLE, ""), _hidden_of(self.header)
+        )
         if (places.course or places.hidden) and places != self._places:
             self.add(places)
 
-    def add(self, event: Event) -> None:
+    def add(self, event: JournalEvent) -> None:
         """Add an event, and wait until it is on the disk."""
         jsonlines.append(self._file, event, lasting=True)
         self._note(event)
@@ -228,9 +230,9 @@ class Journal:
         if new := set(sources) - self.sources:
             self.add(SourcesFound(sorted(map(os.fsencode, new)), now()))
 
-    def _note(self, event: Event) -> None:
+    def _note(self, event: JournalEvent) -> None:
         match event:
-            case Places():
+            case GradingPaths():
                 pass  # `_places` reads these before all other events
             case ChangesListed():
                 self._is_listed = True
@@ -259,7 +261,7 @@ class Journal:
             self.begun.pop(name, None)
 
 
-def _results_in(event: Event) -> dict[str, list[TestGrade]]:
+def _results_in(event: JournalEvent) -> dict[str, list[TestGrade]]:
     """Return the results of tests that an event has for each student."""
     match event:
         case Tested():
@@ -273,20 +275,20 @@ def _results_in(event: Event) -> dict[str, list[TestGrade]]:
     return {}
 
 
-def _unrecorded_exports(events: list[Event]) -> dict[str, CellHistory]:
+def _unrecorded_exports(events: list[JournalEvent]) -> dict[str, CellHistory]:
     """Take each grade that staff have seen as exported.
 
     Earlier releases did not record their exports. And without a class list, staff copy the numbers of `grades.csv`.
     """
     cells: dict[str, CellHistory] = {}
     for grade in _published_grades(events):
-        if grade.outcome not in UNJUDGED:
+        if grade.outcome not in RETRY_OUTCOMES:
             export = ExportedGrade(grade.points, grade.max_points, has_work=grade.has_work)
             cells[grade.id] = cells.get(grade.id, CellHistory()).after_export(export)
     return cells
 
 
-def _published_grades(events: list[Event]) -> Iterator[Grade]:
+def _published_grades(events: list[JournalEvent]) -> Iterator[Grade]:
     """Yield the grades at the end of each command, oldest first."""
     ledger = rules.Ledger()
     has_marks = False
@@ -306,14 +308,14 @@ def _published_grades(events: list[Event]) -> Iterator[Grade]:
 
 def resume_course(folder: Path) -> Course | None:
     """Choose the course with which a folder was graded, if any, unless the user has named one. Raises `BadUsage`."""
-    if os.environ.get(VARIABLE):
+    if os.environ.get(ENVIRONMENT_VARIABLE):
         return None
-    file = _places(_events(folder / FILE)).seen_from(folder).course
+    file = _places(_events(folder / JOURNAL_FILE)).seen_from(folder).course
     if file and not os.path.isfile(file):
         file = _todays_edition(Path(file)) or file
     if file and not os.path.isfile(file):
         raise BadUsage(f"{folder} was graded with {file}, which is gone. Name its new place with --course")
-    return choose(Path(file)) if file else None
+    return activate_course(Path(file)) if file else None
 
 
 def _todays_edition(file: Path) -> str:
@@ -328,11 +330,11 @@ def _damaged(file: Path, why: str) -> BadUsage:
     return BadUsage(f"{file} has lost lines: {why}. Restore it from a backup, or grade the class into another --out")
 
 
-def _events(file: Path) -> list[Event]:
+def _events(file: Path) -> list[JournalEvent]:
     """Return the complete lines of a journal, or [] if there is none. Raises `BadUsage`."""
     try:
         lines = jsonlines.read(file, msgspec.Raw) if file.is_file() else []
-        events: list[Event] = [msgspec.json.decode(line, type=Event) for line in lines]
+        events: list[JournalEvent] = [msgspec.json.decode(line, type=JournalEvent) for line in lines]
     except msgspec.MsgspecError as error:
         raise BadUsage(f"{file} is no journal that this version can read: {error}") from None
     first = next((event for event in events if isinstance(event, Fact)), None)
@@ -341,14 +343,14 @@ def _events(file: Path) -> list[Event]:
     return events
 
 
-def _places(events: Iterable[Event]) -> Places:
+def _places(events: Iterable[JournalEvent]) -> GradingPaths:
     """Return the places that the newest of these events have recorded."""
-    places = Places()
+    places = GradingPaths()
     for event in events:
         header = event.header if isinstance(event, Rescaled | Regraded) else event
         if isinstance(header, JournalHeader):
-            places = Places(places.out, header.course, _hidden_of(header))
-        if isinstance(event, Places):
+            places = GradingPaths(places.out, header.course, _hidden_of(header))
+        if isinstance(event, GradingPaths):
             places = event
     return places
 
@@ -382,7 +384,7 @@ def locked(folder: Path) -> Iterator[None]:
         try:
             yield
         except OSError as error:
-            if error.errno not in space.FULL:
+            if error.errno not in space.DISK_FULL_ERRNOS:
                 raise
             raise BadUsage(
                 f"the disk is full, so the grading in {folder} has stopped. This costs nobody points. "

@@ -9,9 +9,9 @@ cannot tell such a correction from a bonus, so `questions` asks.
 from typing import Final, NamedTuple
 
 from labs.grade.ledger.grades import Grade, points
-from labs.scoring.results import Points, rounded
+from labs.scoring.results import Points, round_points
 
-_ROUNDING: Final = 0.001
+_ROUNDING_TOLERANCE: Final = 0.001
 """A new scale can move a grade by this share of the maximum through rounding alone."""
 
 
@@ -29,19 +29,23 @@ def overlap(correction: Points, then: Grade, now: Grade) -> Overlap | None:
         if lost and then.digest == now.digest:
             return Overlap(-sum(lost.values()), _named(lost, now, "fewer"))
         return None
-    gain = rounded((_share(now) - _share(then)) * now.max_points)
+    gain = round_points((_share(now) - _share(then)) * now.max_points)
     # Single tests are compared, too, because a loss in one test can hide the gain in another.
     if gained := _better_tests(then, now, scale=now):
         return Overlap(max(gain, sum(gained.values())), _named(gained, now, "more"))
-    if gain > _ROUNDING * now.max_points:  # a test was removed, for example, or an extension has ended the penalty
+    if (
+        gain > _ROUNDING_TOLERANCE * now.max_points
+    ):  # a test was removed, for example, or an extension has ended the penalty
         return Overlap(gain, f"the grade without corrections has risen by {gain:g}")
     return None
 
 
 def justified_part(given_back: Points, best_share: float, now: Grade) -> Points:
     """Return how many points of an undo are still lost. The tests once gave the same work `best_share`."""
-    lost = max(0, rounded(best_share * now.max_points - points(now.tests)))
-    is_too_much = rounded(given_back - lost) > max(_ROUNDING * now.max_points, 0.01)  # points have two decimals
+    lost = max(0, round_points(best_share * now.max_points - points(now.tests)))
+    is_too_much = round_points(given_back - lost) > max(
+        _ROUNDING_TOLERANCE * now.max_points, 0.01
+    )  # points have two decimals
     return lost if is_too_much else given_back
 
 
@@ -54,9 +58,9 @@ def _better_tests(one: Grade, other: Grade, scale: Grade) -> dict[str, Points]:
     """Return the ids of the tests that give more in `other` than in `one`, with the differences in `scale`'s points."""
     low, high = _test_shares(one), _test_shares(other)
     return {
-        test.id: rounded((high[test.id] - low[test.id]) * test.max_points)
+        test.id: round_points((high[test.id] - low[test.id]) * test.max_points)
         for test in scale.tests
-        if test.id in low and test.id in high and high[test.id] > low[test.id] + _ROUNDING
+        if test.id in low and test.id in high and high[test.id] > low[test.id] + _ROUNDING_TOLERANCE
     }
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import msgspec
 
 
-class Places(msgspec.Struct, frozen=True, tag="places", tag_field="event"):
+class GradingPaths(msgspec.Struct, frozen=True, tag="places", tag_field="event"):
     """The absolute paths of an output folder, of its course file, and of its folder of hidden tests.
 
     "" means that there is no such path, or that an earlier release did not record it.
@@ -16,7 +16,7 @@ class Places(msgspec.Struct, frozen=True, tag="places", tag_field="event"):
     course: str = ""
     hidden: str = ""
 
-    def seen_from(self, out: Path) -> "Places":
+    def seen_from(self, out: Path) -> "GradingPaths":
         """Return the places for the output folder at `out`.
 
         If a path has moved along with the folder, its new place is preferred to the recorded one.
@@ -29,4 +29,4 @@ class Places(msgspec.Struct, frozen=True, tag="places", tag_field="event"):
             new_place = os.path.normpath(os.path.join(here, os.path.relpath(path, self.out)))
             return os.path.realpath(new_place) if os.path.exists(new_place) else path
 
-        return Places(here, moved(self.course), moved(self.hidden))
+        return GradingPaths(here, moved(self.course), moved(self.hidden))

@@ -13,12 +13,12 @@ from msgspec.structs import replace
 from labs.grade.ledger import deadlines, decisions, hand_ins, rules
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.facts import Adjustment, Deadline, Extension, reason_key
-from labs.grade.ledger.grades import UNJUDGED, Answer, Correction, Grade, Question, points
+from labs.grade.ledger.grades import RETRY_OUTCOMES, Answer, Correction, Grade, Question, points
 from labs.grade.ledger.overlap import justified_part, overlap
 from labs.grade.ledger.rules import Ledger
 from labs.grade.ledger.student import Student
-from labs.grade.ledger.undo import GIVEN_BACK
-from labs.scoring.results import Points, rounded
+from labs.grade.ledger.undo import RESTORED_POINTS_REASON
+from labs.scoring.results import Points, round_points
 
 
 def grades_with_questions(ledger: Ledger) -> dict[str, Grade]:
@@ -30,7 +30,7 @@ def grades_with_questions(ledger: Ledger) -> dict[str, Grade]:
         teams.setdefault(grade.team, []).append(ledger.students[name])
     for name, grade in present.items():
         student = ledger.students[name]
-        grade.questions = [*about_hand_ins(ledger, student), *_about_reasons(student, grade)]
+        grade.questions = [*hand_in_questions(ledger, student), *_about_reasons(student, grade)]
         grade.questions += _about_corrections(student, grade)
         grade.questions += _about_team(student, teams, grade.max_points)
     for name, question in _about_identical_work(ledger, present):
@@ -49,7 +49,7 @@ def _answer(label: str, student: Student, options: str) -> Answer:
 # --- hand-ins and their times ----------------------------------------------------------------------------------------
 
 
-def about_hand_ins(ledger: Ledger, student: Student) -> Iterator[Question]:
+def hand_in_questions(ledger: Ledger, student: Student) -> Iterator[Question]:
     """Yield the questions that need no results, so a dry run can ask them, too."""
     if student.question:
         text = f"{student.question}. Hand-in {student.number} counts for now"
@@ -117,7 +117,7 @@ def _about_early_time(ledger: Ledger, student: Student) -> Iterator[Question]:
 
 def _possible_times(likely: str, deadline: Deadline, extension: Extension | None) -> dict[str, str]:
     """Return a punctual time and a late one, each with its label. One of them is the `likely` time, if there is one."""
-    due = deadlines.own_due(deadline, extension)
+    due = deadlines.extended_due_date(deadline, extension)
     punctual = due.isoformat(" ", "minutes")
     next_day = (due + timedelta(days=1)).isoformat(" ", "minutes")
     if likely and deadlines.days_late(likely, deadline, extension):
@@ -132,7 +132,7 @@ def _about_limit(ledger: Ledger, student: Student) -> Iterator[Question]:
     deadline = ledger.deadline
 
     def gives_nothing(days: int | None) -> bool:
-        return deadlines.gives_nothing(days, deadline, ledger.maximum)
+        return deadlines.forfeits_all_points(days, deadline, ledger.maximum)
 
     if student.is_chosen or not gives_nothing(rules.arrival(ledger, student, student.number).days_late):
         return
@@ -145,7 +145,7 @@ def _about_limit(ledger: Ledger, student: Student) -> Iterator[Question]:
         return
     for upload in reversed(student.uploads_without_files):
         if not upload or not gives_nothing(deadlines.days_late(upload, deadline, student.extension)):
-            when = f"from {deadlines.shown(upload, deadline)}" if upload else "whose time we cannot read"
+            when = f"from {deadlines.format_time(upload, deadline)}" if upload else "whose time we cannot read"
             advice = "Its files are not in the download. To grade it, activate it there, and export and grade again"
             yield _choice(f"{text}, but {student.work.platform} has another one {when}. {advice}", student, [])
             return
@@ -161,8 +161,8 @@ def _about_extension(ledger: Ledger, student: Student) -> Iterator[Question]:
 
 
 def _about_end_of_extension(student: Student, until: str, deadline: Deadline) -> Iterator[Question]:
-    end = deadlines.local(until, deadline)
-    if end < deadlines.local(deadline.due, deadline):
+    end = deadlines.local_time(until, deadline)
+    if end < deadlines.local_time(deadline.due, deadline):
         text = f"the extension until {until} ends before the due date. Repeat it with the right date, or remove it"
         yield _ask(text, _answer("to remove it", student, "--extension 0"))
     elif end.time() == time(0, 0):
@@ -185,7 +185,7 @@ def _about_listed_extension(student: Student, deadline: Deadline) -> Iterator[Qu
             f"we cannot read the extension {listed.text!r} in the class list. Grant it with --extension, or not at all"
         )
         yield _ask(text, refusal)
-    elif deadlines.own_due(deadline, granted) > deadlines.own_due(deadline, own):
+    elif deadlines.extended_due_date(deadline, granted) > deadlines.extended_due_date(deadline, own):
         text = (
             f"the class list shows an extension {deadlines.extension_text(granted, deadline)}, which does not count yet"
         )
@@ -223,7 +223,7 @@ def _about_corrections(student: Student, grade: Grade) -> Iterator[Question]:
 
 def _about_undo(student: Student, grade: Grade, correction: Correction) -> Question | None:
     """Ask if the undo of a regrade gives back more than is lost. Typing it again is no answer."""
-    if reason_key(correction.reason) != GIVEN_BACK:
+    if reason_key(correction.reason) != RESTORED_POINTS_REASON:
         return None
     lost = justified_part(correction.points, student.best_shares.get(grade.digest, 0.0), grade)
     if lost == correction.points:
@@ -245,7 +245,7 @@ def _about_overlap(student: Student, grade: Grade, correction: Correction) -> Qu
     adjustment = student.adjustments[correction.reason]
     choices = {"to remove it": replace(adjustment, points=0), "if it is for something else": adjustment}
     if abs(change.points) < abs(correction.points):
-        rest = replace(adjustment, points=rounded(correction.points - change.points), out_of=grade.max_points)
+        rest = replace(adjustment, points=round_points(correction.points - change.points), out_of=grade.max_points)
         choices = {"to keep only the difference": rest, **choices}
     return _counts_twice(student, grade, correction, f"Since it was made, {change.cause}", choices)
 
@@ -322,7 +322,7 @@ def _about_identical_work(ledger: Ledger, grades: Mapping[str, Grade]) -> Iterat
     groups: dict[str, list[Grade]] = {}
     for name, grade in grades.items():
         results = ledger.students[name].results
-        if results and grade.digest and grade.outcome not in UNJUDGED:
+        if results and grade.digest and grade.outcome not in RETRY_OUTCOMES:
             groups.setdefault(results.digest or grade.digest, []).append(grade)
     for group in groups.values():
         best = max(group, key=lambda grade: points(grade.tests))

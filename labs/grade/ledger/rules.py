@@ -24,10 +24,9 @@ from msgspec.structs import replace
 from labs.grade.ledger import arrivals, deadlines, hand_ins
 from labs.grade.ledger.facts import (
     Adjustment,
-    Clues,
     Collected,
     Corrected,
-    Dated,
+    DatesChanged,
     Deadline,
     Dropped,
     Extension,
@@ -37,30 +36,31 @@ from labs.grade.ledger.facts import (
     JournalHeader,
     Regraded,
     Rescaled,
-    Results,
     SetAside,
     Tested,
+    TimeHints,
     Withdrawn,
     Work,
+    WorkResults,
     by_team,
 )
 from labs.grade.ledger.grades import (
-    UNJUDGED,
+    RETRY_OUTCOMES,
     Correction,
     Grade,
     HandIn,
-    LateReason,
+    LatenessDetails,
     TestGrade,
     catalogue_points,
     is_hidden,
-    joined,
-    on_scale,
+    join_notes,
     points,
+    rescale,
     test_grades,
 )
 from labs.grade.ledger.student import Student
 from labs.scoring.points import max_points
-from labs.scoring.results import Attempt, Points, rounded
+from labs.scoring.results import Attempt, Points, round_points
 
 
 class Ledger:
@@ -129,7 +129,7 @@ class Ledger:
                     student.dropped = name in fact.students
             case Deadline():
                 self._set_deadline(fact)
-            case Dated():
+            case DatesChanged():
                 self._date(fact)
             case Collected():
                 self._collect(fact)
@@ -203,7 +203,7 @@ class Ledger:
             if old and new and new.points != old.points:
                 self.students[name].before = old.points
 
-    def _date(self, fact: Dated) -> None:
+    def _date(self, fact: DatesChanged) -> None:
         """Apply the extensions and the times of hand-ins that staff have named."""
         self.confirmed_due = fact.due or self.confirmed_due
         teams = {each.team for each in fact.extensions} - {""}
@@ -236,7 +236,9 @@ class Ledger:
         earlier = student.extension
         student.extension = extension
         student.has_decided_extension = extension is not None
-        is_longer = deadlines.own_due(self.deadline, extension) > deadlines.own_due(self.deadline, earlier)
+        is_longer = deadlines.extended_due_date(self.deadline, extension) > deadlines.extended_due_date(
+            self.deadline, earlier
+        )
         later_hand_ins = student.history[student.number :]
         if is_longer and student.is_chosen and any(work.is_usable for work in later_hand_ins):
             student.question = "an earlier hand-in was chosen before this extension"
@@ -277,8 +279,8 @@ class Ledger:
                 student.shelved = {}
                 assert student.results, "only files can be graded again, and these have a grade"
                 old, new = student.results, fact.results[name]
-                old = replace(old, tests=on_scale(old.tests, catalogue, policy))
-                new = replace(new, tests=on_scale(new.tests, catalogue, policy, fill=False))
+                old = replace(old, tests=rescale(old.tests, catalogue, policy))
+                new = replace(new, tests=rescale(new.tests, catalogue, policy, fill=False))
                 student.results = _regraded(old, new, fact.best, old_grade)
             if name in fact.results or fact.header:
                 student.remember_share(old_grade)
@@ -325,8 +327,10 @@ class Ledger:
         work = Work(
             old.id, old.name, old.folder, old.source, digest, refused, old.remark, old.late, old.team, unmatched
         )
-        tests = on_scale(old.tests, self.header.catalogue, self.header.settings.policy)
-        results = Results(old.outcome, note, tests, old.seconds, old.began, old.slot, old.version, old.missing_layers)
+        tests = rescale(old.tests, self.header.catalogue, self.header.settings.policy)
+        results = WorkResults(
+            old.outcome, note, tests, old.seconds, old.began, old.slot, old.version, old.missing_layers
+        )
         maximum = max_points(tests)
         adjustments = {each.reason: Adjustment(old.id, each.reason, each.points, maximum) for each in old.corrections}
         student = self._take(work, 0.0)
@@ -350,9 +354,9 @@ def _is_repeated(earlier: Adjustment | None, new: Adjustment) -> bool:
 def _share_results(team: list[Student]) -> None:
     """Give all members of a team the first results that one of them has, so that a new member needs no run.
 
-    Results of a run that failed through no fault of the work (`UNJUDGED`) are not shared.
+    Results of a run that failed through no fault of the work (`RETRY_OUTCOMES`) are not shared.
     """
-    judged = [member.results for member in team if member.results and member.results.outcome not in UNJUDGED]
+    judged = [member.results for member in team if member.results and member.results.outcome not in RETRY_OUTCOMES]
     if judged:
         for member in team:
             member.results = judged[0]
@@ -395,12 +399,12 @@ class PlannedRun(NamedTuple):
     """Whether the tests had no verdict before, and so must pass several times."""
 
 
-def to_run(ledger: Ledger, stage: GradingStage) -> list[PlannedRun]:
+def pending_runs(ledger: Ledger, stage: GradingStage) -> list[PlannedRun]:
     """Return the runs of a stage whose results are missing. Work that could not be judged is graded from the start."""
     runs = []
     for team in _teams(ledger.students.values()):
         student = team[0]
-        if student.results and student.results.outcome in UNJUDGED and stage is GradingStage.PUBLIC:
+        if student.results and student.results.outcome in RETRY_OUTCOMES and stage is GradingStage.PUBLIC:
             student = Student(student.work, wanted=student.wanted, must_prove=student.must_prove)  # without results
         tests = _tests_to_run(ledger, student, stage)
         if tests and student.work.digest:
@@ -412,17 +416,17 @@ def to_run(ledger: Ledger, stage: GradingStage) -> list[PlannedRun]:
 
 def _tests_to_run(ledger: Ledger, student: Student, stage: GradingStage) -> list[Attempt]:
     if stage is GradingStage.PUBLIC:
-        return [test for test in lacking(ledger, student) if not is_hidden(test.test)]
+        return [test for test in pending_tests(ledger, student) if not is_hidden(test.test)]
     if stage is GradingStage.HIDDEN:
-        return [test for test in lacking(ledger, student) if is_hidden(test.test)]
+        return [test for test in pending_tests(ledger, student) if is_hidden(test.test)]
     results = student.results
-    if results is None or results.repeated or results.outcome in UNJUDGED:
+    if results is None or results.repeated or results.outcome in RETRY_OUTCOMES:
         return []
     unclear = {test.id for test in results.tests if test.status == "inconclusive"}
     return [test for test in _chosen(ledger, student) if test.test in unclear]
 
 
-def lacking(ledger: Ledger, student: Student) -> list[Attempt]:
+def pending_tests(ledger: Ledger, student: Student) -> list[Attempt]:
     """Return the tests that still have to run for a student.
 
     There are none if a run has ended early, as by a timeout. Its unfinished tests then count as not run.
@@ -455,11 +459,11 @@ def grades(ledger: Ledger) -> dict[str, Grade]:
 def grade(ledger: Ledger, name: str) -> Grade | None:
     """Return the grade of one student, or None if tests are still to run."""
     student, header = ledger.students[name], ledger.header
-    if header is None or lacking(ledger, student):
+    if header is None or pending_tests(ledger, student):
         return None
     work = student.work
-    results = finished(ledger, student)
-    tests = on_scale(results.tests, header.catalogue, header.settings.policy)
+    results = final_results(ledger, student)
+    tests = rescale(results.tests, header.catalogue, header.settings.policy)
     maximum = max_points(tests)
     corrections = [_scaled(each, maximum) for each in student.adjustments.values() if each.points]
     days = arrival(ledger, student, student.number).days_late if work.digest else None
@@ -477,7 +481,7 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
         fingerprint=work.fingerprint,
         tested_digest=results.digest,
         outcome=results.outcome,
-        note=joined(results.note.removesuffix(work.remark).removesuffix("; "), work.doubt, work.remark),
+        note=join_notes(results.note.removesuffix(work.remark).removesuffix("; "), work.doubt, work.remark),
         remark=work.remark,
         late=work.late,
         team=work.team,
@@ -505,7 +509,7 @@ def _scaled(adjustment: Adjustment, maximum: Points) -> Correction:
     """Return a correction for a lab with `maximum` points. For example, 5 points out of 50 become 10 out of 100."""
     if not adjustment.out_of:
         return Correction(adjustment.points, adjustment.reason)
-    return Correction(rounded(adjustment.points * maximum / adjustment.out_of), adjustment.reason)
+    return Correction(round_points(adjustment.points * maximum / adjustment.out_of), adjustment.reason)
 
 
 def arrival(ledger: Ledger, student: Student, number: int) -> arrivals.Arrival:
@@ -513,25 +517,25 @@ def arrival(ledger: Ledger, student: Student, number: int) -> arrivals.Arrival:
     if not number:
         return arrivals.Arrival()
     found_at = student.found_at[number]
-    evidence = arrivals.Evidence(
+    evidence = arrivals.ArrivalEvidence(
         work=student.history[number - 1],
         named=student.times.get(number, ""),
-        clues=student.clues.get(number, Clues()),
+        clues=student.clues.get(number, TimeHints()),
         found_at=found_at,
         came_first=found_at <= ledger.collected,
     )
     return arrivals.arrival(evidence, ledger.deadline, student.extension)
 
 
-def timing(ledger: Ledger, student: Student) -> LateReason:
+def timing(ledger: Ledger, student: Student) -> LatenessDetails:
     """Return the times from which a student's days late follow."""
     deadline, arrived = ledger.deadline, arrival(ledger, student, student.number)
     if not deadline.due:
-        return LateReason(handed_in=arrived.time, source=arrived.source)
-    return LateReason(
+        return LatenessDetails(handed_in=arrived.time, source=arrived.source)
+    return LatenessDetails(
         due=deadline.due_with_zone,
         extension=deadlines.extension_text(student.extension, deadline),
-        own_due=deadlines.own_due(deadline, student.extension).isoformat(" ", "minutes"),
+        own_due=deadlines.extended_due_date(deadline, student.extension).isoformat(" ", "minutes"),
         handed_in=arrived.time,
         source=arrived.source,
         is_assumed=arrived.is_assumed and bool(student.work.digest),
@@ -545,7 +549,7 @@ def is_awaited(ledger: Ledger, student: Student) -> bool:
     """
     if student.work.digest or student.work.unmatched or not (ledger.deadline.due and ledger.last_collected):
         return False
-    return not deadlines.days_late(deadlines.at(ledger.last_collected), ledger.deadline, student.extension)
+    return not deadlines.days_late(deadlines.from_timestamp(ledger.last_collected), ledger.deadline, student.extension)
 
 
 def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGrade]) -> HandIn:
@@ -554,7 +558,7 @@ def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGr
     work = student.history[number - 1]
     if work.content != student.work.content:
         results = student.shelved.get(work.digest)
-        tests = on_scale(results.tests, ledger.header.catalogue, ledger.header.settings.policy) if results else []
+        tests = rescale(results.tests, ledger.header.catalogue, ledger.header.settings.policy) if results else []
     arrived = arrival(ledger, student, number)
     return HandIn(
         number=number,
@@ -576,7 +580,7 @@ def _note_about(work: Work) -> str:
     return "marked as late" if work.late else ""
 
 
-def finished(ledger: Ledger, student: Student) -> Results:
+def final_results(ledger: Ledger, student: Student) -> WorkResults:
     """Return the student's results, with an entry added for each chosen test that did not run, which says why.
 
     Call this only when no test is left to run.
@@ -584,9 +588,9 @@ def finished(ledger: Ledger, student: Student) -> Results:
     if student.results:
         results = student.results
     elif student.work.refused:
-        results = Results("refused", student.work.refused, [])
+        results = WorkResults("refused", student.work.refused, [])
     else:
-        results = Results("missing", "nothing was handed in", [])
+        results = WorkResults("missing", "nothing was handed in", [])
     known = {test.id for test in results.tests}
     rest = [test for test in _chosen(ledger, student) if test.test not in known]
     why = "it did not run" if results.outcome == "broken" else results.note  # a broken run's note is for staff
@@ -596,9 +600,9 @@ def finished(ledger: Ledger, student: Student) -> Results:
 # --- combining results -----------------------------------------------------------------------------------------------
 
 
-def _continued(old: Results | None, new: Results) -> Results:
+def _continued(old: WorkResults | None, new: WorkResults) -> WorkResults:
     """Return the results of an earlier stage together with those of a later one."""
-    if old is None or old.outcome in UNJUDGED:
+    if old is None or old.outcome in RETRY_OUTCOMES:
         return new
     seconds = round(old.seconds + new.seconds, 3)
     version = _versions(old, new)
@@ -609,14 +613,14 @@ def _continued(old: Results | None, new: Results) -> Results:
     note = new.note
     if new.outcome == "graded":
         parts = f"{old.note}; {new.note}".split("; ")
-        note = joined(*dict.fromkeys(parts))  # each part once
+        note = join_notes(*dict.fromkeys(parts))  # each part once
     layers = list(dict.fromkeys(old.missing_layers + new.missing_layers))
-    return Results(
+    return WorkResults(
         new.outcome, note, [*old.tests, *new.tests], seconds, old.began, new.slot, version, layers, digest=new.digest
     )
 
 
-def _regraded(old: Results, new: Results, best: bool, old_grade: Grade) -> Results:
+def _regraded(old: WorkResults, new: WorkResults, best: bool, old_grade: Grade) -> WorkResults:
     """Return the old results, with the new ones of the tests that ran again. Both must be on the same scale.
 
     If a regrade ends early, its unfinished tests give no points, as in the first grading. Otherwise a submission that
@@ -644,6 +648,6 @@ def _regraded(old: Results, new: Results, best: bool, old_grade: Grade) -> Resul
     )
 
 
-def _versions(old: Results, new: Results) -> str:
+def _versions(old: WorkResults, new: WorkResults) -> str:
     """Return the versions of both results, each once, separated by spaces."""
     return " ".join(dict.fromkeys(f"{old.version} {new.version}".split()))

@@ -10,15 +10,15 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from labs.course import VARIABLE, Course
-from labs.grade.ledger.commands import Commands
-from labs.grade.ledger.facts import JournalHeader, Selection, Settings
+from labs.course import ENVIRONMENT_VARIABLE, Course
+from labs.grade.ledger.commands import CommandBuilder
+from labs.grade.ledger.facts import GradingSettings, JournalHeader, Selection
 from labs.grade.ledger.grades import catalogue_points, is_hidden
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.old_suites import RELEASED_SIZES
 from labs.runner.selection import catalogue
 from labs.scoring.results import Attempt, Points
-from labs.support.paths import root, short
+from labs.support.paths import display_path, root
 from labs.support.usage import BadUsage
 
 
@@ -31,7 +31,7 @@ def selected(course: Course, selection: Selection) -> list[Attempt]:
     return [test for test in tests if test.suite in selection.only or _name(test) in selection.only]
 
 
-def today(course: Course, stored: JournalHeader, hidden: Path | None = None) -> JournalHeader:
+def current_header(course: Course, stored: JournalHeader, hidden: Path | None = None) -> JournalHeader:
     """Return the header of a folder with today's tests and points, and these hidden tests. Raises `BadUsage`."""
     selection = stored.selection or _inferred(stored.catalogue)
     if hidden:
@@ -40,7 +40,7 @@ def today(course: Course, stored: JournalHeader, hidden: Path | None = None) -> 
     if not tests:
         raise BadUsage("none of the graded tests exists any more. Grade the class into another --out")
     settings = replace(stored.settings, tests=tuple(test.test for test in tests))
-    return JournalHeader(settings, tests, now(), selection, os.environ.get(VARIABLE, ""))
+    return JournalHeader(settings, tests, now(), selection, os.environ.get(ENVIRONMENT_VARIABLE, ""))
 
 
 def _inferred(tests: list[Attempt]) -> Selection:
@@ -64,7 +64,7 @@ def _name(test: Attempt) -> str:
     return f"{test.suite}::{test.test.rpartition('::')[2]}"
 
 
-def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, commands: Commands) -> None:
+def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, commands: CommandBuilder) -> None:
     """Raise `BadUsage` unless the header that a command has `asked` for has the tests and options of the `stored` one.
 
     If the selection is the same, but its tests or points have changed since, only print a note.
@@ -75,7 +75,7 @@ def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, comm
     hidden = asked.selection.hidden if asked.selection else None
     had_hidden_tests = any(is_hidden(test) for test in stored.settings.tests)
     if stored.settings != settings and hidden and not had_hidden_tests:
-        again = commands.regrade(f"--tests {shlex.quote(short(Path(hidden)))}")
+        again = commands.regrade(f"--tests {shlex.quote(display_path(Path(hidden)))}")
         raise BadUsage(f"{out} was graded without these hidden tests. To add them for the whole class: {again}")
     if stored.settings != settings:
         raise BadUsage(
@@ -83,7 +83,7 @@ def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, comm
             f"({_differences(stored.settings, settings)}): use the same again, or another --out"
         )
     if differ(stored, asked):
-        print(kept(stored, commands))
+        print(outdated_scale_message(stored, commands))
 
 
 def _selects_the_same(course: Course, stored: JournalHeader, asked: JournalHeader) -> bool:
@@ -92,7 +92,7 @@ def _selects_the_same(course: Course, stored: JournalHeader, asked: JournalHeade
         return True
     if stored.selection is None and asked.selection and asked.selection.keyword and old < new:
         return True  # earlier releases did not record their -k, and it may match more tests today
-    return new == set(today(course, stored).settings.tests)
+    return new == set(current_header(course, stored).settings.tests)
 
 
 def differ(one: JournalHeader, other: JournalHeader) -> bool:
@@ -104,17 +104,17 @@ def _scale_of(header: JournalHeader) -> set[tuple[str, Points, bool]]:
     return {(test.test, test.points, test.essential) for test in header.catalogue}
 
 
-def described(header: JournalHeader) -> str:
+def describe_scale(header: JournalHeader) -> str:
     """Return the size of a scale in words."""
     tests = header.catalogue
     noun = "test" if len(tests) == 1 else "tests"
     return f"{len(tests)} {noun} with {catalogue_points(tests)} points"
 
 
-def kept(stored: JournalHeader, commands: Commands) -> str:
+def outdated_scale_message(stored: JournalHeader, commands: CommandBuilder) -> str:
     """Return the message that the tests have changed, but that the folder keeps its old scale."""
     return (
-        f"The tests or their points have changed, but this folder keeps its {described(stored)}. "
+        f"The tests or their points have changed, but this folder keeps its {describe_scale(stored)}. "
         f"To bring the whole class to today's (with --points, no test runs again): {commands.regrade()}"
     )
 
@@ -184,7 +184,7 @@ def check_hidden(course: Course, tests: Iterable[Attempt]) -> None:
         raise BadUsage(f"the hidden test {min(missing)} is gone. A full lab regrade brings the class to today's tests")
 
 
-def _differences(old: Settings, new: Settings) -> str:
+def _differences(old: GradingSettings, new: GradingSettings) -> str:
     differences = []
     for name in old.__struct_fields__:
         before, after = getattr(old, name), getattr(new, name)

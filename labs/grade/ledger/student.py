@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
 from labs.grade.ledger import hand_ins
-from labs.grade.ledger.facts import Adjustment, Clues, Extension, ListedExtension, Results, Work
+from labs.grade.ledger.facts import Adjustment, Extension, ListedExtension, TimeHints, Work, WorkResults
 from labs.grade.ledger.grades import Grade, TestGrade, points
 from labs.scoring.results import Points
 
@@ -14,7 +14,7 @@ class Student:
     """The facts about one student."""
 
     work: Work
-    results: Results | None = None
+    results: WorkResults | None = None
     adjustments: Mapping[str, Adjustment] = field(default_factory=dict)
     """The corrections by hand, by reason. One of 0 points records that staff want none."""
     corrected_grades: Mapping[str, Grade] = field(default_factory=dict)
@@ -37,9 +37,9 @@ class Student:
     """All times that staff have ever named for this student."""
     confirmed: frozenset[int] = frozenset()
     """The numbers of the hand-ins whose time staff have named in a later command than the one that found them."""
-    clues: Mapping[int, Clues] = field(default_factory=dict)
+    clues: Mapping[int, TimeHints] = field(default_factory=dict)
     """What else is known about the time of each hand-in."""
-    shelved: Mapping[str, Results] = field(default_factory=dict)
+    shelved: Mapping[str, WorkResults] = field(default_factory=dict)
     """The results of hand-ins that no longer count, by digest. A regrade discards them."""
     last_grade: Grade | None = None
     """The grade before the work changed."""
@@ -75,9 +75,9 @@ class Student:
         known = {work.time for work in self.history if work.time}
         return sorted(time for time in self.clues_of(self.work).other_uploads if time not in known)
 
-    def clues_of(self, work: Work) -> Clues:
+    def clues_of(self, work: Work) -> TimeHints:
         """Return the clues about one of the hand-ins."""
-        return self.clues.get(hand_ins.number_of(work, self.history), Clues())
+        return self.clues.get(hand_ins.number_of(work, self.history), TimeHints())
 
     def remember(self, work: Work, time: float) -> None:
         """Add a hand-in to the history, or bring its entry up to date."""

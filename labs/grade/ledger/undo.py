@@ -11,16 +11,16 @@ from msgspec.structs import replace
 
 from labs.grade.ledger import changes, deadlines, decisions, rules
 from labs.grade.ledger.decisions import option
-from labs.grade.ledger.facts import Adjustment, Dated, Extension, Fact, Tested, by_team, reason_key
+from labs.grade.ledger.facts import Adjustment, DatesChanged, Extension, Fact, Tested, by_team, reason_key
 from labs.grade.ledger.grades import Grade, points
 from labs.grade.ledger.rules import Ledger
-from labs.scoring.results import rounded
+from labs.scoring.results import round_points
 
-GIVEN_BACK: Final = "points from before the regrade"
+RESTORED_POINTS_REASON: Final = "points from before the regrade"
 """The reason of the correction that makes up for worse results."""
 
 
-class Undo(NamedTuple):
+class UndoPlan(NamedTuple):
     """The commands that bring back earlier grades."""
 
     commands: list[str]
@@ -50,12 +50,12 @@ class _CommandTester:
         return [name for name, grade in grades.items() if not (grade and changes.is_same(old[name], grade))]
 
 
-def undo(before: Ledger, after: Ledger, old: dict[str, Grade], new: dict[str, Grade]) -> Undo:
+def undo(before: Ledger, after: Ledger, old: dict[str, Grade], new: dict[str, Grade]) -> UndoPlan:
     """Return the commands that turn the `new` grades back into the `old` ones.
 
     The `old` grades are those of the ledger `before`, and the `new` ones are those of `after`.
     """
-    way_back = Undo([], [])
+    way_back = UndoPlan([], [])
     if before.deadline != after.deadline:
         way_back.commands.append(decisions.deadline_options(before.deadline))
     for members in by_team(new.values(), lambda grade: grade):
@@ -95,9 +95,9 @@ def _give_back_points(tester: _CommandTester, old: Grade) -> None:
     current = rules.grade(tester.ledger, old.id)
     if current and current.digest == old.digest and points(current.tests) < points(old.tests):
         corrections = [*current.corrections, current.penalty]
-        other_points = sum(each.points for each in corrections if each and each.reason != GIVEN_BACK)
-        missing = rounded(old.points - points(current.tests) - other_points)
-        tester.correct(Adjustment(old.id, GIVEN_BACK, missing, current.max_points), current)
+        other_points = sum(each.points for each in corrections if each and each.reason != RESTORED_POINTS_REASON)
+        missing = round_points(old.points - points(current.tests) - other_points)
+        tester.correct(Adjustment(old.id, RESTORED_POINTS_REASON, missing, current.max_points), current)
 
 
 def _choose(tester: _CommandTester, old: Grade) -> None:
@@ -110,16 +110,16 @@ def _choose(tester: _CommandTester, old: Grade) -> None:
         tester.ledger.note(Tested(list(tester.ledger.students), results, 0.0))  # the command runs these tests again
 
 
-def _earlier_times(before: Ledger, after: Ledger, name: str) -> Iterator[tuple[str, Dated]]:
+def _earlier_times(before: Ledger, after: Ledger, name: str) -> Iterator[tuple[str, DatesChanged]]:
     """Yield the options and the facts that restore a student's extension and the time that staff had named."""
     earlier, current = before.students[name], after.students[name]
     if decisions.extension_option(earlier.extension) != decisions.extension_option(current.extension):
         extension = replace(earlier.extension, team="") if earlier.extension else Extension(name, 0.0, "", "")
-        yield decisions.extension_option(extension), Dated([extension], {}, 0.0)
+        yield decisions.extension_option(extension), DatesChanged([extension], {}, 0.0)
     time = earlier.times.get(current.number, "")
     is_refused = time and deadlines.has_wrong_year(time, before.deadline)
     if time != current.times.get(current.number, "") and not is_refused:
-        yield option("handed-in", time or "none"), Dated([], {name: time}, 0.0)
+        yield option("handed-in", time or "none"), DatesChanged([], {name: time}, 0.0)
 
 
 def _earlier_corrections(before: Ledger, after: Ledger, name: str) -> list[Adjustment]:

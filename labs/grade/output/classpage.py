@@ -4,12 +4,12 @@ import statistics
 from typing import Final, NamedTuple
 
 from labs.grade.ledger.facts import by_team
-from labs.grade.ledger.grades import OUTCOMES, ClassResult, Effort, Grade, TestGrade
-from labs.grade.output.look import MARKS, clock
+from labs.grade.ledger.grades import OUTCOMES, ClassResult, Grade, GradingStats, TestGrade
+from labs.grade.output.look import STATUS_LABELS, format_duration
 from labs.scoring.points import ESSENTIAL_RULE, SuiteScore, by_suite
 from labs.support.html import render
 
-BINS: Final = 10
+HISTOGRAM_BINS: Final = 10
 """The number of bars in the distribution of points. Submissions with all points have an extra bar."""
 
 
@@ -37,8 +37,8 @@ def page(result: ClassResult, students: str) -> str:
         regraded=any(grade.before is not None for grade in result.submissions),
         graded=[members for members in teams if any(test.ran for test in members[0].tests)],
         efforts=[(effort, _graded_in(effort, team_grades)) for effort in result.efforts if effort.seconds],
-        marks=MARKS,
-        clock=clock,
+        marks=STATUS_LABELS,
+        clock=format_duration,
     )
 
 
@@ -77,16 +77,16 @@ def _tiles(result: ClassResult) -> list[tuple[str, str]]:
     if not_loaded := sum(bool(grade.not_loaded) for grade in result.submissions):
         tiles.append((str(not_loaded), "did not build or import"))
     if result.seconds:
-        tiles.append((clock(result.seconds), "grading time"))
+        tiles.append((format_duration(result.seconds), "grading time"))
     return tiles
 
 
 def _distribution(result: ClassResult) -> list[int]:
     """Return the number of submissions in each bar of the distribution."""
-    counts = [0] * (BINS + 1)
+    counts = [0] * (HISTOGRAM_BINS + 1)
     for points in result.handed_in_points:
-        bar = int(BINS * points / result.max_points) if result.max_points else 0
-        counts[min(bar, BINS)] += 1
+        bar = int(HISTOGRAM_BINS * points / result.max_points) if result.max_points else 0
+        counts[min(bar, HISTOGRAM_BINS)] += 1
     return counts
 
 
@@ -113,7 +113,7 @@ def _failing(grades: list[Grade]) -> list[_FailingTest]:
     return sorted(failing, key=lambda each: each.failures / each.runs, reverse=True)
 
 
-def _graded_in(effort: Effort, grades: list[Grade]) -> list[Grade]:
+def _graded_in(effort: GradingStats, grades: list[Grade]) -> list[Grade]:
     """Return the grades whose tests began during the `lab grade` or `lab regrade` that `effort` describes."""
     end = effort.began + effort.seconds
     return [grade for grade in grades if effort.began <= grade.began <= end and grade.seconds]

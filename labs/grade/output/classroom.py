@@ -9,17 +9,17 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
-from labs.grade.ledger.grades import UNJUDGED, Grade
+from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade
 from labs.grade.output import look, provenance
 from labs.scoring.points import SuiteScore, by_suite
 from labs.scoring.results import Status
-from labs.support.text import visible
+from labs.support.text import printable_line
 from labs.support.usage import BadUsage
 
 STATUSES: Final[dict[Status, str]] = {"passed": "pass", "inconclusive": "error", "error": "error"}
-SHOWN: Final = 500
+MAX_MESSAGE_LENGTH: Final = 500
 """Longer messages are cut after this many characters, because all results must fit into one environment variable."""
-IDENTITY: Final = {
+IDENTITY_VARIABLES: Final = {
     "classroom": "CLASSROOM",
     "assignment": "ASSIGNMENT",
     "submission": "SUBMISSION_TAG",
@@ -43,7 +43,7 @@ def write(grade: Grade, environment: Mapping[str, str] = os.environ, lab: str = 
     if "GITHUB_STEP_SUMMARY" in environment:
         with Path(environment["GITHUB_STEP_SUMMARY"]).open("a") as output:
             output.write(summary(grade, lab))
-    if grade.outcome not in UNJUDGED and all(name in environment for name in IDENTITY.values()):
+    if grade.outcome not in RETRY_OUTCOMES and all(name in environment for name in IDENTITY_VARIABLES.values()):
         Path("result.json").write_text(json.dumps(classroom50(grade, environment), indent=2))
 
 
@@ -56,7 +56,7 @@ def classroom50(grade: Grade, environment: Mapping[str, str]) -> dict[str, Any]:
     rows = [_classroom50_row(score) for score in by_suite(grade.tests)]
     return {
         "schema": "classroom50/result/v1",
-        **{field: environment[name] for field, name in IDENTITY.items()},
+        **{field: environment[name] for field, name in IDENTITY_VARIABLES.items()},
         "review": environment.get("REVIEW_URL") or environment["COMMIT_URL"],
         "datetime": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
         "score": sum(row["score"] for row in rows),
@@ -91,7 +91,7 @@ def results(grade: Grade) -> dict[str, Any]:
                 "name": f"{test.suite}: {test.title}",
                 "status": STATUSES.get(test.status, "fail"),
                 "score": test.points - lost.get(test.id, 0),
-                "message": test.message[:SHOWN],
+                "message": test.message[:MAX_MESSAGE_LENGTH],
                 "test_code": test.replay,
                 "filename": "",
                 "line_no": 0,
@@ -111,23 +111,23 @@ def summary(grade: Grade, lab: str = "") -> str:
         lines += [f"**{label}:** {text}", ""]
     lines += ["| | Test | Points | |", "|---|---|---|---|"]
     for test in grade.tests:
-        sign, _ = look.MARKS[test.status]
+        sign, _ = look.STATUS_LABELS[test.status]
         lines.append(
             f"| {sign} | {test.suite}: {test.title} | {test.points:g}/{test.max_points} | {_plain(test.message)} |"
         )
     lines += _commands("To repeat the failed runs", [test.replay for test in grade.tests if test.replay])
     if any(test.replay and test.setup and test.setup.sandbox for test in grade.tests):
         lines += ["", provenance.NO_SANDBOX_ON_A_MAC]
-    lines += _commands(provenance.SEARCH, [test.search for test in grade.tests if test.search])
+    lines += _commands(provenance.SEED_SEARCH_HINT, [test.search for test in grade.tests if test.search])
     return "\n".join(lines) + "\n"
 
 
 def _commands(purpose: str, commands: list[str]) -> list[str]:
     """Return the lines of a code block with its introduction, or [] if there are no commands."""
-    return ["", f"{purpose}:", "", *(f"    {visible(command)}" for command in commands)] if commands else []
+    return ["", f"{purpose}:", "", *(f"    {printable_line(command)}" for command in commands)] if commands else []
 
 
 def _plain(text: str) -> str:
     """Escape a text from a submission, so that it cannot contain Markdown or HTML."""
-    shown = " ".join(text.split())[:SHOWN]
+    shown = " ".join(text.split())[:MAX_MESSAGE_LENGTH]
     return "".join(f"&#{ord(char)};" if char in "\\`*_{}[]<>()#+-.!|~&@:" else char for char in shown)

@@ -56,7 +56,7 @@ def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
         if test.status in STATUSES:
             entry |= {"status": STATUSES[test.status], "score": test.points, "max_score": test.max_points}
         else:  # Gradescope shows every score below the maximum as a failure, so the name carries the points
-            _, description = look.MARKS[test.status]
+            _, description = look.STATUS_LABELS[test.status]
             entry["name"] += f" ({description}: {test.points:g} of {test.max_points} points)"
         yield entry
 
@@ -66,5 +66,5 @@ def _output(test: TestGrade) -> str:
     verdict = "inconclusive, because the machine was too busy" if test.status == "inconclusive" else ""
     again = f"\nagain: {test.replay}" if test.replay else ""
     on_a_mac = provenance.NO_SANDBOX_ON_A_MAC if test.replay and test.setup and test.setup.sandbox else ""
-    search = f"{provenance.SEARCH}: {test.search}" if test.search else ""
+    search = f"{provenance.SEED_SEARCH_HINT}: {test.search}" if test.search else ""
     return "\n".join(part for part in (verdict, test.message, test.where, *logs, again, on_a_mac, search) if part)

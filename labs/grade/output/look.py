@@ -7,7 +7,7 @@ from typing import Final
 
 from labs.scoring.results import Status
 
-MARKS: Final[dict[Status, tuple[str, str]]] = {
+STATUS_LABELS: Final[dict[Status, tuple[str, str]]] = {
     "passed": ("✓", "passed"),
     "failed": ("✗", "failed"),
     "error": ("✗", "error"),
@@ -17,7 +17,7 @@ MARKS: Final[dict[Status, tuple[str, str]]] = {
 """The symbol and the description of each status."""
 
 
-def clock(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Format a duration, for example as 48 s, 3 min 05 s, or 1 h 12 min."""
     if seconds < 100:
         return f"{seconds:.0f} s"

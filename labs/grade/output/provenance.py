@@ -5,13 +5,15 @@ from typing import Final
 
 from labs.grade.ledger.grades import Grade, RunSetup
 from labs.grade.ledger.journal import Journal
-from labs.support.text import counted
+from labs.support.text import pluralize
 
 NO_SANDBOX_ON_A_MAC: Final = (
     "A Mac has no sandbox. To try your own code there, leave out --sandbox and any --limits. "
     "If the test then passes, read in docs/students/hand-in.md what the sandbox forbids."
 )
-SEARCH: Final = "To look for a failing seed in the simulation (it has no sandbox, so it is only for your own code)"
+SEED_SEARCH_HINT: Final = (
+    "To look for a failing seed in the simulation (it has no sandbox, so it is only for your own code)"
+)
 
 
 def lab_of(journal: Journal) -> str:
@@ -38,7 +40,7 @@ def facts(grade: Grade, lab: str) -> list[tuple[str, str]]:
     if grade.version:
         lines.append(("Harness and tests", f"version {' and '.join(grade.version.split())}"))
     for machine, count in Counter(map(_machine, setups)).items():
-        share = "" if count == len(grade.tests) else f" ({counted(count, 'test')})"
+        share = "" if count == len(grade.tests) else f" ({pluralize(count, 'test')})"
         lines.append(("Graded with", machine + share))
     return lines
 
@@ -57,4 +59,4 @@ def _edits(grade: Grade, setups: list[RunSetup]) -> str:
     # Without the sandbox, a server can write into its own submission, for example a log.
     who = "Staff" if all(setup.sandbox for setup in setups) else "Staff, or your servers in an earlier run,"
     files = " and ".join(dict.fromkeys(setup.fingerprint for setup in edited))
-    return f"{who} have edited your work after the hand-in. {counted(len(edited), 'test')} ran on files {files}."
+    return f"{who} have edited your work after the hand-in. {pluralize(len(edited), 'test')} ran on files {files}."

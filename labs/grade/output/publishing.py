@@ -8,23 +8,23 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.grade.intake import roster
-from labs.grade.intake.export import Plan, plan
+from labs.grade.intake.export import ExportPlan, plan
 from labs.grade.ledger import deadlines, rules, scale
-from labs.grade.ledger.commands import Commands
+from labs.grade.ledger.commands import CommandBuilder
 from labs.grade.ledger.gradebook import CellHistory
-from labs.grade.ledger.grades import VERSION, ClassResult, Effort, Grade
+from labs.grade.ledger.grades import FORMAT_VERSION, ClassResult, Grade, GradingStats
 from labs.grade.ledger.journal import Journal, now
 from labs.grade.ledger.questions import grades_with_questions
 from labs.grade.output import provenance, result_files, summary
-from labs.support.text import shortened, visible
-from labs.support.usage import INCONCLUSIVE, PASSED
+from labs.support.text import printable_line, truncate_middle
+from labs.support.usage import EXIT_INCONCLUSIVE, EXIT_PASSED
 
 
 class Publication(NamedTuple):
     """All grades with their questions, and their export if there is a class list."""
 
     result: ClassResult
-    export: Plan | None
+    export: ExportPlan | None
 
     @property
     def grades(self) -> dict[str, Grade]:
@@ -55,7 +55,7 @@ def prepare(
 
 def write_class(journal: Journal, out: Path) -> Publication:
     """Record the export, and write the files about the whole class."""
-    publication = prepare(journal, journal.ledger, out / result_files.ROSTER)
+    publication = prepare(journal, journal.ledger, out / result_files.ROSTER_FILE)
     if publication.export:
         journal.add_cells(publication.export.typed.histories)
     result_files.write_class(out, publication.result, publication.export)
@@ -66,7 +66,7 @@ def _class_result(journal: Journal, ledger: rules.Ledger) -> ClassResult:
     header = ledger.header
     assert header, "a folder gets its scale before anything is graded"
     return ClassResult(
-        version=VERSION,
+        version=FORMAT_VERSION,
         lab=scale.name(journal.course, header),
         tests=len(header.catalogue),
         max_points=ledger.maximum,
@@ -75,15 +75,15 @@ def _class_result(journal: Journal, ledger: rules.Ledger) -> ClassResult:
         submissions=list(grades_with_questions(ledger).values()),
         original=header.selection is not None and header.selection.original,
         due=ledger.deadline.due_with_zone,
-        late_rule=deadlines.described(ledger.deadline) if ledger.deadline.due else "",
+        late_rule=deadlines.describe_deadline(ledger.deadline) if ledger.deadline.due else "",
     )
 
 
 def publish(
     console: Console,
-    commands: Commands,
+    commands: CommandBuilder,
     journal: Journal,
-    efforts: Sequence[Effort] = (),
+    efforts: Sequence[GradingStats] = (),
     gradescope: Path | None = None,
     has_new_list: bool = False,
 ) -> int:
@@ -98,7 +98,7 @@ def publish(
                 f"{grade.id} had {old.points:g} of {old.max_points} points from an earlier release. "
                 f"By today's rules, these are {grade.points:g} of {grade.max_points}"
             )
-            console.print(Text(visible(message)), soft_wrap=True)
+            console.print(Text(printable_line(message)), soft_wrap=True)
     if export and not has_new_list:
         export.lines.append(
             "The class list is from an earlier command. If grades were typed into the gradebook since then, grade "
@@ -108,21 +108,21 @@ def publish(
     waiting = sorted(journal.ledger.students.keys() - {grade.id for grade in result.submissions})
     if waiting:
         message = (
-            f"Not graded yet, and so in none of the files: {shortened(', '.join(waiting))}. "
+            f"Not graded yet, and so in none of the files: {truncate_middle(', '.join(waiting))}. "
             f"To go on: {commands.go_on()}"
         )
-        console.print(Text(visible(message), "yellow"), soft_wrap=True)
+        console.print(Text(printable_line(message), "yellow"), soft_wrap=True)
     if overdue := _overdue(journal.ledger):
         message = (
-            f"No grade for {shortened(', '.join(overdue))}, whose due date has passed since the last download of the "
+            f"No grade for {truncate_middle(', '.join(overdue))}, whose due date has passed since the last download of the "
             "class. Grade a new one, or the same again if nothing has come"
         )
-        console.print(Text(visible(message), "yellow"), soft_wrap=True)
+        console.print(Text(printable_line(message), "yellow"), soft_wrap=True)
     grades = {grade.id: grade for grade in result.submissions}
     has_doubts = summary.show_decisions(console, commands, journal.last_listed, journal.ledger, grades)
     journal.mark_as_listed()
     needs_attention = any(grade.needs_attention for grade in result.submissions) or (export and export.needs_attention)
-    return INCONCLUSIVE if waiting or overdue or has_doubts or needs_attention else PASSED
+    return EXIT_INCONCLUSIVE if waiting or overdue or has_doubts or needs_attention else EXIT_PASSED
 
 
 def _overdue(ledger: rules.Ledger) -> list[str]:
@@ -132,5 +132,5 @@ def _overdue(ledger: rules.Ledger) -> list[str]:
         for name, student in ledger.students.items()
         if rules.is_awaited(ledger, student)
         and not student.dropped
-        and deadlines.days_late(deadlines.at(now()), ledger.deadline, student.extension)
+        and deadlines.days_late(deadlines.from_timestamp(now()), ledger.deadline, student.extension)
     ]

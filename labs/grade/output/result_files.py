@@ -15,51 +15,53 @@ from labs.grade.ledger.grades import ClassResult, Grade, TestGrade
 from labs.grade.output import classpage, gradescope, studentpage
 from labs.scoring.points import percent
 
-RESULTS: Final = "results.json"
-GRADES: Final = "grades.csv"
-TESTS: Final = "tests.csv"
-ROSTER: Final = "roster.csv"
+RESULTS_FILE: Final = "results.json"
+GRADES_FILE: Final = "grades.csv"
+TESTS_FILE: Final = "tests.csv"
+ROSTER_FILE: Final = "roster.csv"
 """A copy of the class list, as it was given to `lab grade`. A workbook gets this name, too."""
-IMPORT: Final = "import.csv"
+IMPORT_FILE: Final = "import.csv"
 """The class list with the points, to be imported into the program that it came from."""
 IMPORT_WORKBOOK: Final = "import.xlsx"
 """The same as a workbook, if the class list is one."""
-JUNIT: Final = "junit.xml"
+JUNIT_FILE: Final = "junit.xml"
 CLASS_PAGE: Final = "index.html"
-STUDENTS: Final = "students"
-GRADESCOPE: Final = "gradescope"
-RUNS: Final = "runs"
-SUBMISSIONS: Final = "submissions"
-HAND_INS: Final = "hand-ins"
+STUDENTS_FOLDER: Final = "students"
+GRADESCOPE_FOLDER: Final = "gradescope"
+RUNS_FOLDER: Final = "runs"
+SUBMISSIONS_FOLDER: Final = "submissions"
+HAND_INS_FOLDER: Final = "hand-ins"
 
 _NOT_IN_XML: Final = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
 def write_roster(out: Path, file: Path) -> None:
     """Copy the class list. Later, `write_class` writes it again with the points."""
-    _write(out / ROSTER, file.read_bytes())
+    _write(out / ROSTER_FILE, file.read_bytes())
 
 
-def write_class(out: Path, result: ClassResult, plan: export.Plan | None = None) -> None:
+def write_class(out: Path, result: ClassResult, plan: export.ExportPlan | None = None) -> None:
     """Write the files about the whole class. `plan` is the export, if there is a class list."""
-    _write(out / RESULTS, _json(result))
-    _write(out / GRADES, grade_book(result).encode())
-    _write(out / TESTS, points_by_test(result).encode())
-    _write(out / JUNIT, junit(result))
-    _write(out / CLASS_PAGE, classpage.page(result, STUDENTS).encode())
+    _write(out / RESULTS_FILE, _json(result))
+    _write(out / GRADES_FILE, grade_book(result).encode())
+    _write(out / TESTS_FILE, points_by_test(result).encode())
+    _write(out / JUNIT_FILE, junit(result))
+    _write(out / CLASS_PAGE, classpage.page(result, STUDENTS_FOLDER).encode())
     if plan is None:
         return
-    _write(out / IMPORT, plan.content)
+    _write(out / IMPORT_FILE, plan.content)
     if plan.workbook:
         _write(out / IMPORT_WORKBOOK, plan.workbook)
     elif (out / IMPORT_WORKBOOK).exists():
-        plan.lines.append(f"{IMPORT_WORKBOOK} is not kept up to date, as the class list is no workbook. Use {IMPORT}.")
+        plan.lines.append(
+            f"{IMPORT_WORKBOOK} is not kept up to date, as the class list is no workbook. Use {IMPORT_FILE}."
+        )
 
 
 def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None, lab: str = "") -> None:
     """Write the files about one submission. `lab` names the graded lab."""
-    file, shown = out / STUDENTS / f"{grade.folder}.html", grade.for_student()
-    stamp = studentpage.stamp(shown, lab)
+    file, shown = out / STUDENTS_FOLDER / f"{grade.folder}.html", grade.for_student()
+    stamp = studentpage.cache_stamp(shown, lab)
     if not (file.is_file() and file.read_bytes().endswith(stamp)):
         _write(file, studentpage.page(shown, f"../{CLASS_PAGE}", lab).encode() + stamp)
     write_gradescope(out, grade, gradescope_file, lab)
@@ -67,14 +69,14 @@ def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None, 
 
 def remove_student(out: Path, folder: str) -> None:
     """Delete the files that `write_student` has written."""
-    (out / STUDENTS / f"{folder}.html").unlink(missing_ok=True)
-    (out / GRADESCOPE / f"{folder}.json").unlink(missing_ok=True)
+    (out / STUDENTS_FOLDER / f"{folder}.html").unlink(missing_ok=True)
+    (out / GRADESCOPE_FOLDER / f"{folder}.json").unlink(missing_ok=True)
 
 
 def write_gradescope(out: Path, grade: Grade, also: Path | None = None, lab: str = "") -> None:
     """Write a submission's results for Gradescope, with a copy in the file `also`. Some tests may not have run yet."""
     content = _json(gradescope.results(grade.for_student(), lab))
-    _write(out / GRADESCOPE / f"{grade.folder}.json", content)
+    _write(out / GRADESCOPE_FOLDER / f"{grade.folder}.json", content)
     if also is not None:
         # The results contain the seed. Servers cannot read the output folder, but this file lies outside of it.
         _write(also, content, mode=0o600)
@@ -114,7 +116,7 @@ def grade_book(result: ClassResult) -> str:
         row += [str(len(grade.unclear)), before, grade.version, " ".join(grade.remarks.split())]
         if result.due:
             row.append("" if grade.days_late is None else str(grade.days_late))
-        table.writerow([spreadsheet.as_text(value) for value in row])
+        table.writerow([spreadsheet.escape_formula(value) for value in row])
     return text.getvalue()
 
 
@@ -126,10 +128,10 @@ def points_by_test(result: ClassResult) -> str:
     text = io.StringIO()
     table = csv.writer(text, lineterminator="\n")
     tests = result.submissions[0].tests if result.submissions else []  # all grades have the same tests
-    table.writerow(map(spreadsheet.as_text, ["id", "name", *_test_headings(tests)]))
+    table.writerow(map(spreadsheet.escape_formula, ["id", "name", *_test_headings(tests)]))
     for grade in result.submissions:
         points = ["" if grade.is_pending else f"{test.points:g}" for test in grade.tests]
-        table.writerow(map(spreadsheet.as_text, [grade.id, grade.name, *points]))
+        table.writerow(map(spreadsheet.escape_formula, [grade.id, grade.name, *points]))
     return text.getvalue()
 
 

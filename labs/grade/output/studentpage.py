@@ -8,16 +8,16 @@ import msgspec
 
 from labs.grade.ledger.grades import Grade, points
 from labs.grade.output import provenance
-from labs.grade.output.look import MARKS, clock
+from labs.grade.output.look import STATUS_LABELS, format_duration
 from labs.report import saved_diagrams
-from labs.scoring.headlines import headline, unwritten
+from labs.scoring.headlines import headline, unimplemented_headline
 from labs.scoring.points import by_suite, percent
 from labs.scoring.results import failures_in_order
-from labs.scoring.server_errors import unwritten_in
+from labs.scoring.server_errors import find_unimplemented
 from labs.support.html import render
-from labs.support.paths import LABS
+from labs.support.paths import HARNESS_FOLDER
 
-FEW: Final = 4
+MAX_EXPANDED_FAILURES: Final = 4
 """If a page has more failures than this, each explanation opens with a click."""
 
 
@@ -35,17 +35,19 @@ def page(grade: Grade, class_page: str, lab: str = "") -> str:
         sentence=_sentence(grade),
         facts=provenance.facts(grade, lab),
         provenance=provenance,
-        diagrams={test.id: saved_diagrams.unpacked(test.diagram) for test in grade.tests if test.diagram},
+        diagrams={test.id: saved_diagrams.decompress(test.diagram) for test in grade.tests if test.diagram},
         first=first,
-        first_line=(unwritten(unwritten_in(first.message)) or headline(first.message)) if first else "",
+        first_line=(unimplemented_headline(find_unimplemented(first.message)) or headline(first.message))
+        if first
+        else "",
         scores=by_suite(grade.tests),
-        has_few_failures=len(grade.tests) - grade.count("passed", "skipped") <= FEW,
-        marks=MARKS,
-        clock=clock,
+        has_few_failures=len(grade.tests) - grade.count("passed", "skipped") <= MAX_EXPANDED_FAILURES,
+        marks=STATUS_LABELS,
+        clock=format_duration,
     )
 
 
-def stamp(grade: Grade, lab: str) -> bytes:
+def cache_stamp(grade: Grade, lab: str) -> bytes:
     """Return the last line of a page's file: a comment that changes whenever the page could change.
 
     Drawing the diagrams of a large class takes many seconds, so a page with the right stamp is not made again.
@@ -59,7 +61,7 @@ def _code_digest() -> bytes:
     """Return a hash of the packages that make a page, with their templates."""
     checksum = hashlib.sha256()
     for package in ("grade", "report", "scoring", "support"):
-        for file in sorted((LABS / package).rglob("[!.]*")):
+        for file in sorted((HARNESS_FOLDER / package).rglob("[!.]*")):
             if file.suffix in (".py", ".html", ".css"):
                 checksum.update(file.read_bytes())
     return checksum.digest()

@@ -8,11 +8,11 @@ from rich.text import Text
 
 from labs.course import Course
 from labs.course.version import version
-from labs.grade.intake.export import Plan
+from labs.grade.intake.export import ExportPlan
 from labs.grade.ledger import changes, deadlines, questions, rules, slips
-from labs.grade.ledger.commands import Commands
+from labs.grade.ledger.commands import CommandBuilder
 from labs.grade.ledger.facts import by_team
-from labs.grade.ledger.grades import ClassResult, Effort, Grade
+from labs.grade.ledger.grades import ClassResult, Grade, GradingStats
 from labs.grade.ledger.rules import Ledger
 from labs.grade.ledger.student import Student
 from labs.grade.ledger.undo import undo
@@ -20,17 +20,17 @@ from labs.grade.output import result_files
 from labs.sandbox import layers
 from labs.scoring.points import percent
 from labs.scoring.results import Points
-from labs.support.paths import short
-from labs.support.text import counted, printable, shortened, visible
+from labs.support.paths import display_path
+from labs.support.text import pluralize, printable, printable_line, truncate_middle
 
 
 def show(
     course: Course,
     console: Console,
     result: ClassResult,
-    commands: Commands,
-    efforts: list[Effort],
-    export: Plan | None,
+    commands: CommandBuilder,
+    efforts: list[GradingStats],
+    export: ExportPlan | None,
 ) -> None:
     """Print a summary in a few lines. `efforts` is empty if this command has run no tests."""
     out = commands.out
@@ -42,8 +42,8 @@ def show(
         console.print(Text(f"took {effort.seconds:.0f} s. {effort.limit}"), soft_wrap=True)
     missing = sorted({layer for grade in result.submissions for layer in grade.missing_layers})
     if missing:
-        named = ", ".join(f"{layer} ({layers.MEANING[layer]})" for layer in missing)
-        message = f"the sandbox of this machine lacks {named}: {layers.consequence(missing)}. See docs/staff/sandbox.md"
+        named = ", ".join(f"{layer} ({layers.LAYER_DESCRIPTIONS[layer]})" for layer in missing)
+        message = f"the sandbox of this machine lacks {named}: {layers.explain_missing_layers(missing)}. See docs/staff/sandbox.md"
         console.print(message, style="yellow", soft_wrap=True)
     older = sum(bool(grade.digest) and not grade.version.endswith(version(course)) for grade in result.submissions)
     if older:
@@ -54,13 +54,13 @@ def show(
     if unclear:
         again = commands.regrade("--only inconclusive")
         console.print(
-            Text(f"{counted(unclear, 'submission')} had inconclusive tests. To run these again: {again}"),
+            Text(f"{pluralize(unclear, 'submission')} had inconclusive tests. To run these again: {again}"),
             style="yellow",
             soft_wrap=True,
         )
     if failed := [grade.id for grade in result.submissions if grade.harness_failed]:
         message = (
-            f"The harness failed for {shortened(', '.join(failed))}, so their points may be too low. The errors are in "
+            f"The harness failed for {truncate_middle(', '.join(failed))}, so their points may be too low. The errors are in "
             f"their results. To grade again: {commands.regrade()}"
         )
         console.print(Text(printable(message), "red"), soft_wrap=True)
@@ -68,21 +68,23 @@ def show(
         console.print(Text(printable(line), "yellow"), soft_wrap=True)
     if export:
         style = "yellow" if export.needs_attention else ""
-        console.print(Text("\n".join(map(visible, export.lines)), style), soft_wrap=True)
+        console.print(Text("\n".join(map(printable_line, export.lines)), style), soft_wrap=True)
     elif unmatched := [grade.id for grade in result.submissions if grade.unmatched]:
-        console.print(Text(visible(f"Not matched to one student: {', '.join(unmatched)}"), "yellow"), soft_wrap=True)
-    files = {"grades": result_files.GRADES, "import": result_files.IMPORT, "page": result_files.CLASS_PAGE}
+        console.print(
+            Text(printable_line(f"Not matched to one student: {', '.join(unmatched)}"), "yellow"), soft_wrap=True
+        )
+    files = {"grades": result_files.GRADES_FILE, "import": result_files.IMPORT_FILE, "page": result_files.CLASS_PAGE}
     if export and export.workbook:
         files["Excel"] = result_files.IMPORT_WORKBOOK
     for label, name in files.items():
         if (out / name).is_file():
-            console.print(f"{label:<8}{short(out / name)}", soft_wrap=True)
+            console.print(f"{label:<8}{display_path(out / name)}", soft_wrap=True)
 
 
 def _about_points(result: ClassResult, sorted_points: list[Points]) -> Iterator[str]:
     lowest, highest = sorted_points[0], sorted_points[-1]
     median = statistics.median(sorted_points)
-    size = f"{counted(len(result.submissions), 'submission')}, {counted(result.tests, 'test')}"
+    size = f"{pluralize(len(result.submissions), 'submission')}, {pluralize(result.tests, 'test')}"
     yield f"{size}: {lowest:g} to {highest:g} of {result.max_points} points, median {median:g}"
     if result.original:
         low, middle, high = (percent(each, result.max_points) for each in (lowest, median, highest))
@@ -103,12 +105,12 @@ def times_of(ledger: Ledger, student: Student) -> str:
         days = rules.arrival(ledger, student, student.number).days_late
         parts.append(f"handed in {timing.handed_in_text}")
         if timing.handed_in:
-            parts.append(f"{counted(days, 'day')} late" if days else "in time")
+            parts.append(f"{pluralize(days, 'day')} late" if days else "in time")
     return "; ".join(parts)
 
 
 def show_decisions(
-    console: Console, commands: Commands | None, before: Ledger, after: Ledger, new: dict[str, Grade]
+    console: Console, commands: CommandBuilder | None, before: Ledger, after: Ledger, new: dict[str, Grade]
 ) -> bool:
     """Print what staff have to decide, and then the grades that change. Return whether anything needs attention.
 
@@ -118,13 +120,13 @@ def show_decisions(
     """
 
     def say(text: str, style: str = "") -> None:
-        console.print(Text(visible(text), style), soft_wrap=True)
+        console.print(Text(printable_line(text), style), soft_wrap=True)
 
     for line in _about_deadline(before, after):
         say(line)
     old = changes.earlier_grades(before)
     changed = changes.changes(old, new)
-    doubts = list(slips.signs(before, after, changed))
+    doubts = list(slips.sanity_warnings(before, after, changed))
     for doubt in doubts:
         say(f"Please check: {doubt.text}", "yellow")
         if commands and doubt.answer:
@@ -134,7 +136,7 @@ def show_decisions(
         verb = "has changed" if len(changed) == 1 else "have changed"
         if commands is None:
             verb = "would change"
-        say(f"{counted(len(changed), 'grade')} {verb}:", "bold")
+        say(f"{pluralize(len(changed), 'grade')} {verb}:", "bold")
     elif old and commands and before is not after:
         say("No earlier grade has changed.")
     for change in changed:
@@ -146,7 +148,7 @@ def show_decisions(
         has_fallen = any(change.is_lower for change in changed)
         if way_back.left and (way_back.commands or has_fallen):
             rest = " For the rest:" if way_back.commands else ""
-            say(f"No command brings back the earlier grade of {shortened(', '.join(way_back.left))}.{rest}")
+            say(f"No command brings back the earlier grade of {truncate_middle(', '.join(way_back.left))}.{rest}")
         for options in way_back.commands:
             say(f"    to undo: {commands.regrade(options)}")
     return bool(doubts) or has_questions
@@ -155,9 +157,9 @@ def show_decisions(
 def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
     has_changed = before.deadline.due and before.deadline != after.deadline
     if after.deadline.due or has_changed:
-        yield deadlines.described(after.deadline)
+        yield deadlines.describe_deadline(after.deadline)
     if has_changed:
-        yield f"Before this command: {deadlines.described(before.deadline)}"
+        yield f"Before this command: {deadlines.describe_deadline(before.deadline)}"
     present = (student for student in after.students.values() if not student.dropped)
     teams = by_team(present, lambda student: student.work)
     count = 0
@@ -166,12 +168,12 @@ def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
             count += 1
     if count:
         verb, subject = ("has", "it is") if count == 1 else ("have", "they are")
-        hand_ins = counted(count, "hand-in")
+        hand_ins = pluralize(count, "hand-in")
         yield f"{hand_ins} {verb} no time. Nothing points to lateness, so {subject} taken as in time."
 
 
 def _show_questions(
-    say: Callable[[str, str], None], commands: Commands | None, ledger: Ledger, grades: dict[str, Grade]
+    say: Callable[[str, str], None], commands: CommandBuilder | None, ledger: Ledger, grades: dict[str, Grade]
 ) -> bool:
     """Print the open questions, and return whether there are any. In a dry run, new work has no grade yet."""
     has_questions = False
@@ -181,7 +183,7 @@ def _show_questions(
         elif commands or student.dropped:
             open_questions = []
         else:
-            open_questions = list(questions.about_hand_ins(ledger, student))
+            open_questions = list(questions.hand_in_questions(ledger, student))
         for question in open_questions:
             has_questions = True
             say(f"Please decide: {name}: {question.text}", "yellow")
@@ -207,9 +209,9 @@ def _not_built(result: ClassResult) -> Iterator[str]:
         if grade.outcome == "not built":
             students.setdefault(grade.note, []).append(grade.id)
     for note, names in students.items():
-        yield f"No grade for {shortened(', '.join(names))}: {note}"
+        yield f"No grade for {truncate_middle(', '.join(names))}: {note}"
     if students:
         yield "Install what is missing, or correct the submission. Then run the same lab grade again."
     if failed := [grade.id for grade in result.submissions if grade.not_loaded]:
         advice = "If it works at home, see docs/staff/complaints.md"
-        yield f"Did not build or import: {shortened(', '.join(failed))}. {advice}"
+        yield f"Did not build or import: {truncate_middle(', '.join(failed))}. {advice}"

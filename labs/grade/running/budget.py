@@ -6,17 +6,17 @@ from typing import Final, NamedTuple
 
 from labs.grade.ledger.grades import Grade
 from labs.processes import quota
-from labs.processes.quota import TESTS_PER_CORE, tests_at_once
+from labs.processes.quota import TESTS_PER_CORE, max_parallel_tests
 
 SUBMISSIONS_PER_CORE: Final = 6
 """Grade up to this many submissions at the same time on each core. Each runs one test at a time."""
-CORE_SECONDS_PER_TEST: Final = 2.0
+CPU_SECONDS_PER_TEST: Final = 2.0
 """The processor time of an average test of labs 1 to 3 in the sandbox, from `lab bench capacity`."""
-TIME_MARGIN: Final = 2.5
+TIME_SAFETY_FACTOR: Final = 2.5
 """A submission should keep its time limit even if it needs this many times as much processor time."""
-BUSY: Final = 0.85
+CPU_BOUND_THRESHOLD: Final = 0.85
 """If the processors were busy for at least this share of the time, they were the bottleneck."""
-IDLE_SLOTS: Final = 0.7
+MIN_SLOT_UTILIZATION: Final = 0.7
 """If on average less than this share of the slots was in use, grading had to wait for the last submissions.
 
 Each slot grades one submission at a time.
@@ -32,7 +32,7 @@ class Parallelism(NamedTuple):
     """The number of tests of each submission."""
 
 
-def share(
+def choose_parallelism(
     submissions: int, at_once: int | None, workers: int | None, seconds_per_test: float = math.inf
 ) -> Parallelism:
     """Decide how many submissions and tests run at the same time, unless the user chose that.
@@ -43,10 +43,10 @@ def share(
     `seconds_per_test` is a submission's time limit, divided by its number of tests. The more submissions share the
     cores, the longer each one takes. So there are only as many slots as can keep this limit.
     """
-    tests = tests_at_once(TESTS_PER_CORE)
+    tests = max_parallel_tests(TESTS_PER_CORE)
     if at_once is None:
-        at_once = tests_at_once(SUBMISSIONS_PER_CORE) if workers is None else tests // workers
-        max_slots = max(1, quota.cores() * seconds_per_test / (TIME_MARGIN * CORE_SECONDS_PER_TEST))
+        at_once = max_parallel_tests(SUBMISSIONS_PER_CORE) if workers is None else tests // workers
+        max_slots = max(1, quota.cores() * seconds_per_test / (TIME_SAFETY_FACTOR * CPU_SECONDS_PER_TEST))
         if workers is None and max_slots < tests:  # four slots with two workers use the cores better than five with one
             max_slots = tests // math.ceil(tests / max_slots)
         at_once = int(min(at_once, max_slots))
@@ -54,13 +54,13 @@ def share(
     return Parallelism(at_once, workers or max(1, tests // at_once))
 
 
-def limit(seconds: float, parallelism: Parallelism, busy: float | None, done: Sequence[Grade]) -> str:
+def describe_bottleneck(seconds: float, parallelism: Parallelism, busy: float | None, done: Sequence[Grade]) -> str:
     """Explain in one sentence what limited the speed. `busy` is None if it is not known, as on a cluster."""
     grading_seconds = sum(grade.seconds for grade in done)
     slots_in_use = grading_seconds / (seconds * parallelism.at_once) if seconds else 1.0
-    if busy is not None and busy >= BUSY:
+    if busy is not None and busy >= CPU_BOUND_THRESHOLD:
         return f"The processors: they were busy {busy:.0%} of the time."
-    if len(done) > 1 and slots_in_use < IDLE_SLOTS:
+    if len(done) > 1 and slots_in_use < MIN_SLOT_UTILIZATION:
         if busy is None:  # we do not know when each job ran, or whether workers were lost
             return f"The finished submissions used {slots_in_use:.0%} of the workers' time."
         slowest = max(done, key=lambda grade: grade.seconds)

@@ -25,24 +25,24 @@ import msgspec
 from distributed import Client, Future, get_worker
 
 from labs.archives import unpacking
-from labs.course import VARIABLE, Course, choose, helpers, inherited_course, read_course
-from labs.course.manifest import MANIFEST
+from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, helpers, inherited_course, read_course
+from labs.course.manifest import MANIFEST_FILE
 from labs.course.version import version
 from labs.grade.ledger.facts import Work
 from labs.grade.ledger.grades import is_hidden
 from labs.grade.running.budget import Parallelism
-from labs.grade.running.job import GradingJob, GradingResult, Running, broken
+from labs.grade.running.job import GradingJob, GradingResult, RunningJob, harness_error_result
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
-from labs.support.files import matching
-from labs.support.paths import LABS
+from labs.support.files import glob_files
+from labs.support.paths import HARNESS_FOLDER
 from labs.support.usage import BadUsage
 
-CONNECT_SECONDS: Final = 30.0
+CONNECT_TIMEOUT: Final = 30.0
 """Seconds to wait for the scheduler."""
-WORKER_SECONDS: Final = 30.0
+WORKER_TIMEOUT: Final = 30.0
 """Seconds to wait for a worker if there is none."""
-LOOK_EVERY: Final = 0.5
+POLL_INTERVAL: Final = 0.5
 """Seconds between two checks whether a running task is finished, or still needed."""
 
 
@@ -64,11 +64,11 @@ def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], s
     for name in ("distributed", "distributed.client"):  # they log tracebacks of the errors that we report
         logging.getLogger(name).setLevel(logging.CRITICAL)
     try:
-        client = Client(address, timeout=CONNECT_SECONDS, set_as_default=False)
+        client = Client(address, timeout=CONNECT_TIMEOUT, set_as_default=False)
     except (OSError, ValueError) as error:
         raise BadUsage(f"no Dask scheduler answers at {address}: {error}") from None
     with client:  # at the end, the scheduler cancels the remaining tasks
-        scheduler = _Scheduler(client, address, identity(course), any(job.limits for _, job in jobs))
+        scheduler = _SchedulerClient(client, address, identity(course), any(job.limits for _, job in jobs))
         slots = scheduler.wait_for_slots()
         scheduler.check_workers()
         tasks = {}
@@ -77,7 +77,7 @@ def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], s
             source.begun(work, "")
         finished = 0
         while tasks:
-            time.sleep(LOOK_EVERY)
+            time.sleep(POLL_INTERVAL)
             scheduler.wait_for_slots()
             for future, (work, job) in list(tasks.items()):
                 if (result := scheduler.take_result(future, job)) is not None:
@@ -88,7 +88,7 @@ def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], s
     return Parallelism(min(slots, len(jobs)), max(job.workers for _, job in jobs))
 
 
-class _Scheduler:
+class _SchedulerClient:
     """The calls to a Dask scheduler. Each of them raises `BadUsage` if the grading cannot continue."""
 
     def __init__(self, client: Client, address: str, grader_identity: str, needs_sandbox: bool) -> None:
@@ -114,13 +114,13 @@ class _Scheduler:
 
     def wait_for_slots(self) -> int:
         """Wait until there is a worker. Return how many jobs the workers can run at once."""
-        deadline = time.monotonic() + WORKER_SECONDS
+        deadline = time.monotonic() + WORKER_TIMEOUT
         while time.monotonic() < deadline:
             with self._connected():
-                threads: dict[str, int] = self._client.nthreads(callback_timeout=CONNECT_SECONDS)
+                threads: dict[str, int] = self._client.nthreads(callback_timeout=CONNECT_TIMEOUT)
             if threads:
                 return sum(threads.values())
-            time.sleep(LOOK_EVERY)
+            time.sleep(POLL_INTERVAL)
         raise BadUsage(
             f"the Dask scheduler at {self._address} has no workers. To continue, start some with "
             f"`dask worker {self._address}`, and run the same command again"
@@ -132,7 +132,7 @@ class _Scheduler:
             if worker_identity != self._identity:
                 raise BadUsage(
                     f"the Dask worker at {worker} has another version of the project, or another course. Stop it, or "
-                    f"restart it with the same as on this machine ({VARIABLE}=PATH names its copy of the course). "
+                    f"restart it with the same as on this machine ({ENVIRONMENT_VARIABLE}=PATH names its copy of the course). "
                     "Then run the same command again"
                 )
         if self._needs_sandbox:
@@ -173,10 +173,10 @@ class _Scheduler:
         with self._connected():
             if future.status == "error":
                 error = future.exception()
-                result = broken(job, f"the cluster failed: {type(error).__name__}: {error}")
+                result = harness_error_result(job, f"the cluster failed: {type(error).__name__}: {error}")
             else:
                 try:
-                    result = msgspec.json.decode(future.result(CONNECT_SECONDS), type=GradingResult)
+                    result = msgspec.json.decode(future.result(CONNECT_TIMEOUT), type=GradingResult)
                 except TimeoutError:  # the worker has died before we got the result, so the task runs again
                     return None
             future.release()  # otherwise Dask would compute the result again when its worker dies
@@ -190,7 +190,7 @@ def _hidden_files(job: GradingJob) -> dict[str, bytes]:
     folders = {Path(test.test).parent for test in job.tests if is_hidden(test.test)}
     files: dict[str, bytes] = {}
     for folder in folders:
-        files |= {str(name): file.read_bytes() for name, file in matching(folder).items()}
+        files |= {str(name): file.read_bytes() for name, file in glob_files(folder).items()}
     return files
 
 
@@ -199,16 +199,16 @@ def _hidden_files(job: GradingJob) -> dict[str, bytes]:
 
 def own_identity() -> str:
     """Return the identity of this worker. It uses no cache, because each job reads the files anew, too."""
-    return identity(read_course.__wrapped__(os.environ.get(VARIABLE, "")))
+    return identity(read_course.__wrapped__(os.environ.get(ENVIRONMENT_VARIABLE, "")))
 
 
 def identity(course: Course) -> str:
     """Return a hash of what must be the same on all machines: harness, tests, manifests and the course's settings."""
-    files = list(matching(LABS / "grade", ["**/*.py"]).values())
+    files = list(glob_files(HARNESS_FOLDER / "grade", ["**/*.py"]).values())
     for lab in course.labs:
-        files.append(lab.folder / MANIFEST)
+        files.append(lab.folder / MANIFEST_FILE)
         if lab.extra:  # `version` covers only what students get
-            files += helpers.needed_by(matching(lab.tests, ["*.py"]).values(), course.helper_folders)
+            files += helpers.needed_by(glob_files(lab.tests, ["*.py"]).values(), course.helper_folders)
     settings = msgspec.structs.replace(course.settings, labs=())
     parts = [version.__wrapped__(course), settings, sorted(file.read_bytes() for file in files)]
     return hashlib.sha256(msgspec.json.encode(parts, order="sorted", enc_hook=lambda _path: None)).hexdigest()
@@ -248,7 +248,7 @@ def work_on(grader_identity: str, job: bytes, archive: bytes, hidden: dict[str, 
     _check_identity(grader_identity)
     course = inherited_course()
     if course.file:
-        choose(course.file)  # the worker's path may be relative, and the job runs in another folder
+        activate_course(course.file)  # the worker's path may be relative, and the job runs in another folder
     with TemporaryDirectory(prefix="lab-grade-") as scratch:
         packed, folder = Path(scratch, "submission.tgz"), Path(scratch, "submission")
         packed.write_bytes(archive)
@@ -256,15 +256,15 @@ def work_on(grader_identity: str, job: bytes, archive: bytes, hidden: dict[str, 
         task = msgspec.json.decode(job, type=GradingJob)
         if task.limits is not None:
             if why := why_unsafe():  # this worker may have joined after the check at the beginning
-                return msgspec.json.encode(broken(task, f"a Dask worker cannot grade. {why}"))
+                return msgspec.json.encode(harness_error_result(task, f"a Dask worker cannot grade. {why}"))
             task.layers = _sandbox().layers
         ids = _place_hidden(task, hidden or {}, Path(scratch, "hidden").resolve())
-        running = Running(course, task, folder, Path(scratch, "run"))
+        running = RunningJob(course, task, folder, Path(scratch, "run"))
         is_wanted = _is_wanted()
         while (result := running.poll()) is None:
             if not is_wanted():
                 running.stop()
-            time.sleep(LOOK_EVERY)
+            time.sleep(POLL_INTERVAL)
         _check_identity(grader_identity)  # somebody may have replaced the tests meanwhile
         for test in result.tests:
             test.id = ids.get(test.id, test.id)

@@ -17,13 +17,13 @@ from labs.grade.ledger.facts import Work
 from labs.grade.ledger.grades import Grade
 from labs.scoring.results import Attempt
 
-LATEST: Final = 6
+MAX_FINISHED_ROWS: Final = 6
 """The number of finished submissions in the live table. It shows the latest ones."""
-ENOUGH: Final = 0.05
+MIN_PROGRESS_FOR_ETA: Final = 0.05
 """The remaining time is estimated only after this share of all tests has finished."""
-LINE_EVERY: Final = 15.0
+PROGRESS_LINE_INTERVAL: Final = 15.0
 """Without a terminal, a line shows the progress after this many seconds."""
-COLOURS: Final = {
+OUTCOME_COLOURS: Final = {
     "graded": "",
     "timed out": "yellow",
     "refused": "red",
@@ -76,7 +76,7 @@ class ProgressTable:
         """Save the results of a submission so far."""
         if work.id in self._running:
             self._running[work.id].attempts = attempts
-        if not self._console.is_terminal and time.monotonic() - self._printed_at >= LINE_EVERY:
+        if not self._console.is_terminal and time.monotonic() - self._printed_at >= PROGRESS_LINE_INTERVAL:
             self._print_head()
 
     def interrupt(self, work: Work) -> None:
@@ -102,7 +102,7 @@ class ProgressTable:
         elapsed = time.monotonic() - self._began
         done = len(self._done)
         share = self._finished() / self._total
-        left = elapsed / share - elapsed if share > ENOUGH else 0.0
+        left = elapsed / share - elapsed if share > MIN_PROGRESS_FOR_ETA else 0.0
         return Text.assemble(
             (self._heading, "bold"),
             f"  {done} of {self._todo} submissions, {share:.0%} of the tests  {_clock(elapsed)}",
@@ -115,7 +115,7 @@ class ProgressTable:
         table = Table("Submission", "Tests", "", "Points so far", "Seconds", box=None, padding=(0, 2, 0, 0))
         for name, submission in self._running.items():
             table.add_row(*_cells(name, submission))
-        latest = list(self._done.values())[-LATEST:]
+        latest = list(self._done.values())[-MAX_FINISHED_ROWS:]
         lines = [_line(grade) for grade in latest]
         for line in lines:
             line.no_wrap = True
@@ -150,7 +150,7 @@ def _line(grade: Grade) -> Text:
         f" ({_plain(grade.name)})" if grade.name != grade.id else "",
         (f"  {failed} of {len(grade.tests)} tests failed" if failed else "", "red"),
         (f"  {len(grade.unclear)} inconclusive" if grade.unclear else "", "yellow"),
-        (f"  {_plain(grade.remarks)}" if grade.remarks else "", COLOURS[grade.outcome]),
+        (f"  {_plain(grade.remarks)}" if grade.remarks else "", OUTCOME_COLOURS[grade.outcome]),
         f"  {grade.seconds:.0f} s" if grade.seconds >= 0.5 else "",
     )
 

@@ -8,7 +8,7 @@ from labs.sandbox.limits import Limits
 from labs.scoring.results import Attempt
 
 
-def replay(options: TestOptions, attempt: Attempt) -> str:
+def replay_command(options: TestOptions, attempt: Attempt) -> str:
     """Return the command that runs the test of an attempt with the `options` of its grading."""
     is_one_run = (options.repeat or 1) == 1 and not options.until_confident
     builds_on_others = bool(options.course.known[attempt.lab].builds_on)
@@ -24,7 +24,7 @@ def replay(options: TestOptions, attempt: Attempt) -> str:
     return _command(attempt, options.words(*names))
 
 
-def search(options: TestOptions, attempt: Attempt) -> str:
+def search_command(options: TestOptions, attempt: Attempt) -> str:
     """Return the command that looks for a seed with which the test of an attempt fails in the simulation."""
     options = replace(options, world="sim", episode=_episode(attempt))
     how_long = ["--seeds", "500"] if options.episode else ["--for", "2m"]  # `--for` cannot play a single episode

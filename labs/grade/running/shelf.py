@@ -17,29 +17,29 @@ from labs.grade.output import result_files
 from labs.support.files import remove_if_empty
 
 
-def files_of(work: Work, out: Path) -> Path:
+def active_folder(work: Work, out: Path) -> Path:
     """Return the folder with the files that count for a student."""
-    return out.absolute() / result_files.SUBMISSIONS / work.folder
+    return out.absolute() / result_files.SUBMISSIONS_FOLDER / work.folder
 
 
-def shelved(work: Work, out: Path) -> Path:
+def inactive_folder(work: Work, out: Path) -> Path:
     """Return the folder in which a hand-in lies while it does not count."""
-    return out.absolute() / result_files.HAND_INS / work.folder / work.digest[:32]
+    return out.absolute() / result_files.HAND_INS_FOLDER / work.folder / work.digest[:32]
 
 
 @contextmanager
-def switching(old: Mapping[str, Work], new: Mapping[str, Work], out: Path) -> Iterator[None]:
+def swap_files(old: Mapping[str, Work], new: Mapping[str, Work], out: Path) -> Iterator[None]:
     """Put the files of the `new` works in place of the `old` ones. The body must record this change in the journal."""
     unchanged = {name for name in old.keys() & new.keys() if old[name].digest == new[name].digest}
     for name, work in old.items():
-        if name not in unchanged and work.digest and files_of(work, out).is_dir():
-            unpacking.discard(shelved(work, out))
-            move(files_of(work, out), shelved(work, out))
+        if name not in unchanged and work.digest and active_folder(work, out).is_dir():
+            unpacking.discard(inactive_folder(work, out))
+            move(active_folder(work, out), inactive_folder(work, out))
     yield
     works = [work for work in new.values() if work.digest]
     # `_restore` gives a member without files a copy from the first partner in this list who has some. So unchanged work
     # comes first, and then work that is on the shelf.
-    works.sort(key=lambda work: (work.id not in unchanged, not shelved(work, out).is_dir()))
+    works.sort(key=lambda work: (work.id not in unchanged, not inactive_folder(work, out).is_dir()))
     _restore(works, out)
 
 
@@ -47,7 +47,7 @@ def _restore(works: Iterable[Work], out: Path) -> None:
     """Bring the files of these hand-ins into place. A new member of a team gets a copy of a partner's files."""
     files_of_team: dict[tuple[str, str], Path] = {}
     for work in works:
-        files, on_shelf = files_of(work, out), shelved(work, out)
+        files, on_shelf = active_folder(work, out), inactive_folder(work, out)
         if not files.is_dir() and (partner := files_of_team.get((work.team, work.digest))):
             unpacking.discard(on_shelf)
             shutil.copytree(partner, on_shelf)

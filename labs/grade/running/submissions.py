@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from labs import starter
 from labs.archives import commits, unpacking
-from labs.archives.apart import SubmissionRefused, apart
+from labs.archives.apart import SubmissionRefused, run_with_limits
 from labs.course import Course
 from labs.course.submission import packages
 from labs.grade.intake import platforms
@@ -19,17 +19,17 @@ from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.platforms.download_format import LatenessSource
 from labs.grade.ledger import deadlines, hand_ins
 from labs.grade.ledger.facts import Work, by_team
-from labs.grade.ledger.grades import joined
+from labs.grade.ledger.grades import join_notes
 from labs.grade.ledger.rules import Ledger, arrival
 from labs.grade.ledger.student import Student
 from labs.grade.output import result_files
 from labs.grade.running import shelf
-from labs.support.text import readable, shown_part
+from labs.support.text import printable_filename, shown_part
 from labs.support.usage import BadUsage
 
-Works = Mapping[str, Work]
+WorkByStudent = Mapping[str, Work]
 """The work of each student, by id."""
-Teams = Mapping[str, str]
+TeamByStudent = Mapping[str, str]
 """The team of each student in today's class list, or ""."""
 
 
@@ -66,10 +66,10 @@ class Submission:
             id=entry.id,
             name=entry.name,
             folder=entry.folder,
-            source=readable(str(entry.source or "")),
+            source=printable_filename(str(entry.source or "")),
             digest=self.digest,
-            refused=joined(self.refused),
-            remark=joined(entry.remark, self.remark),
+            refused=join_notes(self.refused),
+            remark=join_notes(entry.remark, self.remark),
             late=entry.late,
             team=entry.team,
             unmatched=entry.unmatched,
@@ -86,34 +86,34 @@ class Submission:
         )
 
 
-def take_in(course: Course, entry: StudentEntry, out: Path) -> Submission:
+def import_submission(course: Course, entry: StudentEntry, out: Path) -> Submission:
     """Copy or unpack a submission onto the shelf of the output folder. Files that are there already stay."""
     if entry.source is None or entry.refused:
         return Submission(entry, refused=entry.refused)
-    scratch = out.absolute() / result_files.SUBMISSIONS / f".{entry.folder}.new"
+    scratch = out.absolute() / result_files.SUBMISSIONS_FOLDER / f".{entry.folder}.new"
     unpacking.discard(scratch)
     try:
         submission = _unpack(course, entry, scratch / "files")
         if submission.digest:
-            place = shelf.shelved(submission.work(), out)
+            place = shelf.inactive_folder(submission.work(), out)
             if not place.exists():
                 shelf.move(scratch / "files", place)
     finally:
         unpacking.discard(scratch)
     for upload in entry.others:
         other_entry = replace_fields(entry, only=upload.only, upload=upload, others=(), remark="")
-        submission.others.append(take_in(course, other_entry, out))
+        submission.others.append(import_submission(course, other_entry, out))
     return submission
 
 
 def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
     assert entry.source
     try:
-        remark = apart(unpacking.take, course, entry.source, folder, entry.only, entry.trusted)
+        remark = run_with_limits(unpacking.unpack_submission, course, entry.source, folder, entry.only, entry.trusted)
         submission = Submission(entry, unpacking.digest(folder), remark=remark)
         submission.fingerprint = unpacking.fingerprint(folder)
     except SubmissionRefused as error:
-        files = ", ".join(shown_part(part.rstrip("/")) for part in entry.only[: unpacking.MOST_SHOWN])
+        files = ", ".join(shown_part(part.rstrip("/")) for part in entry.only[: unpacking.MAX_NAMES_SHOWN])
         refused = str(error)
         if len(entry.only) > 1:
             refused += f" ({len(entry.only)} files have the name of this student: {files})"
@@ -123,7 +123,7 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
         submission.begun = tuple(each for each in submission.packages if not starter.is_skeleton(course, each, folder))
     if not entry.upload.time:
         try:
-            submission.commit = apart(commits.last_commit, entry.source, entry.only, entry.trusted)
+            submission.commit = run_with_limits(commits.last_commit_time, entry.source, entry.only, entry.trusted)
         except SubmissionRefused as error:
             submission.commit_error = error.reason
     return submission
@@ -132,7 +132,7 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
 # --- which work counts -----------------------------------------------------------------------------------------------
 
 
-def with_platform_teams(found: Works, ledger: Ledger) -> dict[str, Work]:
+def with_platform_teams(found: WorkByStudent, ledger: Ledger) -> dict[str, Work]:
     """Return `found`, with the teams that a platform has named in an earlier download.
 
     Work that comes another way, such as by mail, says nothing about teams, so the student stays in the team. If `found`
@@ -153,8 +153,8 @@ def with_platform_teams(found: Works, ledger: Ledger) -> dict[str, Work]:
     return works
 
 
-def current(
-    found: Works, ledger: Ledger, sources: Sequence[Path], listed_sources: set[str], has_labels: bool
+def current_works(
+    found: WorkByStudent, ledger: Ledger, sources: Sequence[Path], listed_sources: set[str], has_labels: bool
 ) -> dict[str, Work]:
     """Return the work that counts from now on for each student in `found`, given what the ledger knows.
 
@@ -173,7 +173,7 @@ def current(
         if old and _is_absent(new) and not _is_absent(old) and old.source not in listed_sources:
             is_gone = _is_reassigned(old, found, known, sources)
             works[name] = _without(new, ledger) if is_gone else _kept(old, new, known, teams)
-        elif stays := staying(new, ledger, teams):
+        elif stays := retained_work(new, ledger, teams):
             kept, _ = stays
             if has_labels:
                 kept = _handed_to(new, kept)
@@ -190,7 +190,7 @@ def current(
     return {name: _with_team(work, works, known) if work.team else work for name, work in works.items()}
 
 
-def staying(new: Work, ledger: Ledger, teams: Teams) -> tuple[Work, hand_ins.Objection] | None:
+def retained_work(new: Work, ledger: Ledger, teams: TeamByStudent) -> tuple[Work, hand_ins.Objection] | None:
     """If the student or the team has work that this hand-in does not replace, return that work and the reason."""
     partners = (ledger.students[name] for name in ledger.members(new.team) if teams.get(name, new.team) == new.team)
     own = [ledger.students[new.id]] if new.id in ledger.students else []
@@ -231,7 +231,7 @@ def _by_time(new: Work, student: Student, ledger: Ledger) -> hand_ins.Objection 
     arrived = arrival(ledger, student, student.number)
     new_time = new.time or new.dated
     if deadline.due and new_time and arrived.time:
-        is_earlier = deadlines.local(new_time, deadline) < deadlines.local(arrived.time, deadline)
+        is_earlier = deadlines.local_time(new_time, deadline) < deadlines.local_time(arrived.time, deadline)
         return hand_ins.Objection("was handed in earlier") if is_earlier else None
     is_first_download = new.platform and counting.platform is not None and _is_new_platform(new.platform, ledger)
     is_punctual_after_late = new.platform_marks_late and not new.late and arrived.days_late
@@ -249,14 +249,14 @@ def _is_new_platform(platform: str, ledger: Ledger) -> bool:
 
 
 def set_aside(
-    found: Works, works: Works, ledger: Ledger, has_labels: bool
+    found: WorkByStudent, works: WorkByStudent, ledger: Ledger, has_labels: bool
 ) -> Iterator[tuple[Work, hand_ins.Objection]]:
-    """Yield the hand-ins in `found` that `current` has not let count, each with the reason."""
+    """Yield the hand-ins in `found` that `current_works` has not let count, each with the reason."""
     teams = {name: work.team for name, work in found.items()} if has_labels else {}
     for name, new in found.items():
         if not (new.is_missing or new.unmatched or hand_ins.are_same(new, works[name])):
             objection = hand_ins.Objection("cannot be used")
-            if stays := staying(new, ledger, teams):
+            if stays := retained_work(new, ledger, teams):
                 _, objection = stays
             yield new, objection
 
@@ -278,7 +278,7 @@ def _were_team(one: Work, other: Work) -> bool:
     return bool(one.team) and one.team == other.team
 
 
-def _is_parted(work: Work, known: Works, teams: Teams) -> bool:
+def _is_parted(work: Work, known: WorkByStudent, teams: TeamByStudent) -> bool:
     """Whether a student has, or may have, this work from a partner who is no longer in the same team."""
     if not work.team or work.by == work.id or work.id not in teams:
         return False
@@ -290,7 +290,7 @@ def _is_parted(work: Work, known: Works, teams: Teams) -> bool:
     return any(name in teams and teams[name] != team for name in partners)
 
 
-def _is_reassigned(old: Work, found: Works, known: Works, sources: Sequence[Path]) -> bool:
+def _is_reassigned(old: Work, found: WorkByStudent, known: WorkByStudent, sources: Sequence[Path]) -> bool:
     """Whether a student loses the `old` work, now that staff grade its source again.
 
     This is so if the work was unmatched, or if its files are now found for somebody else.
@@ -321,7 +321,7 @@ def _without(new: Work, ledger: Ledger) -> Work:
     return new
 
 
-def _kept(old: Work, new: Work, known: Works, teams: Teams) -> Work:
+def _kept(old: Work, new: Work, known: WorkByStudent, teams: TeamByStudent) -> Work:
     """Return earlier work that stays, with today's name and team."""
     if old.unmatched:
         return old
@@ -337,7 +337,7 @@ def _kept(old: Work, new: Work, known: Works, teams: Teams) -> Work:
     return replace(old, name=name, team=team, doubt="", by=by)
 
 
-def _with_team(work: Work, everybody: Works, known: Works) -> Work:
+def _with_team(work: Work, everybody: WorkByStudent, known: WorkByStudent) -> Work:
     """Return the work of a member of a team. A member who has handed in nothing gets the work of a partner.
 
     A team can have only one work. If its members have different ones, staff are asked, or the members are graded alone.
@@ -359,7 +359,7 @@ def _handed_to(student: Work, work: Work) -> Work:
     return replace(work, id=student.id, name=student.name, folder=student.folder)
 
 
-def withdrawn(found: Works, known: Works, sources: Sequence[Path]) -> Iterator[Work]:
+def withdrawn(found: WorkByStudent, known: WorkByStudent, sources: Sequence[Path]) -> Iterator[Work]:
     """Yield the unmatched work that staff have since renamed, removed, or added to the class list."""
     for old in known.values():
         if old.unmatched and old.id not in found and (is_from(old, sources) or not lexists(old.source)):
@@ -368,5 +368,5 @@ def withdrawn(found: Works, known: Works, sources: Sequence[Path]) -> Iterator[W
 
 def is_from(work: Work, sources: Sequence[Path]) -> bool:
     """Whether this work was found in one of these folders or archives."""
-    source = Path(readable(abspath(work.source)))
-    return bool(work.source) and any(source.is_relative_to(readable(abspath(each))) for each in sources)
+    source = Path(printable_filename(abspath(work.source)))
+    return bool(work.source) and any(source.is_relative_to(printable_filename(abspath(each))) for each in sources)

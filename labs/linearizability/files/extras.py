@@ -10,16 +10,18 @@ from typing import Any, Final
 
 from labs.support.text import shown
 
-FIELDS: Final = frozenset(("client", "op", "key", "value", "result", "call", "return"))
-OF_TXN: Final = ("reads", "writes")
+KNOWN_FIELDS: Final = frozenset(("client", "op", "key", "value", "result", "call", "return"))
+TXN_FIELDS: Final = ("reads", "writes")
 SUCCESS: Final = re.compile(r"ok(ay)?|succe\w*|true|yes|done|(committ|complet|appli|ack)ed", re.IGNORECASE)
 FAILURE: Final = re.compile(r"err|fail|abort|reject|refus|exception|timed?.?out|unknown|^info$", re.IGNORECASE)
 OUTCOME: Final = re.compile(r"status|outcome|(^|_)(code|ok|res|result)$", re.IGNORECASE)
 HTTP_OK: Final = 200
-HOW_TO_FAIL: Final = 'Write "result": false if the operation had no effect, or "return": null if that is unknown'
+FAILED_OPERATION_HINT: Final = (
+    'Write "result": false if the operation had no effect, or "return": null if that is unknown'
+)
 
 
-def beside_return(records: Iterable[object]) -> set[str]:
+def fields_of_returned_records(records: Iterable[object]) -> set[str]:
     """Return the names of all fields of those records that have a time in "return".
 
     An unknown field such as "end" might be the user's name for "return". A field that occurs beside "return" is not.
@@ -31,17 +33,17 @@ def beside_return(records: Iterable[object]) -> set[str]:
     return names
 
 
-def ignored(fields: Mapping[str, Any], not_times: Collection[str]) -> list[str]:
+def ignored_fields(fields: Mapping[str, Any], not_times: Collection[str]) -> list[str]:
     """Return the unknown fields of an operation. Raises `ValueError` if it is not safe to ignore one of them.
 
-    `not_times` has the fields that are certainly not the time of the answer (see `beside_return`).
+    `not_times` has the fields that are certainly not the time of the answer (see `fields_of_returned_records`).
     """
-    known = FIELDS.union(OF_TXN) if fields["op"] == "txn" else FIELDS
+    known = KNOWN_FIELDS.union(TXN_FIELDS) if fields["op"] == "txn" else KNOWN_FIELDS
     names = [name for name in fields if name not in known]
     has_failed = fields.get("result") is False and fields["op"] != "cas"
     counts_as_done = fields.get("return") is not None and not has_failed
     for name in names:
-        if name in (*OF_TXN, "expected") and fields[name] is not None:
+        if name in (*TXN_FIELDS, "expected") and fields[name] is not None:
             raise ValueError(f'"{name}" does not go with "op": "{fields["op"]}". See `lab linearizable --help`')
         if "return" not in fields and name not in not_times and not FAILURE.search(name):
             raise ValueError(
@@ -49,7 +51,7 @@ def ignored(fields: Mapping[str, Any], not_times: Collection[str]) -> list[str]:
                 ' "return": null if there was no answer'
             )
         if counts_as_done and _may_be_failure(name, fields[name]):
-            raise ValueError(f"unknown field {shown(name)} may mean that the operation failed. {HOW_TO_FAIL}")
+            raise ValueError(f"unknown field {shown(name)} may mean that the operation failed. {FAILED_OPERATION_HINT}")
     if "return" not in fields and fields.get("result") is not None:
         names.append('result (where "return" is missing)')
     return names

@@ -12,13 +12,13 @@ from labs.linearizability.files.initial import Guess
 from labs.linearizability.files.recording import RecordedHistory
 from labs.linearizability.phrases import describe
 from labs.linearizability.transactions.serial_steps import reads_of
-from labs.linearizability.values import bare, is_list, plain, shown
-from labs.support.text import counted, shown_part, visible
+from labs.linearizability.values import is_list, shown, strip_marks, to_json_value
+from labs.support.text import pluralize, printable_line, shown_part
 from labs.traces.history import Operation
 
 VERSION: Final = 1
 """The version of the format that `--json` prints."""
-STRICT: Final = (
+STRICT_SERIALIZABILITY_NOTE: Final = (
     "This verdict is about strict serializability only. It does not check weaker promises, such as serializability or"
     " snapshot isolation."
 )
@@ -45,7 +45,7 @@ class FileResult:
 
     def headline(self) -> str:
         """Return the verdict in one line."""
-        sizes = [counted(number, plural.removesuffix("s")) for plural, number in self._sizes().items()]
+        sizes = [pluralize(number, plural.removesuffix("s")) for plural, number in self._sizes().items()]
         if self.recording.failed:
             sizes[0] += f" and {self.recording.failed:,} that failed"
         if self.verdict.ok is None:
@@ -77,7 +77,7 @@ class FileResult:
         if all(each.return_ is None for each in self.recording.operations):
             yield "No operation has succeeded, so there was nothing to check."
         if self.recording.has_micro_operations:
-            yield STRICT
+            yield STRICT_SERIALIZABILITY_NOTE
         if self.recording.ignored:
             names = shown_part(", ".join(sorted(self.recording.ignored)))
             yield f"This verdict holds only if these ignored fields do not matter: {names}"
@@ -89,8 +89,8 @@ class FileResult:
         witness = self._places(self.verdict.operations)
         return {
             "version": VERSION,
-            "file": visible(str(self.file)),
-            **facts(self.verdict),
+            "file": printable_line(str(self.file)),
+            **verdict_fields(self.verdict),
             **self._sizes(),
             "failed": recording.failed,
             "ignored_fields": sorted(recording.ignored),
@@ -130,15 +130,15 @@ class FileResult:
         return [places[id(each)] for each in wanted if id(each) in places]
 
 
-def facts(verdict: Verdict) -> dict[str, Any]:
+def verdict_fields(verdict: Verdict) -> dict[str, Any]:
     """Return the fields of a verdict for JSON."""
     return {
         "linearizable": verdict.ok,
         "anomaly": verdict.anomaly or None,
-        "key": None if verdict.key is None else bare(verdict.key),
-        "explanation": bare(verdict.explanation),
+        "key": None if verdict.key is None else strip_marks(verdict.key),
+        "explanation": strip_marks(verdict.explanation),
     }
 
 
 def _plain(source: bytes | dict[str, Any]) -> Any:
-    return msgspec.json.decode(source) if isinstance(source, bytes) else plain(source)
+    return msgspec.json.decode(source) if isinstance(source, bytes) else to_json_value(source)

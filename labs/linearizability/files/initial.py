@@ -10,19 +10,19 @@ from typing import Final, NamedTuple
 from labs.linearizability import check_lazily
 from labs.linearizability.files import edn
 from labs.linearizability.files.recording import BadLine
-from labs.linearizability.keys.epochs import end
-from labs.linearizability.transactions.serial_excerpts import Sources, needs_of
+from labs.linearizability.keys.epochs import return_time
+from labs.linearizability.transactions.serial_excerpts import WriteIndex, required_values
 from labs.linearizability.transactions.serial_steps import appends_of, writes_of
-from labs.linearizability.values import OPEN, Name, encoded, is_list, shown
+from labs.linearizability.values import OPEN_MARK, EdnName, encode_value, is_list, shown
 from labs.traces.history import Operation
 
-CLIENT: Final = "--initial"
-GUESSES: Final = 3
+INITIAL_CLIENT: Final = "--initial"
+MAX_GUESSES: Final = 3
 """How many other initial values are tried."""
-STEPS: Final = 10_000
+BASE_STEPS: Final = 10_000
 STEPS_PER_OPERATION: Final = 10
-"""The search for each guess gets `STEPS` steps, and this many more for each operation."""
-EARLY: Final = 10
+"""The search for each guess gets `BASE_STEPS` steps, and this many more for each operation."""
+FIRST_READS_SAMPLED: Final = 10
 """The guesses come from this many of the first reads of a key."""
 
 
@@ -30,22 +30,22 @@ def parse(text: str, is_edn: bool) -> str:
     """Read the argument of --initial as JSON or EDN, and return it encoded. If that fails, take it as a string."""
     try:
         if not is_edn:
-            return encoded(json.loads(text))
+            return encode_value(json.loads(text))
         reader = edn.Reader(text)
         value = reader.value()
-        is_word = type(value) is Name and not value.startswith(":")
-        return encoded(text if is_word or reader.has_more() else value)
+        is_word = type(value) is EdnName and not value.startswith(":")
+        return encode_value(text if is_word or reader.has_more() else value)
     except (ValueError, RecursionError):
-        return encoded(text)
+        return encode_value(text)
 
 
-def starting_with(value: str, operations: Sequence[Operation]) -> list[Operation]:
+def with_initial_value(value: str, operations: Sequence[Operation]) -> list[Operation]:
     """Return the history with a first put of this value to each key. Raises `BadLine`."""
     if not value or not operations:
         return list(operations)
     for operation in operations:
         for key, tail in appends_of(operation).items():
-            if is_list(tail) or value.startswith(OPEN):
+            if is_list(tail) or value.startswith(OPEN_MARK):
                 raise BadLine(
                     f"key {shown(key)} has appends, so it cannot start as {shown(value)}. Leave out --initial"
                 )
@@ -53,7 +53,7 @@ def starting_with(value: str, operations: Sequence[Operation]) -> list[Operation
     # Subtracting 1 does not change a very large float.
     time = first - 1 if first - 1 < first else math.nextafter(first, -math.inf)
     keys = dict.fromkeys(key for each in operations for key in each.all_keys)
-    puts = [Operation(CLIENT, "put", key, value, None, time, time) for key in keys]
+    puts = [Operation(INITIAL_CLIENT, "put", key, value, None, time, time) for key in keys]
     return [*puts, *operations]
 
 
@@ -75,14 +75,14 @@ def guess(operations: Sequence[Operation], tried: str, step_limit: float) -> Gue
     tails = {tail for each in operations for tail in appends_of(each).values()}
     if any(is_list(text) for text in (*tails, *read_values)):
         return None  # lists always start empty
-    unwritten = _first_unwritten(reads, Sources(operations))
-    seen = read_values[:EARLY] if unwritten is None else [unwritten]
+    unwritten = _first_unwritten(reads, WriteIndex(operations))
+    seen = read_values[:FIRST_READS_SAMPLED] if unwritten is None else [unwritten]
     starts = dict.fromkeys(start for value in seen for start in _starts(value, tails))
     untried = [start for start in starts if start != tried]
-    for value in untried[:GUESSES]:
+    for value in untried[:MAX_GUESSES]:
         with suppress(BadLine):
-            history = starting_with(value, operations)
-            steps = min(step_limit, STEPS + STEPS_PER_OPERATION * len(history))
+            history = with_initial_value(value, operations)
+            steps = min(step_limit, BASE_STEPS + STEPS_PER_OPERATION * len(history))
             ok, _ = check_lazily(history, steps, is_thorough=False)
             if ok:
                 return Guess(value, fits=True)
@@ -91,7 +91,7 @@ def guess(operations: Sequence[Operation], tried: str, step_limit: float) -> Gue
     return Guess(unwritten, fits=False)
 
 
-def _first_unwritten(reads: list[tuple[Operation, str, str]], sources: Sources) -> str | None:
+def _first_unwritten(reads: list[tuple[Operation, str, str]], sources: WriteIndex) -> str | None:
     """Return the first value that was read although no put can have written its beginning, or None."""
     for reader, key, value in reads:
         puts = sources.origin(key, value).head.before(reader)
@@ -103,18 +103,19 @@ def _first_unwritten(reads: list[tuple[Operation, str, str]], sources: Sources) 
 def _early_reads(operations: Sequence[Operation]) -> Iterator[tuple[Operation, str, str]]:
     """Yield the reads that may have seen an initial value, each as the operation, the key and the value.
 
-    These are among the first `EARLY` reads of their key, and began before any put of that key had returned.
+    These are among the first `FIRST_READS_SAMPLED` reads of their key, and began before any put of that key had
+    returned.
     """
     counts: Counter[str] = Counter()
     first_put: dict[str, float] = {}
     answered = [each for each in operations if each.return_ is not None]
-    for operation in sorted(answered, key=end):
-        for key, value in needs_of(operation).items():
+    for operation in sorted(answered, key=return_time):
+        for key, value in required_values(operation).items():
             counts[key] += 1
-            if counts[key] <= EARLY and operation.call <= first_put.get(key, math.inf):
+            if counts[key] <= FIRST_READS_SAMPLED and operation.call <= first_put.get(key, math.inf):
                 yield operation, key, value
         for key in writes_of(operation):
-            first_put.setdefault(key, end(operation))
+            first_put.setdefault(key, return_time(operation))
 
 
 def _starts(value: str, tails: set[str]) -> list[str]:
@@ -134,4 +135,4 @@ def _starts(value: str, tails: set[str]) -> list[str]:
     ends = [len(value)]
     while size := longest_tail_before(ends[-1]):
         ends.append(ends[-1] - size)
-    return [value[:each] for each in sorted(ends)[:EARLY]]
+    return [value[:each] for each in sorted(ends)[:FIRST_READS_SAMPLED]]

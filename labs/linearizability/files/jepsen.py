@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 
 from labs.linearizability import micro_operations
 from labs.linearizability.files.recording import BadLine, RecordedHistory
-from labs.linearizability.values import Name, encoded, marked, shown
+from labs.linearizability.values import EdnName, encode_value, marked, shown
 from labs.support.text import shown_part
 from labs.traces.history import Operation, OperationKind
 
@@ -84,8 +84,8 @@ def from_json(fields: object) -> object:
     return event
 
 
-def _keyword(word: str) -> Name:
-    return Name(":" + word.removeprefix(":"))
+def _keyword(word: str) -> EdnName:
+    return EdnName(":" + word.removeprefix(":"))
 
 
 def read(entries: Iterable[tuple[int, Any]]) -> RecordedHistory:
@@ -105,7 +105,7 @@ def read(entries: Iterable[tuple[int, Any]]) -> RecordedHistory:
     for call, answer in pairs:
         has_failed = answer is not None and answer.type == ":fail"
         if call.f == TXN:
-            for write in micro_operations.undone(invoked_steps[call.time], has_failed):
+            for write in micro_operations.uncommitted_writes(invoked_steps[call.time], has_failed):
                 recording.undone[write] = call.line
         if has_failed:
             recording.failed += 1
@@ -199,24 +199,24 @@ def _operation(call: JepsenEvent, answer: JepsenEvent | None, is_independent: bo
     """Return the operation, and its fields in our JSON format. `answer` is None if the outcome is unknown."""
     key, value = _key_and_value(call, is_independent)
     kind = KINDS[call.f]
-    operation = Operation(call.process, kind, encoded(key), call=call.time)
+    operation = Operation(call.process, kind, encode_value(key), call=call.time)
     source: dict[str, Any] = {"client": operation.client, "op": kind, "key": key}
     if kind == "cas":
         if not _is_pair(value):
             raise call.bad(f"expected the :value of a :cas to be [old new], got {_text(value)}")
-        operation.expected, operation.value = map(encoded, value)
+        operation.expected, operation.value = map(encode_value, value)
         source["value"] = value
     elif kind != "get":
         if call.f != ":delete" and ":value" not in call.fields:
             raise call.bad(f"the {call.f} has no :value")
         if call.f == ":delete" and value is not None:
             raise call.bad(f"expected the :value of a :delete to be nil, got {_text(value)}")
-        operation.value = encoded(value)
+        operation.value = encode_value(value)
         source["value"] = value
     if answer is not None:
         answered_key, result = _key_and_value(answer, is_independent, key)
-        has_other_value = kind != "get" and encoded(result) not in ("", encoded(value))
-        if encoded(answered_key) != operation.key or has_other_value:
+        has_other_value = kind != "get" and encode_value(result) not in ("", encode_value(value))
+        if encode_value(answered_key) != operation.key or has_other_value:
             raise answer.bad(f"the key or the value differs from that of the invocation on line {call.line}")
         operation.return_ = answer.time
         if kind == "cas":
@@ -225,7 +225,7 @@ def _operation(call: JepsenEvent, answer: JepsenEvent | None, is_independent: bo
         elif kind == "get":
             if ":value" not in answer.fields:
                 raise answer.bad(f"the {call.f} has no :value. Write nil if it found nothing")
-            operation.result = encoded(result)
+            operation.result = encode_value(result)
             source["result"] = result
     return operation, source
 
@@ -237,7 +237,7 @@ def _transaction(
     return_time = None
     if answer is not None:
         completed_steps = _steps(answer)
-        if not micro_operations.are_same(steps, completed_steps):
+        if not micro_operations.equal_ignoring_results(steps, completed_steps):
             raise answer.bad(f"the micro-operations differ from those of the invocation on line {call.line}")
         steps = completed_steps
         return_time = answer.time

@@ -18,34 +18,34 @@ from typing import Any, Final
 import msgspec
 
 from labs.linearizability.files import extras, jepsen
-from labs.linearizability.files.recording import DEEPEST, TOO_DEEP, BadLine, RecordedHistory
-from labs.linearizability.keys.epochs import end
-from labs.linearizability.values import encoded
+from labs.linearizability.files.recording import MAX_DEPTH, TOO_DEEP_MESSAGE, BadLine, RecordedHistory
+from labs.linearizability.keys.epochs import return_time
+from labs.linearizability.values import encode_value
 from labs.traces.history import Operation, OperationKind
 
 KINDS: Final = ("get", "put", "append", "delete", "cas", "txn", "swap")
-SHORTEST: Final = 60
+MIN_OPERATION_BYTES: Final = 60
 """An operation has at least about this many bytes."""
-BYTES_PER_USUAL_LINE: Final = 400
+BYTES_PER_FAST_PATH_LINE: Final = 400
 BYTES_PER_OBJECT: Final = 900
-"""The memory that is reserved for each decoded operation: as a `_UsualLine`, and as a general JSON object."""
-TO_SHOW: Final = 60
+"""The memory that is reserved for each decoded operation: as a `_FastPathLine`, and as a general JSON object."""
+MAX_SHOWN_VALUE_LENGTH: Final = 60
 """Longer values are cut after this many characters in an error message."""
 
 
-class _UsualLine(Operation, kw_only=True, gc=False, forbid_unknown_fields=True, rename={"return_": "return"}):
+class _FastPathLine(Operation, kw_only=True, gc=False, forbid_unknown_fields=True, rename={"return_": "return"}):
     """A get, put or append as the harness writes it. The slower `read_lines` handles files with any other lines."""
 
-    client: str | int  # type: ignore[assignment]  # `read_usual` makes a string of a number
+    client: str | int  # type: ignore[assignment]  # `read_fast_path` makes a string of a number
     call: int | float  # as a float, a large whole number would lose digits
     return_: int | float | None = None
 
 
-def read_usual(data: bytes) -> RecordedHistory | None:
+def read_fast_path(data: bytes) -> RecordedHistory | None:
     """Quickly read a history as the harness writes it. Return None if any line needs a closer look."""
-    _reserve(data, BYTES_PER_USUAL_LINE)
+    _reserve(data, BYTES_PER_FAST_PATH_LINE)
     try:
-        operations: list[_UsualLine] = msgspec.json.Decoder(_UsualLine).decode_lines(data)
+        operations: list[_FastPathLine] = msgspec.json.Decoder(_FastPathLine).decode_lines(data)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
     inner_newlines = data.count(b"\n")
@@ -79,7 +79,7 @@ def read_lines(data: bytes) -> RecordedHistory:
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             bad.append((number, f"line {number} {_not_json(line, error)}"))
         except RecursionError:
-            bad.append((number, f"line {number} {TOO_DEEP}"))
+            bad.append((number, f"line {number} {TOO_DEEP_MESSAGE}"))
     return _recording(records, bad)
 
 
@@ -102,23 +102,23 @@ def read_array(data: bytes) -> RecordedHistory:
     except msgspec.DecodeError as error:
         raise BadLine(f"the array cannot be read as JSON: {error}") from None
     except RecursionError:
-        raise BadLine(f"the array {TOO_DEEP}") from None
+        raise BadLine(f"the array {TOO_DEEP_MESSAGE}") from None
     return _recording(records, [])
 
 
 def _reserve(data: bytes, for_each_object: int) -> None:
     """Raise `MemoryError` unless there is room for the decoded data. Without room, msgspec may crash the process."""
-    objects = min(data.count(b"{"), len(data) // SHORTEST)  # strings may have braces, too
+    objects = min(data.count(b"{"), len(data) // MIN_OPERATION_BYTES)  # strings may have braces, too
     bytes(len(data) + for_each_object * objects)  # this only asks for the memory, and does not touch it
 
 
 def _decoded(text: bytes) -> Any:
     """Decode JSON. Raises `RecursionError` if it is nested too deeply."""
     value = msgspec.json.decode(text)
-    if text.count(b"[") + text.count(b"{") <= DEEPEST:
+    if text.count(b"[") + text.count(b"{") <= MAX_DEPTH:
         return value
     level = [value]  # all values at one depth of nesting
-    for _ in range(DEEPEST + 1):
+    for _ in range(MAX_DEPTH + 1):
         containers = [each for each in level if isinstance(each, list | dict)]
         if not containers:
             return value
@@ -135,11 +135,11 @@ def _recording(records: list[tuple[int, Any]], bad: list[tuple[int, str]]) -> Re
         _refuse(bad)
         return jepsen.read((number, jepsen.from_json(fields)) for number, fields in records)
     recording = RecordedHistory()
-    not_times = extras.beside_return(objects)
+    not_times = extras.fields_of_returned_records(objects)
     for number, fields in records:
         try:
             operation = _operation(fields)
-            recording.ignored.update(extras.ignored(fields, not_times))
+            recording.ignored.update(extras.ignored_fields(fields, not_times))
         except ValueError as error:
             bad.append((number, f"line {number}: {error}"))
         else:
@@ -161,7 +161,7 @@ def _refuse(bad: list[tuple[int, str]]) -> None:
 
 def _check_false_reads(recording: RecordedHistory) -> None:
     """Refuse a get with the result false if no operation writes false. The user probably meant that the get failed."""
-    false = encoded(False)
+    false = encode_value(False)
     lines = [line for line, each in zip(recording.lines, recording.operations, strict=True) if each.result == false]
     if not lines:
         return
@@ -191,7 +191,7 @@ def _operation(fields: object) -> Operation | None:
     operation = Operation(client, kind, key, call=_time(fields, "call"))
     if fields.get("return") is not None:
         operation.return_ = _time(fields, "return")
-    if end(operation) < operation.call:
+    if return_time(operation) < operation.call:
         raise ValueError(f'"return" {operation.return_} is before "call" {operation.call}')
     _set_arguments(operation, fields)
     result = fields.get("result")
@@ -204,7 +204,7 @@ def _operation(fields: object) -> Operation | None:
     elif result is False:
         return None
     elif not extras.is_success(result):
-        raise ValueError(f'unknown "result" {_json(result)} of a write. {extras.HOW_TO_FAIL}')
+        raise ValueError(f'unknown "result" {_json(result)} of a write. {extras.FAILED_OPERATION_HINT}')
     return operation
 
 
@@ -213,7 +213,7 @@ def _set_arguments(operation: Operation, fields: Mapping[str, Any]) -> None:
         case "put":
             if "value" not in fields:
                 raise ValueError('the put has no "value"')
-            operation.value = encoded(fields["value"])
+            operation.value = encode_value(fields["value"])
         case "delete":
             if fields.get("value") not in (None, ""):
                 raise ValueError('a delete has no "value". To delete only a certain value, use a cas that writes null')
@@ -237,14 +237,14 @@ def _set_arguments(operation: Operation, fields: Mapping[str, Any]) -> None:
 
 def _key(fields: Mapping[str, Any], name: str) -> str:
     key = fields.get(name)
-    return encoded(key if type(key) is int else _field(fields, name, "a string or a whole number"))
+    return encode_value(key if type(key) is int else _field(fields, name, "a string or a whole number"))
 
 
 def _values(fields: Mapping[str, Any], name: str) -> dict[str, str]:
     values = fields.get(name) or {}
     if not isinstance(values, dict):
         raise ValueError(f'expected "{name}" to be an object with keys and their values, got {_json(values)}')
-    return {encoded(key): encoded(value) for key, value in values.items()}
+    return {encode_value(key): encode_value(value) for key, value in values.items()}
 
 
 def _field(fields: Mapping[str, Any], name: str, expected: str = "a string") -> str:
@@ -264,7 +264,7 @@ def _time(fields: Mapping[str, Any], name: str) -> float:
 def _pair(fields: Mapping[str, Any]) -> tuple[str, str]:
     match fields.get("value"):
         case [expected, new]:
-            return encoded(expected), encoded(new)
+            return encode_value(expected), encode_value(new)
         case value:
             raise ValueError(
                 'expected the "value" of a cas to be two values, ["what it expects", "what it writes then"],'
@@ -287,7 +287,7 @@ def _result_of_get(fields: Mapping[str, Any]) -> str:
         raise ValueError(
             'a get that returned needs its value in "result" (null for none). If it failed, write "return": null'
         )
-    return encoded(fields["result"])
+    return encode_value(fields["result"])
 
 
 def _field_text(fields: Mapping[str, Any], name: str) -> str:
@@ -296,4 +296,4 @@ def _field_text(fields: Mapping[str, Any], name: str) -> str:
 
 def _json(value: object) -> str:
     text = msgspec.json.encode(value).decode()
-    return text if len(text) <= TO_SHOW else text[:TO_SHOW] + "…"
+    return text if len(text) <= MAX_SHOWN_VALUE_LENGTH else text[:MAX_SHOWN_VALUE_LENGTH] + "…"

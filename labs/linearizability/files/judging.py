@@ -15,25 +15,25 @@ import msgspec
 from labs.course import Course
 from labs.linearizability import Verdict, check, check_lazily, legal_prefix
 from labs.linearizability.files import initial
-from labs.linearizability.files.file_result import VERSION, FileResult, facts
+from labs.linearizability.files.file_result import VERSION, FileResult, verdict_fields
 from labs.linearizability.files.reading import load
-from labs.linearizability.files.recording import LARGEST, BadLine, RecordedHistory
-from labs.linearizability.values import bare
-from labs.support.garbage import no_collection
-from labs.support.paths import short
-from labs.support.text import counted, visible
-from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
+from labs.linearizability.files.recording import MAX_FILE_BYTES, BadLine, RecordedHistory
+from labs.linearizability.values import strip_marks
+from labs.support.garbage import gc_disabled
+from labs.support.paths import display_path
+from labs.support.text import pluralize, printable_line
+from labs.support.usage import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
 from labs.traces import saved_calls
 from labs.traces.history import Operation
 
-LONG: Final = 10.0
+SLOW_NOTICE_SECONDS: Final = 10.0
 """Seconds after which the user is told why a search takes long."""
-PATIENCE: Final = (
+STILL_CHECKING_MESSAGE: Final = (
     "still checking. If the same value was written more than once, or there is a cas, there may be very many orders to"
     " try. Press Ctrl-C to stop, or use --steps N to give up after N steps"
 )
-EXPLAINING: Final = "still looking for an explanation. Press Ctrl-C to stop, or use --verdict-only"
-HISTORY: Final = "history.jsonl"
+STILL_EXPLAINING_MESSAGE: Final = "still looking for an explanation. Press Ctrl-C to stop, or use --verdict-only"
+HISTORY_FILE: Final = "history.jsonl"
 """The name of a saved history, in the folder of its test or seed."""
 
 
@@ -48,7 +48,7 @@ class LinearizableOptions:
     verdict_only: bool = False
 
 
-def judge_files(files: Sequence[Path], options: LinearizableOptions) -> int:
+def check_files(files: Sequence[Path], options: LinearizableOptions) -> int:
     """Check histories and print the results. Return the exit status. Raises `BadUsage`."""
     _check_options(files, options)
     verdicts: list[Verdict] = []
@@ -61,8 +61,8 @@ def judge_files(files: Sequence[Path], options: LinearizableOptions) -> int:
         except BadUsage as error:
             if len(files) == 1:
                 raise
-            unreadable[visible(str(file))] = visible(str(error))
-            say(visible(str(error)))
+            unreadable[printable_line(str(file))] = printable_line(str(error))
+            say(printable_line(str(error)))
         else:
             verdicts.append(result.verdict)
             models.add(result.model)
@@ -93,7 +93,7 @@ def _check_options(files: Sequence[Path], options: LinearizableOptions) -> None:
 
 def _within_memory(file: Path, options: LinearizableOptions) -> FileResult:
     """Like `_judge_file`, but raise `BadUsage` if the memory is not enough."""
-    with contextlib.suppress(MemoryError), no_collection():
+    with contextlib.suppress(MemoryError), gc_disabled():
         return _judge_file(file, options)
     # The memory ran out. Report that here and not in an `except` block, where the exception would still keep all
     # variables of the check in memory.
@@ -108,13 +108,13 @@ def _judge_file(file: Path, options: LinearizableOptions) -> FileResult:
         if options.json:
             return
         for line in lines:
-            print(visible(bare(line)), flush=True)
+            print(printable_line(strip_marks(line)), flush=True)
 
     began = time.perf_counter()
     recording = _load(file)
     start = initial.parse(options.initial, recording.is_edn) if options.initial else ""
     try:
-        operations = initial.starting_with(start, recording.operations)
+        operations = initial.with_initial_value(start, recording.operations)
     except BadLine as error:
         raise BadUsage(f"{file}: {error}") from None
     steps = options.steps or math.inf
@@ -124,7 +124,7 @@ def _judge_file(file: Path, options: LinearizableOptions) -> FileResult:
     result = FileResult(file, recording, Verdict(ok), time.perf_counter() - began)
     print_lines([result.headline()])
     if ok is None or (ok is False and not options.verdict_only):
-        with _notice_if_slow(EXPLAINING):
+        with _notice_if_slow(STILL_EXPLAINING_MESSAGE):
             result.verdict = explained()
             print_lines(result.details())
             if ok is False and not result.undone():
@@ -137,15 +137,15 @@ def _judge_file(file: Path, options: LinearizableOptions) -> FileResult:
     return result
 
 
-def judge_run(course: Course, run: str, json: bool, steps: int | None) -> int:
+def recheck_run(course: Course, run: str, json: bool, steps: int | None) -> int:
     """Check all histories that a run has saved. Return the exit status. Raises `BadUsage`."""
     from labs.support.runfolders import find_run
 
     folder = find_run(run)
-    files = sorted(file for file in folder.resolve().rglob(HISTORY) if file.stat().st_size or _has_own_check(file))
+    files = sorted(file for file in folder.resolve().rglob(HISTORY_FILE) if file.stat().st_size or _has_own_check(file))
     if not files:
         raise BadUsage(
-            f"there is no {HISTORY} in {short(folder)}: none of its tests used a clerk, or they wrote too much"
+            f"there is no {HISTORY_FILE} in {display_path(folder)}: none of its tests used a clerk, or they wrote too much"
         )
     verdicts: dict[str, Verdict] = {}
     unreadable: dict[str, str] = {}
@@ -160,21 +160,21 @@ def judge_run(course: Course, run: str, json: bool, steps: int | None) -> int:
             continue
         operations += len(history)
         if not json and not verdict.ok:
-            print(visible(name))
+            print(printable_line(name))
             label = "inconclusive: " if verdict.ok is None else ""
-            print(visible(f"  {label}{verdict.explanation}"), flush=True)
+            print(printable_line(f"  {label}{verdict.explanation}"), flush=True)
     if json:
-        histories = [{"history": name, **facts(verdict)} for name, verdict in verdicts.items()]
+        histories = [{"history": name, **verdict_fields(verdict)} for name, verdict in verdicts.items()]
         report = {"version": VERSION, "run": str(folder), "operations": operations, "histories": histories}
         _print_json({**report, "unreadable": unreadable})
     else:
         good = "correct by the check of their lab" if any(map(_has_own_check, files)) else "linearizable"
         summary = _summary(list(verdicts.values()), good)
         if operations:
-            summary += f", {counted(operations, 'operation')}"
+            summary += f", {pluralize(operations, 'operation')}"
         print(summary)
     if unreadable:
-        others = f" (and {counted(len(unreadable) - 1, 'history')} more)" if len(unreadable) > 1 else ""
+        others = f" (and {pluralize(len(unreadable) - 1, 'history')} more)" if len(unreadable) > 1 else ""
         first_error = next(iter(unreadable.values()))
         raise BadUsage(f"{first_error}{others}")
     return _status(list(verdicts.values()))
@@ -188,16 +188,16 @@ def _has_own_check(history: Path) -> bool:
 def _judge_saved(course: Course, file: Path, operations: list[Operation], steps: float) -> Verdict:
     """Check a history of a run as its test did. Raises `BadUsage`."""
     if _has_own_check(file):
-        why = saved_calls.check_again(course, file)
+        why = saved_calls.recheck(course, file)
         return Verdict(not why, explanation=why)
     with _notice_if_slow():
         return check(operations, steps)
 
 
 @contextlib.contextmanager
-def _notice_if_slow(text: str = PATIENCE) -> Iterator[None]:
+def _notice_if_slow(text: str = STILL_CHECKING_MESSAGE) -> Iterator[None]:
     """If the search takes long, tell the user why and how to stop it."""
-    notice = threading.Timer(LONG, say, (text,))
+    notice = threading.Timer(SLOW_NOTICE_SECONDS, say, (text,))
     notice.daemon = True
     notice.start()
     try:
@@ -213,14 +213,16 @@ def say(text: str) -> None:
 
 def _status(verdicts: Sequence[Verdict]) -> int:
     if any(verdict.ok is False for verdict in verdicts):
-        return FAILED
-    return PASSED if all(verdict.ok for verdict in verdicts) else INCONCLUSIVE
+        return EXIT_FAILED
+    return EXIT_PASSED if all(verdict.ok for verdict in verdicts) else EXIT_INCONCLUSIVE
 
 
 def _load(file: Path) -> RecordedHistory:
     try:
-        if file.stat().st_size > LARGEST:
-            raise BadUsage(f"{file} is too large: the limit is {LARGEST // 1024**3} GiB. Split the history by key")
+        if file.stat().st_size > MAX_FILE_BYTES:
+            raise BadUsage(
+                f"{file} is too large: the limit is {MAX_FILE_BYTES // 1024**3} GiB. Split the history by key"
+            )
         recording = load(file.read_bytes())
     except OSError as error:
         raise BadUsage(f"cannot read {file}: {error.strerror}") from None
@@ -238,14 +240,14 @@ def _draw(file: Path, result: FileResult, operations: list[Operation]) -> None:
         raise BadUsage(f"there is nothing to draw: all operations of {result.file} failed")
     text = page(result.file.name, operations, result.verdict, result.prefix, list(result.notes()))
     try:
-        file.write_text(bare(text), encoding="utf-8", errors="backslashreplace")
+        file.write_text(strip_marks(text), encoding="utf-8", errors="backslashreplace")
     except OSError as error:
         raise BadUsage(f"cannot write {file}: {error.strerror}") from None
 
 
 def _summary(verdicts: Sequence[Verdict], good: str) -> str:
     passed = sum(each.ok is True for each in verdicts)
-    return f"{passed:,} of {counted(len(verdicts), 'history')} {good}"
+    return f"{passed:,} of {pluralize(len(verdicts), 'history')} {good}"
 
 
 def _print_json(report: dict[str, Any]) -> None:

@@ -12,17 +12,17 @@ from dataclasses import dataclass
 from typing import Final
 
 from labs.linearizability import Verdict, has_transactions
-from labs.linearizability.keys.epochs import end
+from labs.linearizability.keys.epochs import return_time
 from labs.linearizability.phrases import answer_of, describe, describe_with_answer, time_text
 from labs.linearizability.ranks import CALL, RETURN
 from labs.linearizability.transactions.serial_steps import appends_of
-from labs.linearizability.values import bare, contrast, shown
+from labs.linearizability.values import contrast, shown, strip_marks
 from labs.support.html import render
 from labs.traces.history import Operation
 
-AROUND_ANSWER: Final = (140, 30)
+CONTEXT_AROUND_ANSWER: Final = (140, 30)
 """How many operations are drawn before the wrong answer, and how many after it, in the order of their calls."""
-AROUND_OTHERS: Final = (8, 8)
+CONTEXT_AROUND_OTHERS: Final = (8, 8)
 """The same two numbers for every other operation that the explanation names."""
 
 
@@ -122,11 +122,11 @@ def _window(history: list[Operation], marked: Sequence[Operation]) -> tuple[list
     places = {id(each): place for place, each in enumerate(history)}
     chosen: set[int] = set()
     for number, each in enumerate(marked):
-        before, after = AROUND_ANSWER if number == 0 else AROUND_OTHERS
+        before, after = CONTEXT_AROUND_ANSWER if number == 0 else CONTEXT_AROUND_OTHERS
         place = places[id(each)]
         chosen.update(range(max(0, place - before), min(len(history), place + after + 1)))
     if not chosen:
-        chosen = set(range(min(len(history), sum(AROUND_ANSWER))))
+        chosen = set(range(min(len(history), sum(CONTEXT_AROUND_ANSWER))))
     order = sorted(chosen)
     skipped = {number for number, place in enumerate(order) if place > 0 and place - 1 not in chosen}
     return [history[place] for place in order], skipped
@@ -138,11 +138,11 @@ def _bars(drawn: list[Operation], marked: Sequence[Operation]) -> tuple[list[Bar
     If an operation never returned, its bar ends in a column without a time.
     """
     events = [(each.call, CALL, number) for number, each in enumerate(drawn)]
-    events += [(end(each), RETURN, number) for number, each in enumerate(drawn)]
+    events += [(return_time(each), RETURN, number) for number, each in enumerate(drawn)]
     events.sort()  # at equal times, calls come before returns, so that these operations overlap
     columns = {(kind, number): column for column, (_, kind, number) in enumerate(events)}
     marks = {id(each): number for number, each in enumerate(marked, 1)}
-    last = end(marked[0]) if marked else math.inf
+    last = return_time(marked[0]) if marked else math.inf
     busy: dict[tuple[str, int], int] = {}  # the last column in use, for each lane of a client
     bars: list[Bar] = []
     for number, operation in enumerate(drawn):
@@ -192,7 +192,7 @@ def _label(operation: Operation, room: int) -> str:
         value = f"{operation.expected}→{operation.value} {answer}"
     else:
         value = operation.value or ""
-    value = bare(value)
+    value = strip_marks(value)
     room_for_value = room - len(operation.op) - len(" ")
     if room_for_value < 2:  # not even "…" and one character fit
         return operation.op[:room]
@@ -210,7 +210,7 @@ def _label_with_keys(operation: Operation, room: int) -> str:
     else:
         prefix = f"{operation.key}: "
         text = prefix + _label(operation, max(room - len(prefix), 0))
-    text = bare(text)
+    text = strip_marks(text)
     return text if len(text) <= room else text[: max(room - 1, 0)] + "…"
 
 

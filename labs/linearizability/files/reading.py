@@ -5,15 +5,15 @@ import re
 from typing import Final
 
 from labs.linearizability.files import edn, jepsen, jepsen_log, json_history
-from labs.linearizability.files.recording import LARGEST_PARSED, BadLine, RecordedHistory
+from labs.linearizability.files.recording import MAX_SLOW_FORMAT_BYTES, BadLine, RecordedHistory
 from labs.linearizability.micro_operations import Transaction
-from labs.linearizability.values import OPEN, is_list, shown
+from labs.linearizability.values import OPEN_MARK, is_list, shown
 from labs.traces.history import Operation
 
-EDN: Final = re.compile(rb"(?:\s|;.*+)*+[\[(]?(?:\s|;.*+)*+(#[\w.]+\s*)?\{\s*:")
+EDN_START: Final = re.compile(rb"(?:\s|;.*+)*+[\[(]?(?:\s|;.*+)*+(#[\w.]+\s*)?\{\s*:")
 """The start of an EDN history: a map whose first key is a keyword. Comments, a bracket and a tag may come before it."""
-ARRAY: Final = re.compile(rb"\s*\[\s*[\[\]{]")
-OBJECT: Final = re.compile(rb"\s*\{")
+JSON_ARRAY_START: Final = re.compile(rb"\s*\[\s*[\[\]{]")
+JSON_OBJECT_START: Final = re.compile(rb"\s*\{")
 
 
 def read(data: bytes) -> list[Operation]:
@@ -24,15 +24,15 @@ def read(data: bytes) -> list[Operation]:
 def load(data: bytes) -> RecordedHistory:
     """Read a history. Raises `BadLine`."""
     data = _tidy(data)
-    if EDN.match(data):
+    if EDN_START.match(data):
         recording = jepsen.read(edn.Reader(_text(data)).entries())
         recording.is_edn = True
-    elif ARRAY.match(data):
+    elif JSON_ARRAY_START.match(data):
         recording = json_history.read_array(_limited(data))
-    elif not OBJECT.match(data) and (b":invoke" in data or b"jepsen." in data):
+    elif not JSON_OBJECT_START.match(data) and (b":invoke" in data or b"jepsen." in data):
         recording = jepsen.read(jepsen_log.entries(_text(data)))
         recording.is_edn = True
-    elif usual := json_history.read_usual(data):
+    elif usual := json_history.read_fast_path(data):
         return usual
     else:
         recording = json_history.read_lines(data)
@@ -51,8 +51,8 @@ def _tidy(data: bytes) -> bytes:
 
 
 def _limited(data: bytes) -> bytes:
-    if len(data) > LARGEST_PARSED:
-        mebibytes = LARGEST_PARSED // 1024**2
+    if len(data) > MAX_SLOW_FORMAT_BYTES:
+        mebibytes = MAX_SLOW_FORMAT_BYTES // 1024**2
         raise BadLine(f"too large: the limit for this format is {mebibytes} MiB. Split the history by key")
     return data
 
@@ -76,7 +76,7 @@ def _check_appends(recording: RecordedHistory) -> None:
         for key, value in _keys_and_values(operation):
             if not value:
                 continue
-            if key in string_keys and value.startswith(OPEN):
+            if key in string_keys and value.startswith(OPEN_MARK):
                 kind = "strings"
             elif key in list_keys and key not in string_keys and not is_list(value):
                 kind = "lists"

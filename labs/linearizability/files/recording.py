@@ -5,13 +5,13 @@ from typing import Any, Final
 
 from labs.traces.history import Operation
 
-LARGEST: Final = 1024**3
+MAX_FILE_BYTES: Final = 1024**3
 """The maximum size of a file, in bytes."""
-LARGEST_PARSED: Final = 64 * 1024**2
+MAX_SLOW_FORMAT_BYTES: Final = 64 * 1024**2
 """The maximum size in bytes of a file that is not in JSON lines. The other formats are much slower to read."""
-DEEPEST: Final = 100
+MAX_DEPTH: Final = 100
 """The maximum number of brackets within brackets."""
-TOO_DEEP: Final = f"has too many brackets within brackets (the limit is {DEEPEST})"
+TOO_DEEP_MESSAGE: Final = f"has too many brackets within brackets (the limit is {MAX_DEPTH})"
 
 
 class BadLine(ValueError):

@@ -3,13 +3,13 @@
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from labs.linearizability.keys.epochs import Ambiguous, find_flaw
+from labs.linearizability.keys.epochs import AmbiguousHistory, find_violation
 from labs.linearizability.keys.glance import likely_order_fits
 from labs.linearizability.keys.search import Budget, LimitExceeded, Search, SearchProgress
 from labs.traces.history import Operation
 
 
-class Refuted(NamedTuple):
+class RefutedKey(NamedTuple):
     """A key whose history is not linearizable."""
 
     key: str
@@ -17,7 +17,7 @@ class Refuted(NamedTuple):
     """How far the search got before it was stuck. None if the mistake was found without a search."""
 
 
-class Undecided(NamedTuple):
+class UndecidedKey(NamedTuple):
     """A key that the quick checks could not decide, and the reason why. It needs a search.
 
     `decide` returns it only if the search gave up, too.
@@ -27,22 +27,22 @@ class Undecided(NamedTuple):
     reason: str
 
 
-def decide(keys: Mapping[str, list[Operation]], step_limit: float) -> Refuted | Undecided | None:
+def decide(keys: Mapping[str, list[Operation]], step_limit: float) -> RefutedKey | UndecidedKey | None:
     """Check the history of each key, the easy ones first. Return None if all are linearizable."""
-    hard: list[Undecided] = []
+    hard: list[UndecidedKey] = []
     for key, history in keys.items():
         try:
-            if not likely_order_fits(history) and find_flaw(history):
-                return Refuted(key)
-        except Ambiguous as why:
-            hard.append(Undecided(key, str(why)))
+            if not likely_order_fits(history) and find_violation(history):
+                return RefutedKey(key)
+        except AmbiguousHistory as why:
+            hard.append(UndecidedKey(key, str(why)))
     budget = Budget(step_limit)
     given_up = None
     for undecided in sorted(hard, key=lambda each: len(keys[each.key])):
         search = Search(keys[undecided.key])
         try:
             if search.run(budget) is None:
-                return Refuted(undecided.key, search.progress())
+                return RefutedKey(undecided.key, search.progress())
         except LimitExceeded:
             if given_up is None:
                 given_up = undecided

@@ -10,10 +10,10 @@ them, cut the result into written values. The first is the value of a put (or no
 Suppose that there is only one way to cut it, and that each part was written by only one operation. Then the result
 shows the epoch of the get. It also shows the get's level, which is the number of appends before it.
 
-This check raises `Ambiguous` in three cases: a result can be cut in two ways, two operations wrote the same value, or
-there is a cas. Then the search has to decide. But a result that cannot be put together from written values is always a
-mistake. A put of the empty string looks like the start of the history, so it is ambiguous, too. Such a put is only
-harmless if it returned before anything else was written, because then it changed nothing.
+This check raises `AmbiguousHistory` in three cases: a result can be cut in two ways, two operations wrote the same
+value, or there is a cas. Then the search has to decide. But a result that cannot be put together from written values is
+always a mistake. A put of the empty string looks like the start of the history, so it is ambiguous, too. Such a put is
+only harmless if it returned before anything else was written, because then it changed nothing.
 
 Only the longest result of an epoch has to be cut. The value of an epoch only grows. So a shorter result must be a
 prefix of the longest one, and must end where a part of the longest one ends. Otherwise the two results contradict each
@@ -61,20 +61,20 @@ from labs.traces.history import Operation
 
 Anomaly = Literal["lost write", "stale read", "applied twice", "value from nowhere", "order broken"]
 
-START: Final = Operation("", "put", "", "", None, -math.inf, -math.inf)
+INITIAL_PUT: Final = Operation("", "put", "", "", None, -math.inf, -math.inf)
 """An imaginary put that wrote the empty string before everything else."""
-SLACK: Final = 10_000
+RESULT_LENGTH_SLACK: Final = 10_000
 """A get's result is "far too long" if it exceeds twice the length of all written values by this many characters.
 
 Any shorter result is cut into written values, because that gives a better explanation, such as "applied twice".
 """
 
 
-class Ambiguous(Exception):
+class AmbiguousHistory(Exception):
     """The values do not show which writes the gets saw. The message says why."""
 
 
-class Flaw(NamedTuple):
+class Violation(NamedTuple):
     """A few operations that contradict each other. They prove that the history is not linearizable."""
 
     anomaly: Anomaly
@@ -85,67 +85,67 @@ class Flaw(NamedTuple):
     others: tuple[Operation, ...] = ()
 
 
-def find_flaw(history: Iterable[Operation]) -> Flaw | None:
-    """Return a mistake in this history of one key, or None if it is linearizable. Raises `Ambiguous`."""
+def find_violation(history: Iterable[Operation]) -> Violation | None:
+    """Return a mistake in this history of one key, or None if it is linearizable. Raises `AmbiguousHistory`."""
     operations = list(history)
     if flaw := _far_too_long(operations):
         return flaw
     try:
         divided = _divide(operations)
-    except Ambiguous:
+    except AmbiguousHistory:
         flaw = _impossible(operations)
         if flaw is None:
             raise
         return flaw
-    if isinstance(divided, Flaw):
+    if isinstance(divided, Violation):
         return divided
     blocks: list[Block] = []
     for epoch in divided.epochs:
         zone = _zone(epoch)
-        if isinstance(zone, Flaw):
+        if isinstance(zone, Violation):
             return zone
         blocks.append((*zone, epoch))
-    blocks += [(end(write), write.call, write) for write in divided.unseen]
+    blocks += [(return_time(write), write.call, write) for write in divided.unseen]
     return _between(blocks)
 
 
-def _far_too_long(operations: list[Operation]) -> Flaw | None:
+def _far_too_long(operations: list[Operation]) -> Violation | None:
     """Find a get whose result is far too long. Cutting it would take up to 80 bytes of memory per character."""
     written = sum(len(each.value or "") for each in operations)
     for each in operations:
-        if each.op == "get" and len(each.result or "") > 2 * written + SLACK:
-            return Flaw("value from nowhere", each, "because that is far longer than all written values together")
+        if each.op == "get" and len(each.result or "") > 2 * written + RESULT_LENGTH_SLACK:
+            return Violation("value from nowhere", each, "because that is far longer than all written values together")
     return None
 
 
 def legal_order(history: Iterable[Operation]) -> list[Operation]:
-    """Return an order that explains a history in which `find_flaw` found nothing.
+    """Return an order that explains a history in which `find_violation` found nothing.
 
     Operations that change nothing or may not have happened are left out.
     """
     divided = _divide(history)
-    assert isinstance(divided, Division), "expected a history without a flaw"
+    assert isinstance(divided, BlockPartition), "expected a history without a flaw"
     zones: list[tuple[float, bool, list[Operation]]] = []
     blocks: list[Epoch | Operation] = [*divided.epochs, *divided.unseen]
     for block in blocks:
         operations = _operations(block)
-        first_return = min(map(end, operations))
-        last_call = max(map(called, operations))
+        first_return = min(map(return_time, operations))
+        last_call = max(map(call_time, operations))
         is_forward = first_return < last_call
         zones.append((min(first_return, last_call), is_forward, operations))
     zones.sort(key=itemgetter(0, 1))  # by their beginnings, and a backward zone before a forward one
     order: list[Operation] = []
     for _, _, operations in zones:
         order += operations
-    return [operation for operation in order if operation is not START]
+    return [operation for operation in order if operation is not INITIAL_PUT]
 
 
-def called(operation: Operation) -> float:
+def call_time(operation: Operation) -> float:
     """Return the time when the operation was called."""
     return operation.call
 
 
-def end(operation: Operation) -> float:
+def return_time(operation: Operation) -> float:
     """Return the time when the operation returned, or infinity if it did not."""
     return math.inf if operation.return_ is None else operation.return_
 
@@ -164,7 +164,7 @@ class Epoch:
         """The get with the longest result. This result shows all writes of the epoch."""
         self.text = longest.result or ""
         self.writes = writes
-        """The put of the epoch, followed by its appends. The first epoch has `START` instead of a put."""
+        """The put of the epoch, followed by its appends. The first epoch has `INITIAL_PUT` instead of a put."""
         self.gets: list[list[Operation]] = [[] for _ in writes]
         """For each of these writes, the gets that saw it as the newest write. We call them a level."""
         self.gets[-1].append(longest)
@@ -180,7 +180,7 @@ class Epoch:
     def witness(self, write: Operation) -> Operation:
         """Return a get that saw this write. If there are several, choose the one that returned first."""
         level = next(number for number, each in enumerate(self.writes) if each is write)
-        return min((get for gets in self.gets[level:] for get in gets), key=end)
+        return min((get for gets in self.gets[level:] for get in gets), key=return_time)
 
 
 Block = tuple[float, float, Epoch | Operation]
@@ -191,7 +191,7 @@ LAST_CALL: Final = 1
 
 
 @dataclass(frozen=True, slots=True)
-class Division:
+class BlockPartition:
     """A history of one key, divided into blocks."""
 
     epochs: list[Epoch]
@@ -199,7 +199,7 @@ class Division:
     """The writes that returned, but that no get saw."""
 
 
-class Written(Protocol):
+class WrittenValues(Protocol):
     """The values that all puts (or all appends) have written, and their different lengths in ascending order."""
 
     @property
@@ -221,9 +221,9 @@ class _Tokens:
             self._repeated = {each.value or "" for each in writes if self.writers[each.value or ""] is not each}
 
     def writer(self, value: str) -> Operation:
-        """Return the operation that wrote this value. Raises `Ambiguous` if there are several."""
+        """Return the operation that wrote this value. Raises `AmbiguousHistory` if there are several."""
         if value in self._repeated:
-            raise Ambiguous(f"{shown(value)} was written by more than one operation")
+            raise AmbiguousHistory(f"{shown(value)} was written by more than one operation")
         return self.writers[value]
 
     def not_in(self, values: Container[str]) -> list[Operation]:
@@ -231,8 +231,8 @@ class _Tokens:
         return [each for each in self.writes if each.value not in values and each.return_ is not None]
 
 
-def _divide(history: Iterable[Operation]) -> Division | Flaw:
-    """Divide a history into blocks. Return a `Flaw` if a get does not fit into any block. Raises `Ambiguous`."""
+def _divide(history: Iterable[Operation]) -> BlockPartition | Violation:
+    """Divide a history into blocks. Return a `Violation` if a get does not fit into any block. Raises `AmbiguousHistory`."""
     gets, puts, appends = _split_by_kind(history)
     gets.sort(key=lambda get: len(get.result or ""), reverse=True)
     epochs: dict[str, Epoch] = {}  # by the value of their put
@@ -254,14 +254,14 @@ def _divide(history: Iterable[Operation]) -> Division | Flaw:
                     gets_by_result[text] = level
                     break
         else:  # the get fits no known epoch, so its result must be the longest one of a new epoch
-            ends = cut(text, puts, appends)
+            ends = split_into_writes(text, puts, appends)
             if ends[-1] < len(text):
                 return _nowhere(get, text, ends[-1], puts, appends)
             put_value = text[: ends[0]]
             if put_value in epochs:
                 return _disagreement(get, epochs[put_value], puts)
             tokens = [text[begin:finish] for begin, finish in pairwise(ends)]
-            put = puts.writer(put_value) if put_value else START
+            put = puts.writer(put_value) if put_value else INITIAL_PUT
             epoch = Epoch(get, [put, *map(appends.writer, tokens)], ends)
             for token in tokens:
                 if token in shown_in:
@@ -271,26 +271,26 @@ def _divide(history: Iterable[Operation]) -> Division | Flaw:
             gets_by_result[text] = epoch.gets[-1]
             if len(put_value) not in put_lengths:
                 put_lengths.append(len(put_value))
-    return Division(list(epochs.values()), puts.not_in(epochs) + appends.not_in(shown_in))
+    return BlockPartition(list(epochs.values()), puts.not_in(epochs) + appends.not_in(shown_in))
 
 
 def _split_by_kind(history: Iterable[Operation]) -> tuple[list[Operation], _Tokens, _Tokens]:
-    """Return the gets that returned, the puts, and the appends. Raises `Ambiguous` if there is a cas."""
+    """Return the gets that returned, the puts, and the appends. Raises `AmbiguousHistory` if there is a cas."""
     operations: dict[str, list[Operation]] = {"get": [], "put": [], "append": [], "cas": []}
     for each in history:
         operations[each.op].append(each)
     if operations["cas"]:
-        raise Ambiguous("there is a cas")
+        raise AmbiguousHistory("there is a cas")
     gets = [each for each in operations["get"] if each.return_ is not None]
     puts = [each for each in operations["put"] if each.value]
     appends = [each for each in operations["append"] if each.value]
     if len(puts) < len(operations["put"]):  # some puts wrote "". Keep those that may have changed the value.
-        first_write = min(map(called, puts + appends), default=math.inf)  # the key was empty until then
-        puts += [each for each in operations["put"] if not each.value and end(each) >= first_write]
+        first_write = min(map(call_time, puts + appends), default=math.inf)  # the key was empty until then
+        puts += [each for each in operations["put"] if not each.value and return_time(each) >= first_write]
     return gets, _Tokens(puts), _Tokens(appends)
 
 
-def _impossible(operations: list[Operation]) -> Flaw | None:
+def _impossible(operations: list[Operation]) -> Violation | None:
     """Find an answer whose value cannot be made from the written values in any order.
 
     This works even if the history is ambiguous. A successful cas is checked like a get that returned the value which
@@ -311,11 +311,11 @@ def _impossible(operations: list[Operation]) -> Flaw | None:
     return None
 
 
-def cut(text: str, puts: Written, appends: Written) -> list[int]:
+def split_into_writes(text: str, puts: WrittenValues, appends: WrittenValues) -> list[int]:
     """Cut a text into written values: a put value, if there is one, and then appended values. Return where each ends.
 
-    If this is impossible, return only the end of the longest beginning that can be cut in this way. Raises `Ambiguous`
-    if there are two ways to cut the text.
+    If this is impossible, return only the end of the longest beginning that can be cut in this way. Raises
+    `AmbiguousHistory` if there are two ways to cut the text.
     """
     position = len(text)
     if text and not appends.writers and text in puts.writers:
@@ -326,13 +326,13 @@ def cut(text: str, puts: Written, appends: Written) -> list[int]:
     ends = []
     while position >= 0:
         if position in reached_twice:
-            raise Ambiguous(f"there are two ways to make {shown(text[:position])} of what was written")
+            raise AmbiguousHistory(f"there are two ways to make {shown(text[:position])} of what was written")
         ends.append(position)
         position = begins[position]
     return ends[::-1]
 
 
-def _reach(text: str, puts: Written, appends: Written) -> tuple[dict[int, int], set[int]]:
+def _reach(text: str, puts: WrittenValues, appends: WrittenValues) -> tuple[dict[int, int], set[int]]:
     """Find all positions where the text before the position consists of written values.
 
     For each position, return the beginning of the written value that ends there, or -1 if this value was put. Also
@@ -365,7 +365,7 @@ def _reach(text: str, puts: Written, appends: Written) -> tuple[dict[int, int], 
 # --- what is wrong ---------------------------------------------------------------------------------------------------
 
 
-def _nowhere(answer: Operation, text: str, position: int, puts: _Tokens, appends: _Tokens) -> Flaw:
+def _nowhere(answer: Operation, text: str, position: int, puts: _Tokens, appends: _Tokens) -> Violation:
     """Explain an answer that cannot consist of written values, because none of them fits at this position."""
     misplaced_puts = [value for value in puts.writers if value and text.startswith(value, position)]
     if position > 0 and misplaced_puts:
@@ -373,47 +373,47 @@ def _nowhere(answer: Operation, text: str, position: int, puts: _Tokens, appends
         put = puts.writers[value]
         anomaly: Anomaly = "applied twice" if text.startswith(value) else "order broken"
         because = f"because {describe(put)} replaces what was there, but here it follows something else"
-        return Flaw(anomaly, answer, because, (put,))
+        return Violation(anomaly, answer, because, (put,))
     if appends.writers:
         verb = "written" if puts.writers and position == 0 else "appended"
     else:
         verb = "written" if any(each.op == "cas" for each in puts.writes) else "put"
     unwritten = shown(text, position) if position > 0 or answer.op == "cas" else "that"
-    return Flaw("value from nowhere", answer, f"because nobody had {verb} {unwritten}")
+    return Violation("value from nowhere", answer, f"because nobody had {verb} {unwritten}")
 
 
-def _disagreement(one: Operation, epoch: Epoch, puts: _Tokens) -> Flaw:
+def _disagreement(one: Operation, epoch: Epoch, puts: _Tokens) -> Violation:
     """Explain why two gets of an epoch contradict each other: appends cannot turn one result into the other."""
-    earlier, later = sorted((one, epoch.longest), key=end)
+    earlier, later = sorted((one, epoch.longest), key=return_time)
     put = epoch.writes[0]
-    others = (earlier,) if put is START else (earlier, put)
-    has_shrunk = end(earlier) < later.call and len(later.result or "") < len(earlier.result or "")
+    others = (earlier,) if put is INITIAL_PUT else (earlier, put)
+    has_shrunk = return_time(earlier) < later.call and len(later.result or "") < len(earlier.result or "")
     gave = f"because {_gave(earlier, later)}"
     if not has_shrunk:
-        return Flaw("order broken", later, f"{gave}, and neither value continues the other", others)
-    if put is not START:
+        return Violation("order broken", later, f"{gave}, and neither value continues the other", others)
+    if put is not INITIAL_PUT:
         since = f"both since {describe(put)}"
     elif puts.writers:
         since = "neither with anything that was put"
     else:
         since = "and nobody put anything"
-    return Flaw("lost write", later, f"{gave}, {since}", others)
+    return Violation("lost write", later, f"{gave}, {since}", others)
 
 
-def _twice(get: Operation, epoch: Epoch, append: Operation) -> Flaw:
+def _twice(get: Operation, epoch: Epoch, append: Operation) -> Violation:
     """Explain an append that took effect twice: its value is twice in one result, or in the results of two epochs."""
     once = f"because {describe(append)} was called only once"
     if epoch.longest is get:
-        return Flaw("applied twice", get, once, (append,))
-    earlier, later = sorted((get, epoch.witness(append)), key=end)
-    return Flaw("applied twice", later, f"{once} and {_gave(earlier, later)}", (append, earlier))
+        return Violation("applied twice", get, once, (append,))
+    earlier, later = sorted((get, epoch.witness(append)), key=return_time)
+    return Violation("applied twice", later, f"{once} and {_gave(earlier, later)}", (append, earlier))
 
 
-def _zone(epoch: Epoch) -> tuple[float, float] | Flaw:
+def _zone(epoch: Epoch) -> tuple[float, float] | Violation:
     """Return when the first operation of an epoch returned, and when the last one was called.
 
     The times contradict the levels if an operation returned before another one, on a lower level, was called. Then
-    return a `Flaw`.
+    return a `Violation`.
     """
     last = epoch.writes[0]  # of all operations on the levels so far, the one that was called last
     last_call = last.call
@@ -438,22 +438,22 @@ def _zone(epoch: Epoch) -> tuple[float, float] | Flaw:
     return first_return, last_call
 
 
-def _misplaced(epoch: Epoch, higher: Operation, lower: Operation) -> Flaw:
+def _misplaced(epoch: Epoch, higher: Operation, lower: Operation) -> Violation:
     """Explain a contradiction: `higher` returned before `lower` was called, but its level says that it came later."""
     if higher.op == "get":
         if lower.op == "get":
-            return Flaw("stale read", lower, f"because {_gave(higher, lower)} before", (higher,))
-        return Flaw("value from nowhere", higher, f"because {describe(lower)} came later", (lower,))
+            return Violation("stale read", lower, f"because {_gave(higher, lower)} before", (higher,))
+        return Violation("value from nowhere", higher, f"because {describe(lower)} came later", (lower,))
     witness = epoch.witness(higher)
     because = f"because {describe(higher)} had been answered before"
     if lower.op != "get":
-        return Flaw("order broken", witness, f"{because} {describe(lower)} was called", (higher, lower))
-    if end(witness) < end(lower):
-        return Flaw("stale read", lower, f"{because}, and {_gave(witness, lower)}", (higher, witness))
-    return Flaw("order broken", witness, f"{because} {_gave(lower, witness)}", (higher, lower))
+        return Violation("order broken", witness, f"{because} {describe(lower)} was called", (higher, lower))
+    if return_time(witness) < return_time(lower):
+        return Violation("stale read", lower, f"{because}, and {_gave(witness, lower)}", (higher, witness))
+    return Violation("order broken", witness, f"{because} {_gave(lower, witness)}", (higher, lower))
 
 
-def _between(blocks: list[Block]) -> Flaw | None:
+def _between(blocks: list[Block]) -> Violation | None:
     """Find two blocks that would each have to come before the other."""
     forward = [block for block in blocks if block[FIRST_RETURN] < block[LAST_CALL]]
     forward.sort(key=itemgetter(FIRST_RETURN))
@@ -469,7 +469,7 @@ def _between(blocks: list[Block]) -> Flaw | None:
     return None
 
 
-def _crossing(one: Block, other: Block) -> Flaw:
+def _crossing(one: Block, other: Block) -> Violation:
     """Explain why two blocks cannot come one after the other.
 
     The simplest reason is that an operation of one block lies in the middle of the other.
@@ -479,45 +479,45 @@ def _crossing(one: Block, other: Block) -> Flaw:
         _, _, inner = inner_block
         if isinstance(outer, Epoch):
             for each in _operations(inner):
-                if first_return < each.call and end(each) < last_call:
+                if first_return < each.call and return_time(each) < last_call:
                     return _in_the_middle(outer, each)
     _, _, one_content = one
     _, _, other_content = other
     # `first` returned before `second` was called, and `third` returned before `fourth` was called.
-    first = min(_operations(one_content), key=end)
-    second = max(_operations(other_content), key=called)
-    third = min(_operations(other_content), key=end)
-    fourth = max(_operations(one_content), key=called)
+    first = min(_operations(one_content), key=return_time)
+    second = max(_operations(other_content), key=call_time)
+    third = min(_operations(other_content), key=return_time)
+    fourth = max(_operations(one_content), key=call_time)
     involved = [first, second, third, fourth]
     for block, operations in ((one_content, (first, fourth)), (other_content, (second, third))):
         if isinstance(block, Epoch):
             involved += [block.witness(each) for each in operations if each.op == "append"]
-    answer = max((each for each in involved if each.op == "get"), key=end)
+    answer = max((each for each in involved if each.op == "get"), key=return_time)
     because = (
         f"because {describe(first)} had been answered before {describe(second)} was called, and {describe(third)}"
         f" before {describe(fourth)}, so each of the two values would have to come first"
     )
     others = {id(each): each for each in involved if each is not answer}
-    return Flaw("order broken", answer, because, tuple(others.values()))
+    return Violation("order broken", answer, because, tuple(others.values()))
 
 
-def _in_the_middle(epoch: Epoch, intruder: Operation) -> Flaw:
+def _in_the_middle(epoch: Epoch, intruder: Operation) -> Violation:
     """Explain an operation of another block that ran between two operations of this epoch."""
-    earlier = [each for each in epoch.in_order() if end(each) < intruder.call]
-    later = [each for each in epoch.in_order() if each.call > end(intruder)]
+    earlier = [each for each in epoch.in_order() if return_time(each) < intruder.call]
+    later = [each for each in epoch.in_order() if each.call > return_time(intruder)]
     before = earlier[0]  # the put, if it is one of them
     later_gets = [each for each in later if each.op == "get"]
-    last = min(later_gets or later, key=end)
+    last = min(later_gets or later, key=return_time)
     answer = last if last.op == "get" else epoch.witness(last)
     fact = _gave(intruder, answer) if intruder.op == "get" else f"{describe(intruder)} had been answered"
-    since = "before" if before is START else f"since {describe(before)}"
-    others = [intruder] if before is START else [intruder, before]
+    since = "before" if before is INITIAL_PUT else f"since {describe(before)}"
+    others = [intruder] if before is INITIAL_PUT else [intruder, before]
     if last is answer:
         anomaly: Anomaly = "lost write" if intruder.op == "append" else "stale read"
-        return Flaw(anomaly, answer, f"because {fact} {since}", tuple(others))
+        return Violation(anomaly, answer, f"because {fact} {since}", tuple(others))
     anomaly = "order broken" if intruder.op == "get" else "lost write"
     because = f"because {fact} {since}, when {describe(last)} was called"
-    return Flaw(anomaly, answer, because, (*others, last))
+    return Violation(anomaly, answer, because, (*others, last))
 
 
 def _operations(block: Epoch | Operation) -> list[Operation]:

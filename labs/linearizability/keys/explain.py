@@ -8,8 +8,8 @@ To find them, this module *relaxes* other operations: it leaves out a get, or le
 never. A linearizable history always remains linearizable after this. So if the history is still not linearizable, the
 operations that were not relaxed prove the mistake.
 
-The work is limited to a number of steps (`STEPS`). If they are not enough, the explanation has fewer details, but it is
-still correct.
+The work is limited to a number of steps (`MAX_TOTAL_STEPS`). If they are not enough, the explanation has fewer details,
+but it is still correct.
 """
 
 import math
@@ -19,7 +19,14 @@ from typing import Final, NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
-from labs.linearizability.keys.epochs import Ambiguous, Anomaly, Flaw, end, find_flaw, legal_order
+from labs.linearizability.keys.epochs import (
+    AmbiguousHistory,
+    Anomaly,
+    Violation,
+    find_violation,
+    legal_order,
+    return_time,
+)
 from labs.linearizability.keys.glance import likely_order_fits
 from labs.linearizability.keys.search import Budget, LimitExceeded, SearchProgress, search
 from labs.linearizability.phrases import answer_of, describe
@@ -27,25 +34,25 @@ from labs.linearizability.ranks import original, ranked
 from labs.linearizability.values import contrast, shown
 from labs.traces.history import Operation
 
-STEPS: Final = 100_000
+MAX_TOTAL_STEPS: Final = 100_000
 """The maximum number of steps that all searches for one explanation may take together."""
-STEPS_AT_ONCE: Final = 10_000
+MAX_STEPS_PER_SEARCH: Final = 10_000
 """The maximum number of steps for each of these searches."""
-SPARE_STEPS: Final = 200
+EXTRA_STEPS: Final = 200
 """Some limits grow with the steps of the search that found the mistake. This is added, in case that took very few."""
 QUICK_DIVISOR: Final = 4
 """The limits of a quick explanation use the steps of the search that found the mistake, divided by this number."""
 READS_PER_STEP: Final = 4
 """Reading this many operations counts as one step, because long histories take time to read."""
-NEAR: Final = 10
+MAX_RECENT_CANDIDATES: Final = 10
 """Often a single get or write contradicts the wrong answer. This many of the latest of each kind are tried alone.
 
 `_first_unexplained` also tries this many answers one by one, before it begins a binary search.
 """
-NAMED: Final = 4
+MAX_NAMED_OPERATIONS: Final = 4
 """An explanation names the wrong answer and at most this many other operations."""
-MANY: Final = "and no order explains that with all that had been answered before"
-"""The explanation if a proof would need more than `NAMED` operations, or if no proof is found."""
+NO_SMALL_PROOF_TEXT: Final = "and no order explains that with all that had been answered before"
+"""The explanation if a proof would need more than `MAX_NAMED_OPERATIONS` operations, or if no proof is found."""
 
 
 T = TypeVar("T")
@@ -61,7 +68,7 @@ class Explanation(NamedTuple):
     original history."""
 
 
-class Expected(NamedTuple):
+class ExpectedValue(NamedTuple):
     """A value that the key may have had at the time of an answer."""
 
     value: str
@@ -80,20 +87,20 @@ def explain(
     With `is_quick`, the limits for the rest of the explanation are in proportion to the steps of that search.
     """
     operations: list[Operation] = list(ranked(history))
-    # Each `Judge` has a limit of steps. `locator` finds the wrong answer, `prover` finds the operations that contradict
-    # it, and `judge` does the rest.
-    judge = prover = Judge()
+    # Each `BoundedChecker` has a limit of steps. `locator` finds the wrong answer, `prover` finds the operations that
+    # contradict it, and `judge` does the rest.
+    judge = prover = BoundedChecker()
     if progress is None:
         answer = _first_unexplained(operations, judge)
     else:
-        steps = progress.steps + len(operations) + SPARE_STEPS
-        locator = Judge(STEPS + 2 * steps, at_once=STEPS_AT_ONCE + 2 * steps)
+        steps = progress.steps + len(operations) + EXTRA_STEPS
+        locator = BoundedChecker(MAX_TOTAL_STEPS + 2 * steps, at_once=MAX_STEPS_PER_SEARCH + 2 * steps)
         answer = _first_unexplained(operations, locator, progress.time)
         if is_quick:
-            steps = progress.steps // QUICK_DIVISOR + len(operations) + SPARE_STEPS
-            judge = Judge(2 * steps, at_once=steps)
-            prover = Judge(steps, at_once=steps // 2)
-    known = until(operations, end(answer))
+            steps = progress.steps // QUICK_DIVISOR + len(operations) + EXTRA_STEPS
+            judge = BoundedChecker(2 * steps, at_once=steps)
+            prover = BoundedChecker(steps, at_once=steps // 2)
+    known = history_until(operations, return_time(answer))
     flaw = _proof(known) or _smallest(answer, known, judge, prover)
     expected = expected_value(flaw.answer, known, judge)
     wrong = _describe_answer(flaw.answer, expected)
@@ -113,7 +120,7 @@ def order_before(answer: Operation, history: Iterable[Operation]) -> list[Operat
     operations = ranked(history)
     last = next(each for each in operations if each.original is answer)
     try:
-        order = _order_of(before(operations, last), Budget(STEPS))
+        order = _order_of(before(operations, last), Budget(MAX_TOTAL_STEPS))
     except LimitExceeded:
         return None
     return None if order is None else [original(each) for each in order]
@@ -122,15 +129,15 @@ def order_before(answer: Operation, history: Iterable[Operation]) -> list[Operat
 def _order_of(history: list[Operation], budget: Budget) -> list[Operation] | None:
     """Return an order that explains this history of one key, or None. Raises `LimitExceeded`."""
     try:
-        return legal_order(history) if find_flaw(history) is None else None
-    except Ambiguous:
+        return legal_order(history) if find_violation(history) is None else None
+    except AmbiguousHistory:
         return search(history, budget)
 
 
-class Judge:
+class BoundedChecker:
     """Decides whether histories are linearizable, until its steps are used up."""
 
-    def __init__(self, steps: int = STEPS, at_once: int = STEPS_AT_ONCE) -> None:
+    def __init__(self, steps: int = MAX_TOTAL_STEPS, at_once: int = MAX_STEPS_PER_SEARCH) -> None:
         """`steps` is the limit for all decisions together, and `at_once` is the limit for each one."""
         self._left = steps
         self._at_once = at_once
@@ -175,48 +182,52 @@ class Judge:
 
 def before(operations: Iterable[Operation], answer: Operation) -> list[Operation]:
     """Return the history up to the moment before this answer."""
-    return [unanswered(each) if each is answer else each for each in until(operations, end(answer))]
+    return [without_answer(each) if each is answer else each for each in history_until(operations, return_time(answer))]
 
 
-def until(operations: Iterable[Operation], time: float) -> list[Operation]:
+def history_until(operations: Iterable[Operation], time: float) -> list[Operation]:
     """Return the history up to this time, without later operations and later answers."""
-    return [each if end(each) <= time else unanswered(each) for each in operations if each.call <= time]
+    return [each if return_time(each) <= time else without_answer(each) for each in operations if each.call <= time]
 
 
-def unanswered(operation: Operation) -> Operation:
+def without_answer(operation: Operation) -> Operation:
     """Return a copy of the operation without its answer."""
     return replace(operation, result=None, return_=None)
 
 
-def _first_unexplained(operations: list[Operation], judge: Judge, right_until: float | None = None) -> Operation:
+def _first_unexplained(
+    operations: list[Operation], judge: BoundedChecker, right_until: float | None = None
+) -> Operation:
     """Return the first answer at which the history stops being linearizable.
 
-    This is a binary search. If `find_flaw` finds a wrong answer, this often ends the search at once. The number of
+    This is a binary search. If `find_violation` finds a wrong answer, this often ends the search at once. The number of
     steps is limited. A part of the history that cannot be checked within this limit counts as linearizable. In that
     case, the result may be a later wrong answer instead of the first one.
 
     All answers before the time `right_until` are known to be right. The wrong one usually follows soon after. The
     `operations` have ranks in place of times, but `right_until` is a time of the original history.
     """
-    answers = sorted((each for each in operations if each.op in ("get", "cas") and each.return_ is not None), key=end)
-    returns = [end(each) for each in answers]
+    answers = sorted(
+        (each for each in operations if each.op in ("get", "cas") and each.return_ is not None), key=return_time
+    )
+    returns = [return_time(each) for each in answers]
 
     def proven(last: int) -> int | None:
         """Look for a wrong answer among the answers 0 to `last`.
 
         Return its number, or `last` if it is not clear which answer is wrong. Return None if all of them may be right.
         """
-        known = until(operations, returns[last])
+        known = history_until(operations, returns[last])
         try:
-            flaw = find_flaw(known)
-        except Ambiguous:
+            flaw = find_violation(known)
+        except AmbiguousHistory:
             return last if judge.refutes(known) else None
-        return None if flaw is None else bisect_left(returns, end(flaw.answer))
+        return None if flaw is None else bisect_left(returns, return_time(flaw.answer))
 
     low, high = 0, len(answers) - 1  # the answer is in this range
     if right_until is not None:
-        low = bisect_left(answers, right_until, hi=high, key=lambda each: end(original(each)))
-        for number in range(low, min(low + NEAR, high)):
+        low = bisect_left(answers, right_until, hi=high, key=lambda each: return_time(original(each)))
+        for number in range(low, min(low + MAX_RECENT_CANDIDATES, high)):
             if (earlier := proven(number)) is not None:
                 return answers[earlier]
     while low < high:
@@ -231,23 +242,23 @@ def _first_unexplained(operations: list[Operation], judge: Judge, right_until: f
     return answers[low]
 
 
-def _proof(operations: list[Operation]) -> Flaw | None:
+def _proof(operations: list[Operation]) -> Violation | None:
     try:
-        return find_flaw(operations)
-    except Ambiguous:
+        return find_violation(operations)
+    except AmbiguousHistory:
         return None
 
 
 # --- what was expected instead ---------------------------------------------------------------------------------------
 
 
-def expected_value(answer: Operation, known: Sequence[Operation], judge: Judge) -> Expected | None:
+def expected_value(answer: Operation, known: Sequence[Operation], judge: BoundedChecker) -> ExpectedValue | None:
     """Return a value that would have been a correct answer, or None if no such value is found.
 
     The value is derived from all other operations up to the time of this answer.
     """
-    pending = unanswered(answer)  # a cas may have written a value that others saw, even if its answer is wrong
-    others = [each for each in until(known, end(answer)) if each is not answer]
+    pending = without_answer(answer)  # a cas may have written a value that others saw, even if its answer is wrong
+    others = [each for each in history_until(known, return_time(answer)) if each is not answer]
     order = judge.order([*others, pending])
     if order is None:
         return None
@@ -262,16 +273,16 @@ def expected_value(answer: Operation, known: Sequence[Operation], judge: Judge) 
         elif each.op == "put" or (each.op == "cas" and each.expected == value):
             value = each.value or ""
             writes = [each]
-    if any(each.op != "get" and end(each) > answer.call for each in others):
+    if any(each.op != "get" and return_time(each) > answer.call for each in others):
         # This write overlaps with the answer, so there may be other values.
-        return Expected(value, is_only=False, writes=tuple(writes))
+        return ExpectedValue(value, is_only=False, writes=tuple(writes))
     # Put a failed cas in the place of the answer. It means "the key did not hold `value`". If no order explains that,
     # then `value` is the only possible one.
     failed_cas = replace(answer, op="cas", expected=value, value="", result="no")
-    return Expected(value, is_only=judge.refutes([*others, failed_cas]), writes=tuple(writes))
+    return ExpectedValue(value, is_only=judge.refutes([*others, failed_cas]), writes=tuple(writes))
 
 
-def _accounts_for(flaw: Flaw, expected: Expected) -> bool:
+def _accounts_for(flaw: Violation, expected: ExpectedValue) -> bool:
     """Return whether the reason fits the expected value.
 
     After Put("1") and Put("2"), either of them proves that "" is wrong. But only the second is a reason to expect "2".
@@ -284,24 +295,26 @@ def _accounts_for(flaw: Flaw, expected: Expected) -> bool:
     return was_read or any(id(original(each)) in writes for each in flaw.others)
 
 
-def _proof_by_writer(flaw: Flaw, expected: Expected, known: Sequence[Operation], judge: Judge) -> Flaw | None:
+def _proof_by_writer(
+    flaw: Violation, expected: ExpectedValue, known: Sequence[Operation], judge: BoundedChecker
+) -> Violation | None:
     """Return a proof that names the first write of the expected value, or None if that write proves nothing."""
     answer = flaw.answer
-    if not expected.writes or end(expected.writes[0]) >= answer.call:
+    if not expected.writes or return_time(expected.writes[0]) >= answer.call:
         return None
     write = expected.writes[0]
     others = [each for each in known if each is not answer]
     candidates: list[tuple[tuple[Operation, ...], str]] = [((write,), "before")]
-    overwritten = [each for each in flaw.others if each.op != "get" and end(each) < write.call]
+    overwritten = [each for each in flaw.others if each.op != "get" and return_time(each) < write.call]
     candidates += [((write, each), f"since {describe(each)}") for each in overwritten]
     for witnesses, when in candidates:
         kept = [number for number, each in enumerate(others) if any(each is witness for witness in witnesses)]
         if judge.refutes([answer, *relaxed(others, kept)]):
-            return Flaw(flaw.anomaly, answer, f"because {describe(write)} had been answered {when}", witnesses)
+            return Violation(flaw.anomaly, answer, f"because {describe(write)} had been answered {when}", witnesses)
     return None
 
 
-def _describe_answer(answer: Operation, expected: Expected | None) -> str:
+def _describe_answer(answer: Operation, expected: ExpectedValue | None) -> str:
     """Describe the answer, and what it should have been."""
     example = "" if expected is None or expected.is_only else "for example "
     if answer.op == "cas":
@@ -319,7 +332,7 @@ def _describe_answer(answer: Operation, expected: Expected | None) -> str:
 # --- the smallest proof ----------------------------------------------------------------------------------------------
 
 
-def _smallest(answer: Operation, known: list[Operation], judge: Judge, prover: Judge) -> Flaw:
+def _smallest(answer: Operation, known: list[Operation], judge: BoundedChecker, prover: BoundedChecker) -> Violation:
     """Find a few operations that the answer contradicts. This is needed if `epochs` could not decide.
 
     Finding these operations uses the steps of `prover`. Naming the kind of mistake uses the steps of `judge`.
@@ -335,11 +348,11 @@ def _smallest(answer: Operation, known: list[Operation], judge: Judge, prover: J
 
     kept = _needed(answer, others, contradicts)
     if kept is None:
-        return Flaw(_kind(answer, (), known, judge), answer, MANY)
+        return Violation(_kind(answer, (), known, judge), answer, NO_SMALL_PROOF_TEXT)
     if not kept:
         return _made_of_too_much(answer, others, judge)
     witnesses = sorted((others[number] for number in kept), key=lambda each: each.call)
-    return Flaw(_kind(answer, witnesses, known, judge), answer, _because(answer, witnesses), tuple(witnesses))
+    return Violation(_kind(answer, witnesses, known, judge), answer, _because(answer, witnesses), tuple(witnesses))
 
 
 def relaxed(operations: Sequence[Operation], kept: Collection[int]) -> list[Operation]:
@@ -396,19 +409,19 @@ def _needed(
     """
     if contradicts(()):
         return []
-    order = sorted(range(len(others)), key=lambda number: -end(others[number]))
-    finished = [number for number in order if end(others[number]) < answer.call]
-    overlapping = [number for number in order if end(others[number]) >= answer.call]
+    order = sorted(range(len(others)), key=lambda number: -return_time(others[number]))
+    finished = [number for number in order if return_time(others[number]) < answer.call]
+    overlapping = [number for number in order if return_time(others[number]) >= answer.call]
     gets = [number for number in finished if others[number].op == "get"]
     writes = [number for number in finished if others[number].op != "get"]
-    for number in (*writes[:NEAR], *gets[:NEAR]):
+    for number in (*writes[:MAX_RECENT_CANDIDATES], *gets[:MAX_RECENT_CANDIDATES]):
         if contradicts((number,)):
             return [number]
     rest = writes + gets + overlapping
     if not contradicts(rest):
         return None
     kept: list[int] = []
-    while rest and len(kept) < NAMED:
+    while rest and len(kept) < MAX_NAMED_OPERATIONS:
         low, high = 1, len(rest)  # find how many operations from the start of `rest` are needed
         while low < high:
             middle = (low + high) // 2
@@ -423,11 +436,11 @@ def _needed(
     return None
 
 
-def _made_of_too_much(answer: Operation, others: list[Operation], judge: Judge) -> Flaw:
+def _made_of_too_much(answer: Operation, others: list[Operation], judge: BoundedChecker) -> Violation:
     """Explain an answer whose value no order of the writes can produce. Each write may take effect only once."""
     seen_value = answer.expected if answer.op == "cas" else answer.result
     if answer.result == "no" and answer.op == "cas":
-        return Flaw("order broken", answer, "because nobody had written anything else")
+        return Violation("order broken", answer, "because nobody had written anything else")
     writes = [each for each in others if each.op != "get"]
     for write in writes:
         if not write.value or write.value not in (seen_value or ""):
@@ -436,13 +449,13 @@ def _made_of_too_much(answer: Operation, others: list[Operation], judge: Judge) 
         if judge.allows([answer, *with_second_copy]):
             same = tuple(each for each in writes if (each.op, each.value) == (write.op, write.value))
             times = {1: "once", 2: "twice"}.get(len(same), f"{len(same)} times")
-            named = same if len(same) <= NAMED else (write,)
+            named = same if len(same) <= MAX_NAMED_OPERATIONS else (write,)
             subject = describe(write) if len(same) == 1 else f"{write.op.capitalize()} of {shown(write.value)}"
-            return Flaw("applied twice", answer, f"because {subject} was called only {times}", named)
-    return Flaw("value from nowhere", answer, "because no order of the writes gives that")
+            return Violation("applied twice", answer, f"because {subject} was called only {times}", named)
+    return Violation("value from nowhere", answer, "because no order of the writes gives that")
 
 
-def _kind(answer: Operation, witnesses: Sequence[Operation], known: list[Operation], judge: Judge) -> Anomaly:
+def _kind(answer: Operation, witnesses: Sequence[Operation], known: list[Operation], judge: BoundedChecker) -> Anomaly:
     """Return the kind of mistake.
 
     Change the history a little, and check whether it becomes linearizable. If this works without one of the writes,
@@ -481,7 +494,7 @@ def _because(answer: Operation, witnesses: Sequence[Operation]) -> str:
             facts.append(f"{describe(each)} had been called")
     if written:
         facts.insert(0, f"{_listed(written)} had been answered")
-    if all(end(each) < answer.call for each in witnesses):
+    if all(return_time(each) < answer.call for each in witnesses):
         return f"because {_listed(facts)} before"
     return f"because {_listed(facts)}"
 

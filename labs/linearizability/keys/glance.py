@@ -19,7 +19,7 @@ from itertools import chain
 
 import msgspec
 
-from labs.linearizability.keys.epochs import FIRST_RETURN, LAST_CALL, end
+from labs.linearizability.keys.epochs import FIRST_RETURN, LAST_CALL, return_time
 from labs.traces.history import Operation
 
 
@@ -51,7 +51,7 @@ def likely_order_fits(history: Iterable[Operation]) -> bool:
         elif each.op == "cas" or not each.value or each.value in epochs:
             return False
         else:
-            epochs[each.value] = SeenEpoch(each.value, end(each), each.call, each.call)
+            epochs[each.value] = SeenEpoch(each.value, return_time(each), each.call, each.call)
     unseen = _Appends(appends)
     put_lengths = sorted(set(map(len, epochs)), reverse=True)
     gets.sort(key=lambda get: len(get.result or ""))
@@ -73,7 +73,7 @@ def likely_order_fits(history: Iterable[Operation]) -> bool:
         if get.call > epoch.last_call:
             epoch.last_call = get.call
     blocks = [(epoch.first_return, epoch.last_call) for epoch in epochs.values()]
-    return _have_an_order(blocks + [(end(each), each.call) for each in unseen])
+    return _have_an_order(blocks + [(return_time(each), each.call) for each in unseen])
 
 
 class _Appends:
@@ -127,7 +127,7 @@ class _Appends:
         if len(rivals) == 1:
             del self.by_value[value]
         for number, append in enumerate(rivals):
-            if end(append) >= earliest:
+            if return_time(append) >= earliest:
                 return rivals.pop(number)
         return rivals.pop(0)
 

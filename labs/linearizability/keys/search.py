@@ -38,7 +38,7 @@ from labs.traces.history import Operation
 PRIME_BYTES: Final = 15
 _SECRET_SEED: Final = os.urandom(32)
 """Drawn at the import, because a simulated test may check a history, and must not ask the system for random numbers."""
-WITNESSES: Final = (2, 3, 5, 7)
+FERMAT_BASES: Final = (2, 3, 5, 7)
 """Bases for Fermat's test of whether a number is prime. Very few numbers pass this test without being prime."""
 
 
@@ -127,10 +127,10 @@ class Search:
         """For each position in `unseen`, the earliest time at which one of the puts from there on returned."""
         self.unseen_placed = 0
         """The number of puts in `unseen` that are already placed. They are placed from the beginning of the list."""
-        self.left = Remaining([number for number in numbers if not is_unseen[number]])
+        self.left = RemainingOperations([number for number in numbers if not is_unseen[number]])
         """All operations that are not placed yet, except the puts in `unseen`."""
-        self.gets_left = Remaining([number for number in numbers if kinds[number] == "get"])
-        self.resets_left = Remaining([n for n in numbers if kinds[n] in ("put", "cas") and not is_unseen[n]])
+        self.gets_left = RemainingOperations([number for number in numbers if kinds[number] == "get"])
+        self.resets_left = RemainingOperations([n for n in numbers if kinds[n] in ("put", "cas") and not is_unseen[n]])
         """The puts and cas in `left`. They can replace the whole value."""
         self.answers_left = sum(each.op in ("get", "cas") and each.return_ is not None for each in self.operations)
         self.twins = _twins(self.operations, self.returns)
@@ -292,7 +292,7 @@ class Search:
         self.end = choice.end_before
         self.unseen_placed = choice.unseen_before
 
-    def _lists(self, number: int) -> tuple["Remaining", ...]:
+    def _lists(self, number: int) -> tuple["RemainingOperations", ...]:
         """Return the lists that contain this operation while it is not placed."""
         kind = self.operations[number].op
         if kind == "append":
@@ -300,7 +300,7 @@ class Search:
         return (self.left, self.gets_left if kind == "get" else self.resets_left)
 
 
-class Remaining:
+class RemainingOperations:
     """A list of increasing numbers. Numbers can be removed, and restored in the reverse order, in constant time."""
 
     def __init__(self, numbers: Sequence[int]) -> None:
@@ -342,7 +342,7 @@ def _secret_prime() -> int:
     random = Random(_SECRET_SEED)
     while True:
         number = random.getrandbits(8 * PRIME_BYTES) | highest_bit | 1  # large, and odd
-        if all(pow(base, number - 1, number) == 1 for base in WITNESSES):
+        if all(pow(base, number - 1, number) == 1 for base in FERMAT_BASES):
             return number
 
 

@@ -17,9 +17,9 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from labs.linearizability.keys.epochs import Ambiguous, called, cut, end
+from labs.linearizability.keys.epochs import AmbiguousHistory, call_time, return_time, split_into_writes
 from labs.linearizability.keys.search import is_failed_cas
-from labs.linearizability.transactions.serial_steps import Pool, appends_of, pools_of, reads_of, writes_of
+from labs.linearizability.transactions.serial_steps import KeyPool, appends_of, pools_of, reads_of, writes_of
 from labs.traces.history import Operation
 
 
@@ -43,7 +43,7 @@ class ValuePart(NamedTuple):
 
     def before(self, reader: Operation) -> Iterator[Operation]:
         """Yield the writers that the reader can have seen: those that were called by the time it returned."""
-        return takewhile(lambda each: each.call <= end(reader), self.writers)
+        return takewhile(lambda each: each.call <= return_time(reader), self.writers)
 
 
 class Origin(NamedTuple):
@@ -63,16 +63,16 @@ class Origin(NamedTuple):
         return sum(len(part.writers) for part in (self.head, *self.tails))
 
 
-class Sources:
+class WriteIndex:
     """An index of the writes of a history."""
 
     def __init__(self, history: Sequence[Operation]) -> None:
         self.pools = pools_of(history)
-        self.puts: defaultdict[Pool, Writes] = defaultdict(Writes)
-        self.appends: defaultdict[Pool, Writes] = defaultdict(Writes)
-        self.swaps: defaultdict[Pool, list[Operation]] = defaultdict(list)
+        self.puts: defaultdict[KeyPool, Writes] = defaultdict(Writes)
+        self.appends: defaultdict[KeyPool, Writes] = defaultdict(Writes)
+        self.swaps: defaultdict[KeyPool, list[Operation]] = defaultdict(list)
         self._origins: dict[tuple[str, str], Origin] = {}
-        for operation in sorted(history, key=called):
+        for operation in sorted(history, key=call_time):
             written = {operation.key: operation.value or ""} if _may_match(operation) else writes_of(operation)
             for key, value in written.items():
                 self.puts[self.pools[key]].writers[value].append(operation)
@@ -96,15 +96,15 @@ class Sources:
 
 def _origin(value: str, puts: Writes, appends: Writes) -> Origin:
     try:
-        ends = cut(value, puts, appends)
-    except Ambiguous:
+        ends = split_into_writes(value, puts, appends)
+    except AmbiguousHistory:
         writers: list[Operation] = []
         for size in (0, *puts.lengths):
             writers += puts.writers.get(value[:size], ())
         for text, appenders in appends.writers.items():
             if text in value:
                 writers += appenders
-        return Origin(ValuePart(value, sorted(writers, key=called)), [], is_ambiguous=True)
+        return Origin(ValuePart(value, sorted(writers, key=call_time)), [], is_ambiguous=True)
     if ends[-1] < len(value):
         return Origin(ValuePart(value, ()), [], rest=value[ends[-1] :])
     put_text = value[: ends[0]]
@@ -113,7 +113,7 @@ def _origin(value: str, puts: Writes, appends: Writes) -> Origin:
     return Origin(ValuePart(put_text, puts.writers.get(put_text, ())), tails)
 
 
-def needs_of(operation: Operation) -> dict[str, str]:
+def required_values(operation: Operation) -> dict[str, str]:
     """Return, by key, the values that an operation has read. For a cas that may have succeeded, its expected value."""
     return {operation.key: operation.expected or ""} if _may_match(operation) else reads_of(operation)
 
@@ -123,12 +123,12 @@ def _may_match(operation: Operation) -> bool:
     return operation.op == "cas" and not is_failed_cas(operation)
 
 
-def has_found_something(operation: Operation) -> bool:
+def has_observed_values(operation: Operation) -> bool:
     """Return whether an operation has an answer that depends on the values of its keys."""
     return bool(reads_of(operation) or (operation.op == "cas" and operation.result))
 
 
-def last_seen(operation: Operation) -> float:
+def last_event_time(operation: Operation) -> float:
     """Return the time of the answer, or that of the call if there is none."""
     return operation.call if operation.return_ is None else operation.return_
 
@@ -139,18 +139,18 @@ class Excerpt:
     `readers` has the `id` of each operation whose reads count. The reads of the other operations are left out.
     """
 
-    def __init__(self, sources: Sources, operations: Sequence[Operation], readers: Container[int]) -> None:
+    def __init__(self, sources: WriteIndex, operations: Sequence[Operation], readers: Container[int]) -> None:
         self.sources = sources
         self.readers = readers
         self.operations = operations
         self._ids = set(map(id, operations))
-        first = min(map(called, operations))
-        last = max(map(last_seen, operations))
+        first = min(map(call_time, operations))
+        last = max(map(last_event_time, operations))
         pools = dict.fromkeys(sources.pools[key] for each in operations for key in each.all_keys)
         swaps: list[Operation] = []
         for pool in pools:
-            swaps += [swap for swap in sources.swaps[pool] if first <= end(swap) and swap.call <= last]
-        self.swaps = sorted(swaps, key=called)
+            swaps += [swap for swap in sources.swaps[pool] if first <= return_time(swap) and swap.call <= last]
+        self.swaps = sorted(swaps, key=call_time)
         """The swaps that may have moved the values of these operations."""
 
     @cached_property
@@ -188,10 +188,10 @@ class Excerpt:
     def _reduced(self, operation: Operation) -> Operation | None:
         """Remove the parts of an operation that depend on operations outside the excerpt. None if nothing is left."""
         if is_failed_cas(operation):
-            writes = (write for write in self.sources.all_of(operation.key) if write.call <= end(operation))
+            writes = (write for write in self.sources.all_of(operation.key) if write.call <= return_time(operation))
             # Any of these writes may have made the cas fail, so the excerpt needs them all.
             return operation if all(write in self for write in writes) else None
-        needs = {key: self.own_part(operation, key, value) for key, value in needs_of(operation).items()}
+        needs = {key: self.own_part(operation, key, value) for key, value in required_values(operation).items()}
         if operation.op == "txn":
             return replace(operation, reads=needs)
         if operation.op == "get":

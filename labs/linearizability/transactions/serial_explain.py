@@ -9,24 +9,24 @@ from collections.abc import Iterator, Sequence
 from itertools import combinations
 from typing import Final, NamedTuple
 
-from labs.linearizability.keys.epochs import end
+from labs.linearizability.keys.epochs import return_time
 from labs.linearizability.keys.search import Budget
 from labs.linearizability.micro_operations import Transaction
 from labs.linearizability.phrases import describe, describe_with_answer
-from labs.linearizability.transactions.serial_excerpts import Excerpt, Origin, Sources, has_found_something
-from labs.linearizability.transactions.serial_proof import SMALL, first_wrong_answer, small_proof
+from labs.linearizability.transactions.serial_excerpts import Excerpt, Origin, WriteIndex, has_observed_values
+from labs.linearizability.transactions.serial_proof import MAX_PROOF_OPERATIONS, first_wrong_answer, small_proof
 from labs.linearizability.transactions.serial_steps import appends_of, reads_of, writes_of
 from labs.linearizability.values import END_OF_ITEM, is_list, shown
-from labs.support.text import counted
+from labs.support.text import pluralize
 from labs.traces.history import Operation
 
-FOR_PROOF: Final = 3
-"""The search for a small proof may take `FOR_PROOF * work` steps."""
-FOR_ANSWER: Final = 24
-"""The search for the first wrong answer may take `FOR_ANSWER * work` steps."""
-SPARE_WORK: Final = 20_000
+PROOF_BUDGET_FACTOR: Final = 3
+"""The search for a small proof may take `PROOF_BUDGET_FACTOR * work` steps."""
+ANSWER_BUDGET_FACTOR: Final = 24
+"""The search for the first wrong answer may take `ANSWER_BUDGET_FACTOR * work` steps."""
+EXTRA_STEPS: Final = 20_000
 """Both searches may take this many steps in addition. Otherwise they would give up too soon if `work` is small."""
-NO_PROOF: Final = "No small proof was found"
+NO_PROOF_TEXT: Final = "No small proof was found"
 
 
 class SerialAnomaly(NamedTuple):
@@ -44,7 +44,7 @@ class SerialAnomaly(NamedTuple):
         return f"{self.anomaly}: {answer}{self.reason}"
 
 
-def misread(history: Sequence[Operation]) -> SerialAnomaly | None:
+def find_internal_anomaly(history: Sequence[Operation]) -> SerialAnomaly | None:
     """Find a transaction that contradicts itself."""
     for each in history:
         if isinstance(each, Transaction) and each.misread is not None:
@@ -59,18 +59,18 @@ def explain(history: Sequence[Operation], near: float, work: float) -> SerialAno
     `near` is the time in the history at which the checker noticed the contradiction. `work` is the number of steps that
     the checker took until then.
     """
-    sources = Sources(history)
-    for_proof = SPARE_WORK + FOR_PROOF * work
+    sources = WriteIndex(history)
+    for_proof = EXTRA_STEPS + PROOF_BUDGET_FACTOR * work
     if proof := small_proof(sources, history, near, Budget(for_proof)):
         return _named(proof)
-    answer = first_wrong_answer(history, near, Budget(SPARE_WORK + FOR_ANSWER * work))
+    answer = first_wrong_answer(history, near, Budget(EXTRA_STEPS + ANSWER_BUDGET_FACTOR * work))
     if answer is None:
-        reason = f"no order explains all answers. {NO_PROOF}, and no single wrong answer"
+        reason = f"no order explains all answers. {NO_PROOF_TEXT}, and no single wrong answer"
         return SerialAnomaly("order broken", None, (), reason)
-    is_elsewhere = not answer.call <= near <= end(answer)
-    if is_elsewhere and (proof := small_proof(sources, history, end(answer), Budget(for_proof))):
+    is_elsewhere = not answer.call <= near <= return_time(answer)
+    if is_elsewhere and (proof := small_proof(sources, history, return_time(answer), Budget(for_proof))):
         return _named(proof)
-    reason = f"no order explains that with the other answers so far. They agree without it. {NO_PROOF}"
+    reason = f"no order explains that with the other answers so far. They agree without it. {NO_PROOF_TEXT}"
     return SerialAnomaly("order broken", answer.key, (answer,), reason)
 
 
@@ -104,7 +104,7 @@ class Read(NamedTuple):
 
     def was_put_before(self, write: Operation) -> bool:
         """Return whether all puts that the value may begin with had returned when this write was called."""
-        return all(end(each) < write.call for each in self.origin.head.before(self.reader))
+        return all(return_time(each) < write.call for each in self.origin.head.before(self.reader))
 
     def missed(self, write: Operation) -> bool:
         """Return whether `write` changes this key, and the reader certainly got a value from before that change."""
@@ -136,9 +136,9 @@ def _others(reads: list[Read]) -> list[Operation]:
 
 def _named(proof: Excerpt) -> SerialAnomaly:
     """Name the anomaly. The result has all operations of the proof, whether its reason mentions them or not."""
-    readers = [each for each in proof.operations if has_found_something(each)]
+    readers = [each for each in proof.operations if has_observed_values(each)]
     # A proof uses only the reads of `proof.readers`, so put those first. Within each group, the latest answer is first.
-    readers.sort(key=lambda each: (id(each) in proof.readers, end(each)), reverse=True)
+    readers.sort(key=lambda each: (id(each) in proof.readers, return_time(each)), reverse=True)
     all_reads = [_reads(proof, reader) for reader in readers]
     all_reads = [reads for reads in all_reads if reads]
     for rule in (_impossible_values, _fractured_reads, _copied_values, _mixed_writes, _missed_updates, _stale_reads):
@@ -154,11 +154,11 @@ def _broken_order(proof: Excerpt, answer: Operation) -> SerialAnomaly:
     """Explain a proof that fits no rule, by listing its operations."""
     others = [each for each in proof.operations if each is not answer]
     latest_first = proof.swaps[::-1]
-    swaps = latest_first[: SMALL - len(proof.operations)]
+    swaps = latest_first[: MAX_PROOF_OPERATIONS - len(proof.operations)]
     named = sorted([*others, *swaps], key=lambda each: each.call)
     texts = [describe_with_answer(each) for each in named]
     if left_out := len(proof.swaps) - len(swaps):
-        texts.append(f"This leaves out {counted(left_out, 'earlier swap')}. {NO_PROOF}")
+        texts.append(f"This leaves out {pluralize(left_out, 'earlier swap')}. {NO_PROOF_TEXT}")
     reason = f"no order of these operations explains that: {'. '.join(texts)}" if texts else "no write explains that"
     return SerialAnomaly("order broken", answer.key, (answer, *named), reason)
 
@@ -248,7 +248,7 @@ def _stale_reads(reads: list[Read]) -> Iterator[SerialAnomaly]:
     """Find a write that the reader missed, although the write had returned before the reader was called."""
     for read in reads:
         for write in read.proof.operations:
-            if end(write) < read.reader.call and read.missed(write):
+            if return_time(write) < read.reader.call and read.missed(write):
                 reason = f"{describe(write)} had already changed key {shown(read.key)}"
                 if read.origin.head.text and read.was_put_before(write):
                     reason += f", after the last write of {shown(read.origin.head.text)}"

@@ -17,9 +17,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from graphlib import CycleError, TopologicalSorter
 from typing import Final, NamedTuple
 
-from labs.linearizability.transactions.serial_steps import NoOrder, Pool, SerialStep
+from labs.linearizability.transactions.serial_steps import KeyPool, NoSerialOrder, SerialStep
 
-ROUNDS: Final = 6
+MAX_ROUNDS: Final = 6
 """How often rule 3 is applied at most. Later rounds find fewer edges, and a missing edge only slows the search."""
 
 Ancestors = dict[SerialStep, set[SerialStep]]
@@ -33,20 +33,20 @@ class Write(NamedTuple):
     """The writer, and the steps that certainly read its value."""
 
 
-def constrain(steps: Sequence[SerialStep], pools: Iterable[Pool]) -> None:
-    """Apply the three rules: fill in each step's `follows`, and narrow its `call` and `end`. Raises `NoOrder`."""
+def constrain(steps: Sequence[SerialStep], pools: Iterable[KeyPool]) -> None:
+    """Apply the three rules: fill in each step's `follows`, and narrow its `call` and `end`. Raises `NoSerialOrder`."""
     traced = [pool for pool in dict.fromkeys(pools) if pool.is_traced]
     for pool in traced:
         for version in pool.versions.values():
             if not version.writers:
-                raise NoOrder(min(reader.call for reader in version.readers))
+                raise NoSerialOrder(min(reader.call for reader in version.readers))
             if len(version.writers) == 1:
                 for reader in version.readers:
                     reader.follows.append(version.writers[0])
     ancestors = _propagate(steps)
     unswapped = [pool for pool in traced if len(pool.keys) == 1]
     pairs: Iterable[tuple[Write, Write]] = (pair for pool in unswapped for pair in _rivals(pool))
-    for _ in range(ROUNDS):
+    for _ in range(MAX_ROUNDS):
         edges = sum(len(step.follows) for step in steps)
         # `_order` adds edges. Only the pairs whose order is still unknown go into the next round.
         pairs = [(a, b) for a, b in pairs if not _order(a, b, ancestors) and not _order(b, a, ancestors)]
@@ -61,7 +61,7 @@ def _propagate(steps: Sequence[SerialStep]) -> Ancestors:
         order = list(TopologicalSorter({step: step.follows for step in steps}).static_order())
     except CycleError as error:
         cycle = error.args[1]
-        raise NoOrder(max(step.call for step in cycle)) from None
+        raise NoSerialOrder(max(step.call for step in cycle)) from None
     for step in reversed(order):
         for earlier in step.follows:
             earlier.end = min(earlier.end, step.end)
@@ -72,12 +72,12 @@ def _propagate(steps: Sequence[SerialStep]) -> Ancestors:
             step.call = max(step.call, earlier.call)
             before |= ancestors[earlier]
         if step.end < step.call:
-            raise NoOrder(step.end)
+            raise NoSerialOrder(step.end)
         ancestors[step] = {each for each in before if each.end >= step.call}
     return ancestors
 
 
-def _rivals(pool: Pool) -> Iterator[tuple[Write, Write]]:
+def _rivals(pool: KeyPool) -> Iterator[tuple[Write, Write]]:
     """Yield the pairs of writes that overlap in time. Here a write lasts until its last reader has ended."""
     active: list[tuple[float, Write]] = []  # earlier writes, each with the last end of its steps
     answered = [step for step in pool.writers if step.end < math.inf]
@@ -94,13 +94,13 @@ def _rivals(pool: Pool) -> Iterator[tuple[Write, Write]]:
 
 
 def _order(first: Write, second: Write, ancestors: Ancestors) -> bool:
-    """If `first` is known to come before `second`, add the edges of rule 3 and return True. Raises `NoOrder`."""
+    """If `first` is known to come before `second`, add the edges of rule 3 and return True. Raises `NoSerialOrder`."""
     early, late = first.writer, second.writer
     if not any(early.end < step.call or early in ancestors[step] for step in second.steps):
         return False
     for step in first.steps:
         if late.end < step.call:
-            raise NoOrder(step.call)
+            raise NoSerialOrder(step.call)
         if step is not late and step.end >= late.call and step not in ancestors[late]:
             late.follows.append(step)
     return True

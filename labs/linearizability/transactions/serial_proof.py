@@ -6,19 +6,25 @@ from collections.abc import Iterable, Sequence
 from itertools import islice
 from typing import Final
 
-from labs.linearizability.keys.epochs import end
-from labs.linearizability.keys.explain import unanswered, until
+from labs.linearizability.keys.epochs import return_time
+from labs.linearizability.keys.explain import history_until, without_answer
 from labs.linearizability.keys.search import Budget, LimitExceeded
-from labs.linearizability.transactions.serial_excerpts import Excerpt, Sources, has_found_something, last_seen, needs_of
-from labs.linearizability.transactions.serial_search import LOOKS_PER_STEP, require_order
-from labs.linearizability.transactions.serial_steps import NoOrder, appends_of, writes_of
+from labs.linearizability.transactions.serial_excerpts import (
+    Excerpt,
+    WriteIndex,
+    has_observed_values,
+    last_event_time,
+    required_values,
+)
+from labs.linearizability.transactions.serial_search import CANDIDATES_PER_STEP, require_order
+from labs.linearizability.transactions.serial_steps import NoSerialOrder, appends_of, writes_of
 from labs.traces.history import Operation
 
-SMALL: Final = 9
+MAX_PROOF_OPERATIONS: Final = 9
 """A proof is small if it has at most this many operations, apart from swaps."""
-SOON: Final = 15
+ANSWER_LOOKAHEAD: Final = 15
 """The first wrong answer is usually the answer at which the search was stuck, or at most this many answers later."""
-RIVALS: Final = 3
+MAX_OVERLAPPING_READS: Final = 3
 """The answer that reveals a mistake need not be the wrong one. So up to this many overlapping reads are tried first."""
 
 
@@ -28,7 +34,7 @@ def _has_order(history: Sequence[Operation], work: Budget) -> bool | None:
     share = Budget(allowed)
     try:
         require_order(history, Budget(math.inf), share)
-    except NoOrder:
+    except NoSerialOrder:
         return False
     except LimitExceeded:
         return None
@@ -37,14 +43,14 @@ def _has_order(history: Sequence[Operation], work: Budget) -> bool | None:
     return True
 
 
-def small_proof(sources: Sources, history: Sequence[Operation], near: float, work: Budget) -> Excerpt | None:
+def small_proof(sources: WriteIndex, history: Sequence[Operation], near: float, work: Budget) -> Excerpt | None:
     """Return a few operations that contradict each other, or None if none were found.
 
     Take more and more operations around the time `near` until they are a proof. Then leave out as many as possible.
     """
 
     def distance(each: Operation) -> tuple[float, float]:
-        return max(each.call - near, near - last_seen(each), 0), end(each)
+        return max(each.call - near, near - last_event_time(each), 0), return_time(each)
 
     def has_order(operations: list[Operation]) -> bool | None:
         reading = (each for each in operations if id(each) in readers)
@@ -74,35 +80,36 @@ def small_proof(sources: Sources, history: Sequence[Operation], near: float, wor
             fewer = proof[:start] + proof[start + size :]
             if has_order(fewer) is False:
                 proof = fewer
-        # Each remaining group of `size` operations contains one that the proof needs. With more than `SMALL` groups,
-        # the proof cannot become small.
-        if len(proof) > SMALL * size:
+        # Each remaining group of `size` operations contains one that the proof needs. With more than
+        # `MAX_PROOF_OPERATIONS` groups, the proof cannot become small.
+        if len(proof) > MAX_PROOF_OPERATIONS * size:
             return None
     return Excerpt(sources, proof, readers)
 
 
-def _pay_for(sources: Sources, readers: Iterable[Operation], work: Budget) -> bool:
+def _pay_for(sources: WriteIndex, readers: Iterable[Operation], work: Budget) -> bool:
     """Subtract from `work` the cost of looking at all writers of these reads. Return False if `work` runs out."""
     for reader in readers:
-        for key, value in needs_of(reader).items():
-            work.left -= sources.origin(key, value).size / LOOKS_PER_STEP
+        for key, value in required_values(reader).items():
+            work.left -= sources.origin(key, value).size / CANDIDATES_PER_STEP
             if work.left < 0:
                 return False
     return True
 
 
-def _with_writers(sources: Sources, readers: list[Operation]) -> list[Operation]:
+def _with_writers(sources: WriteIndex, readers: list[Operation]) -> list[Operation]:
     """Return the readers, and the operations that may have written the values which they read.
 
-    If `SMALL` or more operations may have written a text, they are not added, because no small proof can hold them all.
+    If `MAX_PROOF_OPERATIONS` or more operations may have written a text, they are not added, because no small proof can
+    hold them all.
     """
     operations = {id(each): each for each in readers}
     for reader in readers:
-        for key, value in needs_of(reader).items():
+        for key, value in required_values(reader).items():
             origin = sources.origin(key, value)
             for part in (origin.head, *origin.tails):
-                writers = list(islice(part.before(reader), SMALL))
-                if len(writers) < SMALL:
+                writers = list(islice(part.before(reader), MAX_PROOF_OPERATIONS))
+                if len(writers) < MAX_PROOF_OPERATIONS:
                     operations.update((id(each), each) for each in writers)
     return list(operations.values())
 
@@ -116,14 +123,14 @@ def first_wrong_answer(history: Sequence[Operation], near: float, work: Budget) 
     overwritten any values. So an earlier wrong answer may only show when the transfer returns with a correct answer.
     Return None if the work is used up.
     """
-    answers = sorted(filter(has_found_something, history), key=end)
+    answers = sorted(filter(has_observed_values, history), key=return_time)
     # This is a binary search, which first tries the answers around the time `near`.
     low, high = 0, len(answers) - 1
-    likely = bisect_left(answers, near, key=end)
+    likely = bisect_left(answers, near, key=return_time)
     while low < high:
-        guesses = [each for each in (likely, likely - 1, likely + SOON) if low <= each < high]
+        guesses = [each for each in (likely, likely - 1, likely + ANSWER_LOOKAHEAD) if low <= each < high]
         middle = guesses[0] if guesses else (low + high) // 2
-        has_order = _has_order(until(history, end(answers[middle])), work)
+        has_order = _has_order(history_until(history, return_time(answers[middle])), work)
         if has_order is None:
             return None
         if has_order:
@@ -131,10 +138,10 @@ def first_wrong_answer(history: Sequence[Operation], near: float, work: Budget) 
         else:
             high = middle
     last = answers[low]
-    known = until(history, end(last))
-    overlapping = [each for each in reversed(answers[: low + 1]) if end(each) >= last.call]
+    known = history_until(history, return_time(last))
+    overlapping = [each for each in reversed(answers[: low + 1]) if return_time(each) >= last.call]
     readers = [each for each in overlapping if not writes_of(each) and not appends_of(each)]
-    for suspect in (*readers[:RIVALS], last):
-        if _has_order([unanswered(each) if each is suspect else each for each in known], work):
+    for suspect in (*readers[:MAX_OVERLAPPING_READS], last):
+        if _has_order([without_answer(each) if each is suspect else each for each in known], work):
             return suspect
     return None

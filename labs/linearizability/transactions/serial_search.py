@@ -18,17 +18,17 @@ from typing import Final, NamedTuple
 
 from labs.linearizability.keys.search import Budget, LimitExceeded
 from labs.linearizability.transactions.serial_graph import constrain
-from labs.linearizability.transactions.serial_steps import NoOrder, Pool, SerialStep, Version, steps_of
+from labs.linearizability.transactions.serial_steps import KeyPool, NoSerialOrder, SerialStep, Version, steps_of
 from labs.traces.history import Operation
 
-LOOKS_PER_STEP: Final = 50
+CANDIDATES_PER_STEP: Final = 50
 """Looking at this many candidates for the next step takes about as long as placing one step."""
 
 
 class KeyValues:
     """The values of all keys after the steps that are placed. None is a value that nobody will read."""
 
-    def __init__(self, pools: dict[str, Pool]) -> None:
+    def __init__(self, pools: dict[str, KeyPool]) -> None:
         self.pools = pools
         self.values: dict[str, str | None] = dict.fromkeys(pools)
         self.placed: dict[SerialStep, dict[str, str | None]] = {}
@@ -154,7 +154,7 @@ class Window(NamedTuple):
 
 
 def require_order(operations: Sequence[Operation], budget: Budget, work: Budget) -> None:
-    """Raise `NoOrder` unless the history is strictly serializable.
+    """Raise `NoSerialOrder` unless the history is strictly serializable.
 
     Only steps that are taken back count against the `budget`. Everything that takes time counts against `work`.
     Raises `LimitExceeded` if either is used up.
@@ -187,7 +187,7 @@ def require_order(operations: Sequence[Operation], budget: Budget, work: Budget)
         if (window, store.hash) not in seen:
             seen.add((window, store.hash))
             untried += [(each, window, depth + 1) for each in reversed(_choices(window.steps, store, work))]
-    raise NoOrder(furthest)
+    raise NoSerialOrder(furthest)
 
 
 def _choices(window: Sequence[SerialStep], store: KeyValues, work: Budget) -> list[SerialStep]:
@@ -198,7 +198,7 @@ def _choices(window: Sequence[SerialStep], store: KeyValues, work: Budget) -> li
     that is in `chosen`. No earlier step conflicts with it, or that step would be in `chosen`, too. So it can be moved
     to the front.
     """
-    work.left -= len(window) / LOOKS_PER_STEP
+    work.left -= len(window) / CANDIDATES_PER_STEP
     for step in window:
         if store.is_harmless(step) and store.is_ready(step):
             return [step]
@@ -206,7 +206,7 @@ def _choices(window: Sequence[SerialStep], store: KeyValues, work: Budget) -> li
     for step in chosen:  # the list grows during the loop
         awaited = store.awaited(step)
         if awaited is None:
-            work.left -= len(window) / LOOKS_PER_STEP
+            work.left -= len(window) / CANDIDATES_PER_STEP
             more = [other for other in window if other not in known and _conflict(step, other)]
         else:
             more = [] if awaited in known else [awaited]

@@ -13,12 +13,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 
-from labs.linearizability.keys.epochs import end
+from labs.linearizability.keys.epochs import return_time
 from labs.linearizability.micro_operations import Transaction
 from labs.traces.history import Operation
 
 
-class NoOrder(Exception):
+class NoSerialOrder(Exception):
     """No order of the operations explains all answers. The contradiction was noticed at the time `near`."""
 
     def __init__(self, near: float) -> None:
@@ -51,7 +51,7 @@ class Version:
 
 
 @dataclass(slots=True, eq=False)
-class Pool:
+class KeyPool:
     """Keys between which swaps can move values. A key that is never swapped has a pool of its own."""
 
     keys: list[str]
@@ -93,7 +93,7 @@ def appends_of(operation: Operation) -> dict[str, str]:
     return {operation.key: operation.value} if operation.op == "append" and operation.value else {}
 
 
-def steps_of(operations: Sequence[Operation]) -> tuple[list[SerialStep], dict[str, Pool]]:
+def steps_of(operations: Sequence[Operation]) -> tuple[list[SerialStep], dict[str, KeyPool]]:
     """Return the steps that matter, and the pool of each key. The first step writes "" to all keys."""
     pools = pools_of(operations)
     start = Operation("", "txn", "", call=-math.inf, return_=-math.inf, writes=dict.fromkeys(pools, ""))
@@ -113,10 +113,10 @@ def steps_of(operations: Sequence[Operation]) -> tuple[list[SerialStep], dict[st
     return [step for step in steps if _matters(step)], pools
 
 
-def pools_of(operations: Sequence[Operation]) -> dict[str, Pool]:
+def pools_of(operations: Sequence[Operation]) -> dict[str, KeyPool]:
     """Return the pool of each key, still without versions and writers."""
     keys = dict.fromkeys(key for each in operations for key in each.all_keys)
-    pools = {key: Pool([key]) for key in keys}
+    pools = {key: KeyPool([key]) for key in keys}
     for each in operations:
         if each.op == "swap":
             small, large = sorted((pools[key] for key in each.all_keys), key=lambda pool: len(pool.keys))
@@ -129,14 +129,16 @@ def pools_of(operations: Sequence[Operation]) -> dict[str, Pool]:
 def _step(operation: Operation) -> SerialStep:
     if operation.op == "cas" or (operation.op == "swap" and operation.key != operation.value):
         unknown: dict[str, str | None] = dict.fromkeys(operation.all_keys)
-        return SerialStep(operation, operation.call, end(operation), {}, unknown, {}, is_computed=True)
+        return SerialStep(operation, operation.call, return_time(operation), {}, unknown, {}, is_computed=True)
     appends = dict(appends_of(operation))
     writes = dict.fromkeys(appends) | writes_of(operation)
     reads = reads_of(operation)
-    return SerialStep(operation, operation.call, end(operation), reads, writes, appends, is_computed=bool(appends))
+    return SerialStep(
+        operation, operation.call, return_time(operation), reads, writes, appends, is_computed=bool(appends)
+    )
 
 
-def _trace_appends(pool: Pool, pools: dict[str, Pool]) -> bool:
+def _trace_appends(pool: KeyPool, pools: dict[str, KeyPool]) -> bool:
     """Turn the appends into reads and writes. Return False, and change nothing, if a value has several origins."""
     appends: defaultdict[str, list[tuple[SerialStep, str]]] = defaultdict(list)
     for step in pool.writers:
@@ -159,7 +161,7 @@ def _trace_appends(pool: Pool, pools: dict[str, Pool]) -> bool:
 
 
 def _origins(
-    pool: Pool, appends: Mapping[str, list[tuple[SerialStep, str]]]
+    pool: KeyPool, appends: Mapping[str, list[tuple[SerialStep, str]]]
 ) -> dict[tuple[SerialStep, str], tuple[str, str]] | None:
     """For each append that a reader saw, return the value before it and the value after it.
 
@@ -185,7 +187,7 @@ def _origins(
         if len(origins) > 1 or (origins and value in put_values):
             return None
         for old, append in origins:
-            # An append makes only one value. A second value gets no writer, so `constrain` will raise `NoOrder`.
+            # An append makes only one value. A second value gets no writer, so `constrain` will raise `NoSerialOrder`.
             traced.setdefault(append, (old, value))
             if old not in known:
                 known.add(old)
@@ -193,7 +195,7 @@ def _origins(
     return traced
 
 
-def _link_writes(step: SerialStep, pools: dict[str, Pool]) -> None:
+def _link_writes(step: SerialStep, pools: dict[str, KeyPool]) -> None:
     """Add the step to the writers of its values. In a traced pool, replace a value that nobody reads by None."""
     for key, value in step.writes.items():
         if value is not None and value in pools[key].versions:

@@ -18,7 +18,7 @@ from typing import Final
 
 import pytest
 
-GRADED: Final = re.compile(
+GRADED_TEST_PATTERN: Final = re.compile(
     rb"^(from|import) labs\.(testing|cluster\.grading|graded)\b|@(\w+\.)*graded\(\s*(part|points|within)\s*=",
     re.MULTILINE,
 )
@@ -72,6 +72,6 @@ def _test_files(target: str, config: pytest.Config) -> Iterator[Path]:
 
 def _is_graded(file: Path) -> bool:
     try:
-        return GRADED.search(file.read_bytes()) is not None
+        return GRADED_TEST_PATTERN.search(file.read_bytes()) is not None
     except OSError:  # pytest reports this, if it needs the file
         return False

@@ -12,9 +12,9 @@ from os.path import commonprefix
 from typing import Final
 
 from labs.grade.intake.platforms.download_format import (
-    Content,
     DownloadFormat,
     DownloadPart,
+    FileReader,
     full_matches,
 )
 from labs.grade.intake.platforms.list_format import (
@@ -33,7 +33,7 @@ _GRADES: Final = re.compile(r"\|\d+$")
 """In a class list, the heading of each column with grades ends with a number such as "|4711"."""
 
 
-def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
+def read(names: Sequence[str], _content: FileReader) -> Iterator[DownloadPart]:
     """Yield the parts of a download.
 
     A file's name begins with the assignment's title and the username, and both may contain `_`. We take the beginning

@@ -17,9 +17,9 @@ from labs.grade.intake import dates
 from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.name_comparison import has_name_of
 from labs.grade.intake.platforms.download_format import (
-    Content,
     DownloadFormat,
     DownloadPart,
+    FileReader,
     full_matches,
 )
 from labs.grade.intake.platforms.list_format import (
@@ -40,7 +40,7 @@ _NO_POINTS: Final = re.compile(r" ((Scheme|Grade) Symbol|Weighted Grade.*)$")
 """Matches the heading of a column that belongs to an assignment, but does not take its points."""
 
 
-def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
+def read(names: Sequence[str], _content: FileReader) -> Iterator[DownloadPart]:
     """Yield the parts of a download."""
     matches = full_matches(_NAME, names)
     for match in matches:
@@ -60,9 +60,9 @@ def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
 def _time(text: str) -> datetime | None:
     """Return the time, or None if it cannot be read. A file name has no colon, so 120 PM is 1:20."""
     with_colon, count = re.subn(r"(?<= )(\d\d?)[:_.]?(\d\d(\s?[AP]\.?\s?M\.?)?)$", r"\1:\2", text, flags=re.IGNORECASE)
-    with suppress(dates.UnclearTime):
+    with suppress(dates.TimeParseError):
         if count or re.search(r"\d ?h ?\d\d$", text):
-            return dates.read(with_colon).clock
+            return dates.parse_time(with_colon).clock
     return None
 
 

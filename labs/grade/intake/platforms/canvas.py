@@ -13,9 +13,9 @@ from typing import Final
 from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.name_comparison import has_name_of
 from labs.grade.intake.platforms.download_format import (
-    Content,
     DownloadFormat,
     DownloadPart,
+    FileReader,
     LatenessSource,
     full_matches,
 )
@@ -29,14 +29,14 @@ from labs.grade.intake.platforms.list_format import (
 )
 from labs.grade.intake.platforms.matcher import Matcher
 from labs.grade.intake.platforms.record import Platform
-from labs.grade.intake.spreadsheet import Row, as_csv, number
+from labs.grade.intake.spreadsheet import Row, as_csv, parse_number
 
 _NAME: Final = re.compile(
     r"(?P<name>.*?)_(?P<late>LATE_)?(?P<id>\d+)_((?P<upload>\d{5,30})_(?P<file>.*)|text\.html|link\.html)", re.ASCII
 )
-_ID: Final = re.compile(r"_\d+(?=_(?:\d{5,}_|text\.html|link\.html))", re.ASCII)
+_USER_ID: Final = re.compile(r"_\d+(?=_(?:\d{5,}_|text\.html|link\.html))", re.ASCII)
 """Matches each place in a name at which the id of the user could be."""
-_COPY: Final = re.compile(r"-\d+(?=(\.tar)?\.\w+$)")
+_REUPLOAD_SUFFIX: Final = re.compile(r"-\d+(?=(\.tar)?\.\w+$)")
 """Matches the number that Canvas adds to a repeated upload: the second `lab1.zip` is called `lab1-1.zip`."""
 _POINTS_POSSIBLE: Final = "Points Possible"
 """In a class list, the row below the column names begins with this text."""
@@ -47,17 +47,17 @@ _STUDENT_COLUMNS: Final = (
 """The columns about the student, in the order that Canvas requires."""
 
 
-def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
+def read(names: Sequence[str], _content: FileReader) -> Iterator[DownloadPart]:
     """Yield the parts of a download."""
     for match in full_matches(_NAME, names):
-        unclear = len(_ID.findall(match[0])) > 1
+        unclear = len(_USER_ID.findall(match[0])) > 1
         yield DownloadPart(
             path=match[0],
             id=match["id"],
             name=match["name"],
             late=bool(match["late"]) or (unclear and "_LATE_" in match[0]),
             attempt=int(match["upload"]) if match["upload"] else None,
-            series=_COPY.sub("", match["file"] or ""),
+            series=_REUPLOAD_SUFFIX.sub("", match["file"] or ""),
             unclear=unclear,
         )
 
@@ -85,7 +85,7 @@ class _CanvasReader(ListReader):
     def maximum(self, position: int) -> float | None:
         if self._maxima is None:
             return None
-        return number(self._maxima.cells[position]) or 0
+        return parse_number(self._maxima.cells[position]) or 0
 
 
 class _CanvasWriter(ListWriter):

@@ -34,9 +34,9 @@ class DownloadPart(NamedTuple):
     """The times of other uploads, whose files are not in the download. A time that we cannot read is given as ""."""
 
 
-Content = Callable[[str], bytes]
+FileReader = Callable[[str], bytes]
 """Returns the content of a file at the top of the download."""
-Reader = Callable[[Sequence[str], Content], Iterable[DownloadPart]]
+DownloadReader = Callable[[Sequence[str], FileReader], Iterable[DownloadPart]]
 """Gets the names at the top of a download. Returns a part for each owner of each name that it recognises."""
 
 
@@ -54,7 +54,7 @@ class LatenessSource(Enum):
 class DownloadFormat(NamedTuple):
     """The form of a platform's download."""
 
-    read: Reader
+    read: DownloadReader
     lateness: LatenessSource = LatenessSource.TIME_IN_DOWNLOAD
     outer_folder: str = ""
     """A regular expression for the name of a folder that contains the whole download, or ""."""

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import Any, Final, NamedTuple
 
-from labs.grade.intake.platforms.download_format import Content, DownloadFormat, DownloadPart
+from labs.grade.intake.platforms.download_format import DownloadFormat, DownloadPart, FileReader
 from labs.grade.intake.platforms.list_format import (
     Headings,
     ListReader,
@@ -19,11 +19,11 @@ from labs.grade.intake.platforms.list_format import (
 from labs.grade.intake.platforms.record import Platform
 from labs.grade.intake.spreadsheet import Row
 from labs.support.paths import how_to_install
-from labs.support.text import readable
+from labs.support.text import printable_filename
 from labs.support.usage import BadUsage
 
-METADATA: Final = "submission_metadata.yml"
-_LATENESS: Final = "lateness (h:m:s)"
+METADATA_FILE: Final = "submission_metadata.yml"
+_LATENESS_HEADING: Final = "lateness (h:m:s)"
 _NO_POINTS: Final = re.compile(r" - (Max Points|Submission Time|Lateness.*)$")
 """Matches the heading of a column that belongs to an assignment, but does not take its points."""
 
@@ -38,13 +38,13 @@ class _FolderMetadata(NamedTuple):
     """When the other uploads were created."""
 
 
-def read(names: Sequence[str], content: Content) -> Iterator[DownloadPart]:
+def read(names: Sequence[str], content: FileReader) -> Iterator[DownloadPart]:
     """Yield the parts of a download. Raises `BadUsage`."""
     folders = [name for name in names if re.fullmatch(r"submission_\d+", name)]
-    if not folders or METADATA not in names:
+    if not folders or METADATA_FILE not in names:
         return
-    yield DownloadPart(METADATA, "")
-    submissions = _submissions(content(METADATA))
+    yield DownloadPart(METADATA_FILE, "")
+    submissions = _submissions(content(METADATA_FILE))
     for folder in folders:
         created, students, history = submissions.get(folder, _FolderMetadata("", [], []))
         if not students:  # the folder still becomes a part, whose id is the folder's name
@@ -79,7 +79,7 @@ def _created(submission: dict[str, Any]) -> str:
 
 def _submission(fields: dict[str, Any]) -> _FolderMetadata:
     students = [
-        [readable(student.get(key, "")).strip() for key in (":name", ":sid", ":email")]
+        [printable_filename(student.get(key, "")).strip() for key in (":name", ":sid", ":email")]
         for student in fields.get(":submitters", ())
     ]
     return _FolderMetadata(_created(fields), students, [_created(each) for each in fields.get(":history", ())])
@@ -98,7 +98,7 @@ def _submissions(metadata: bytes) -> dict[str, _FolderMetadata]:
         submissions = yaml.load(text, getattr(yaml, "CBaseLoader", yaml.BaseLoader))
         return {folder: _submission(fields) for folder, fields in submissions.items()}
     except (yaml.YAMLError, AttributeError, TypeError):
-        raise BadUsage(f"{METADATA} is damaged. Export the submissions from Gradescope again.") from None
+        raise BadUsage(f"{METADATA_FILE} is damaged. Export the submissions from Gradescope again.") from None
 
 
 class _GradescopeReader(ListReader):
@@ -120,13 +120,13 @@ class _GradescopeReader(ListReader):
 
     @cached_property
     def _assignments(self) -> list[str]:
-        return [name for name in self.table.head if self.table.column(f"{name} - {_LATENESS}") is not None]
+        return [name for name in self.table.head if self.table.column(f"{name} - {_LATENESS_HEADING}") is not None]
 
     def assignments(self) -> list[str]:
         return self._assignments
 
     def is_late(self, row: Row, assignment: str) -> bool:
-        lateness = self.table.cell(row, f"{assignment} - {_LATENESS}", _LATENESS)
+        lateness = self.table.cell(row, f"{assignment} - {_LATENESS_HEADING}", _LATENESS_HEADING)
         return bool(re.search("[1-9]", lateness))
 
     def time_column(self, assignment: str) -> int | None:

@@ -178,12 +178,12 @@ def maximum_in_heading(heading: str, prefix: str) -> float | None:
     if not match:
         return None
     digits = re.sub(r",(?=\d{3}$)", "", match["number"])  # 1,000 is a thousand
-    return spreadsheet.number(digits) or 0
+    return spreadsheet.parse_number(digits) or 0
 
 
 def maximum_in_column(table: ClassList, name: str) -> float | None:
     """Return the first number other than 0 that a student has in the column `name`, or None."""
     for row in table.student_rows:
-        if maximum := spreadsheet.number(table.cell(row, name)):
+        if maximum := spreadsheet.parse_number(table.cell(row, name)):
             return maximum
     return None

@@ -9,7 +9,7 @@ from labs.grade.intake.spreadsheet import Row
 
 
 class StudentLookup(Protocol):
-    """The members of `owners.Owners` that a platform may use. Each method returns the lines of the rows that fit."""
+    """The members of `owners.OwnerIndex` that a platform may use. Each method returns the lines of the rows that fit."""
 
     rows: dict[int, Row]
     """The row of each student, by line."""

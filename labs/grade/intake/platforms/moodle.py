@@ -15,9 +15,9 @@ from typing import Final
 from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.name_comparison import letters_of, words_of
 from labs.grade.intake.platforms.download_format import (
-    Content,
     DownloadFormat,
     DownloadPart,
+    FileReader,
     LatenessSource,
     full_matches,
 )
@@ -37,19 +37,21 @@ _NO_WORK: Final = (
     "no submission", "keine abgabe", "pas de travail remis", "sin entrega", "nenhum envio",
     "nessuna consegna", "geen ingestuurde opdracht",
 )  # fmt: skip
-_LATE: Final = re.compile(r"\b(late|später|zu spät|verspätet|retard|tarde?|ritardo|laat|atrasado)\b", re.IGNORECASE)
+_LATE_STATUS: Final = re.compile(
+    r"\b(late|später|zu spät|verspätet|retard|tarde?|ritardo|laat|atrasado)\b", re.IGNORECASE
+)
 _NO_TEAM: Final = (
     "default group", "default team", "standard-gruppe", "groupe par défaut",
     "grupo por defecto", "grupo predefinido", "grupo padrão", "gruppo di default", "standaardgroep", "standardgrupp",
     "grup per defecte", "grup bawaan", "группа по умолчанию", "デフォルトグループ",
 )  # fmt: skip
 """Moodle puts all students without a team into a default group."""
-_LONGEST_TIME: Final = 99
-_FIRST_PLACE_OF_MAXIMUM: Final = 3
+_MAX_TIME_LENGTH: Final = 99
+_MAXIMUM_SEARCH_START: Final = 3
 """In the worksheet, we look for the maximum from this column on."""
 
 
-def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
+def read(names: Sequence[str], _content: FileReader) -> Iterator[DownloadPart]:
     """Yield the parts of a download."""
     for match in full_matches(_NAME, names):
         path = match[0]
@@ -168,7 +170,7 @@ class _MoodleReader(ListReader):
         return 100 if self.table.head[position].strip().endswith("(Percentage)") else None
 
     def is_late(self, row: Row, assignment: str) -> bool:
-        return bool(_LATE.search(self.table.cell(row, "status")))
+        return bool(_LATE_STATUS.search(self.table.cell(row, "status")))
 
     def extension(self, row: Row) -> str:
         for remark in self.table.cell(row, "status").split(" - ")[1:]:
@@ -194,7 +196,7 @@ def _worksheet_maximum(rows: list[Row]) -> int | None:
     cells = rows[0].cells
     times = [column for column, cell in enumerate(cells) if _is_time(cell)]
     last_time = max(times, default=0)
-    for column in reversed(range(_FIRST_PLACE_OF_MAXIMUM, last_time)):
+    for column in reversed(range(_MAXIMUM_SEARCH_START, last_time)):
         is_constant = all(row.cells[column : column + 1] == [cells[column]] for row in rows)
         if is_constant and re.fullmatch(r"\d+[.,]\d\d+", cells[column]):
             return column
@@ -215,7 +217,7 @@ def _worksheet_submission_time(rows: list[Row], maximum: int) -> int | None:
 
 
 def _is_time(cell: str) -> bool:
-    return cell == "-" or bool(re.search(r"\d{4}.* \d+[:.h]\d\d", cell[:_LONGEST_TIME]))
+    return cell == "-" or bool(re.search(r"\d{4}.* \d+[:.h]\d\d", cell[:_MAX_TIME_LENGTH]))
 
 
 PLATFORM: Final = Platform(
