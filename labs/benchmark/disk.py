@@ -46,24 +46,24 @@ MetricValues = defaultdict[tuple[str, str], list[float]]
 
 def measure(options: BenchmarkOptions) -> list[Metric]:
     """Measure everything in each round."""
-    keeper = ForkServerClient(KVPAXOS.package, f"benchmark-{uuid.uuid4().hex}")
+    fork_server = ForkServerClient(KVPAXOS.package, f"benchmark-{uuid.uuid4().hex}")
     runs_folder().mkdir(exist_ok=True)
     try:
         with (
             tempfile.TemporaryDirectory(prefix="disk-", dir=runs_folder()) as folder,
             asyncio.Runner(loop_factory=new_event_loop) as runner,
         ):
-            values = runner.run(_measure(keeper, Path(folder), options))
+            values = runner.run(_measure(fork_server, Path(folder), options))
     finally:
-        keeper.close()
+        fork_server.close()
     return [Metric(title, unit, series, at_most=TARGETS.get(title)) for (title, unit), series in values.items()]
 
 
-async def _measure(keeper: ForkServerClient, folder: Path, options: BenchmarkOptions) -> MetricValues:
+async def _measure(fork_server: ForkServerClient, folder: Path, options: BenchmarkOptions) -> MetricValues:
     values = MetricValues(list)
     async with AsyncExitStack() as stack:
-        await keeper.open()
-        cluster = await stack.enter_async_context(ProcessCluster(keeper.package, keeper, folder=folder))
+        await fork_server.open()
+        cluster = await stack.enter_async_context(ProcessCluster(fork_server.package, fork_server, folder=folder))
         cluster.has_real_disks = True
         for name in KVPAXOS.servers:
             _disk(cluster, name).mkdir(parents=True)

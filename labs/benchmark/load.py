@@ -341,15 +341,15 @@ def tabulate(rows: Sequence[LoadRow]) -> Table:
 
 async def _measure(
     service: Service,
-    keeper: ForkServerClient,
+    fork_server: ForkServerClient,
     plan: LoadSettings,
     peers: bool,
     memory: bool,
     say: Callable[[str], None],
 ) -> tuple[list[Sample], list[MemorySample]]:
     async with AsyncExitStack() as stack:
-        await keeper.open()
-        cluster = await stack.enter_async_context(ProcessCluster(service.package, keeper))
+        await fork_server.open()
+        cluster = await stack.enter_async_context(ProcessCluster(service.package, fork_server))
         await service.start(cluster)
         running = RunningService(service, cluster)
         systems: list[System] = [running]
@@ -402,13 +402,13 @@ def command(service: Service) -> click.Command:
         console = Console(width=TABLE_WIDTH)
         facts = machine()
         folders = _code_folders(submission, service.package)
-        keeper = ForkServerClient(service.package, f"benchmark-{uuid.uuid4().hex}", folders)
+        fork_server = ForkServerClient(service.package, f"benchmark-{uuid.uuid4().hex}", folders)
         say = partial(click.echo, err=True)
         try:
             with asyncio.Runner(loop_factory=new_event_loop) as runner:
-                samples, curve = runner.run(_measure(service, keeper, plan, peers, memory, say))
+                samples, curve = runner.run(_measure(service, fork_server, plan, peers, memory, say))
         finally:
-            keeper.close()
+            fork_server.close()
         rows = summarise(samples)
         console.print(tabulate(rows))
         if curve and not curve[0].own:

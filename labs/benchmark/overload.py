@@ -37,20 +37,20 @@ SLOW_FOLLOWER_DELAY: Final = 0.05
 
 def measure(options: BenchmarkOptions) -> list[Metric]:
     """In each round, measure the service before, during and after each problem."""
-    keeper = ForkServerClient("lab2_kvpaxos", f"benchmark-{uuid.uuid4().hex}")
+    fork_server = ForkServerClient("lab2_kvpaxos", f"benchmark-{uuid.uuid4().hex}")
     try:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:
-            return runner.run(_measure(keeper, options))
+            return runner.run(_measure(fork_server, options))
     finally:
-        keeper.close()
+        fork_server.close()
 
 
-async def _measure(keeper: ForkServerClient, options: BenchmarkOptions) -> list[Metric]:
+async def _measure(fork_server: ForkServerClient, options: BenchmarkOptions) -> list[Metric]:
     seconds = 0.1 if options.small else MEASUREMENT_SECONDS
     throughput_shares: dict[str, list[float]] = {}
     memory_growth: list[float] = []
-    await keeper.open()
-    async with ProcessCluster(KVPAXOS.package, keeper) as cluster:
+    await fork_server.open()
+    async with ProcessCluster(KVPAXOS.package, fork_server) as cluster:
         await KVPAXOS.start(cluster)
         service = RunningService(KVPAXOS, cluster)
 

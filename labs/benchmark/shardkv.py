@@ -273,13 +273,13 @@ async def _moves(count: int, say: Callable[[str], None]) -> list[MoveResult]:
 
 @asynccontextmanager
 async def _cluster(package: str) -> AsyncIterator[ProcessCluster]:
-    keeper = ForkServerClient(package, f"benchmark-{uuid.uuid4().hex}")
+    fork_server = ForkServerClient(package, f"benchmark-{uuid.uuid4().hex}")
     try:
-        await keeper.open()
-        async with ProcessCluster(package, keeper) as cluster:
+        await fork_server.open()
+        async with ProcessCluster(package, fork_server) as cluster:
             yield cluster
     finally:
-        keeper.close()
+        fork_server.close()
 
 
 @click.command(name="shardkv", context_settings={"help_option_names": ["-h", "--help"]})

@@ -30,22 +30,22 @@ def measure(options: BenchmarkOptions) -> list[Metric]:
     for number in range(options.rounds):
         options.say(f"round {number + 1} of {options.rounds}")
         for package, scenario in (("lab1_pbservice", _view_servers), ("lab3_shardkv", _whole_cluster)):
-            keeper = ForkServerClient(package, f"benchmark-{uuid.uuid4().hex}")
+            fork_server = ForkServerClient(package, f"benchmark-{uuid.uuid4().hex}")
             try:
                 with asyncio.Runner(loop_factory=new_event_loop) as runner:
-                    times = runner.run(scenario(keeper, restarts))
+                    times = runner.run(scenario(fork_server, restarts))
             finally:
-                keeper.close()
+                fork_server.close()
             for title, seconds in times.items():
                 milliseconds.setdefault(title, []).append(1000 * seconds)
     return [Metric(title, "ms", values, at_most=TARGETS_MS.get(title)) for title, values in milliseconds.items()]
 
 
-async def _whole_cluster(keeper: ForkServerClient, _restarts: int) -> dict[str, float]:
+async def _whole_cluster(fork_server: ForkServerClient, _restarts: int) -> dict[str, float]:
     """Measure how long three masters and three groups of three servers take to start at the same time."""
-    await keeper.open()
+    await fork_server.open()
     masters = [f"sm-{number}" for number in range(3)]
-    async with ProcessCluster(keeper.package, keeper) as cluster:
+    async with ProcessCluster(fork_server.package, fork_server) as cluster:
         before = time.perf_counter()
         starting = [cluster.start("shardmaster", name, servers=masters) for name in masters]
         for gid in (100, 101, 102):
@@ -55,13 +55,13 @@ async def _whole_cluster(keeper: ForkServerClient, _restarts: int) -> dict[str, 
         return {LAB3_TITLE: time.perf_counter() - before}
 
 
-async def _view_servers(keeper: ForkServerClient, restarts: int) -> dict[str, float]:
+async def _view_servers(fork_server: ForkServerClient, restarts: int) -> dict[str, float]:
     """Measure how long view servers take to start, to restart and to end. Return the seconds for each figure."""
     role = "viewserver"
     began = time.perf_counter()
-    await keeper.open()
+    await fork_server.open()
     opened = time.perf_counter()
-    async with ProcessCluster(keeper.package, keeper) as cluster:
+    async with ProcessCluster(fork_server.package, fork_server) as cluster:
         await cluster.start(role, "restarted")
         kills, starts = [], []
         for _ in range(restarts):
@@ -71,12 +71,12 @@ async def _view_servers(keeper: ForkServerClient, restarts: int) -> dict[str, fl
             await cluster.restart("restarted")
             kills.append(killed - before)
             starts.append(time.perf_counter() - killed)
-    async with ProcessCluster(keeper.package, keeper) as cluster:
+    async with ProcessCluster(fork_server.package, fork_server) as cluster:
         before = time.perf_counter()
         for number in range(SERVERS):
             await cluster.start(role, f"s{number}")
         one_by_one = time.perf_counter() - before
-    async with ProcessCluster(keeper.package, keeper) as cluster:
+    async with ProcessCluster(fork_server.package, fork_server) as cluster:
         before = time.perf_counter()
         await cluster.gather(*(cluster.start(role, f"s{number}") for number in range(SERVERS)))
         side_by_side = time.perf_counter() - before
@@ -84,7 +84,7 @@ async def _view_servers(keeper: ForkServerClient, restarts: int) -> dict[str, fl
     closed = time.perf_counter() - closing_began
     restart_times = [kill + start for kill, start in zip(kills, starts, strict=True)]
     return {
-        "the keeper, with all imports, once a run": opened - began,
+        "the fork server, with all imports, once a run": opened - began,
         RESTART_TITLE: statistics.median(restart_times),
         "restart, slowest of ten": _ninetieth_percentile(restart_times),
         "  of that: SIGKILL and wait, median": statistics.median(kills),

@@ -91,12 +91,12 @@ def run(options: UpOptions) -> int:
         layout.opening = [step for step in layout.opening if data.is_new or isinstance(step, Launch)]
         layout.keeps_data = True
     run.make_folder()
-    keepers = ForkServerPool(run.id)
-    keeper = keepers.get(package, module_path(options.course, options.submission, package), program)
+    fork_servers = ForkServerPool(run.id)
+    fork_server = fork_servers.get(package, module_path(options.course, options.submission, package), program)
     folder = run.folder / layout.suite.name
     recorder = Recorder(_header(options, layout), folder / FILE)
     # With `--data`, the session may last for months, so its messages are not recorded.
-    cluster = ProcessCluster(package, keeper, SEED, folder, options.patience, recorder, tap_all=data is None)
+    cluster = ProcessCluster(package, fork_server, SEED, folder, options.patience, recorder, tap_all=data is None)
     cluster.rules = options.course.rules(package, defaults)
     cluster.language = language
     cluster.max_replies = math.inf
@@ -104,7 +104,7 @@ def run(options: UpOptions) -> int:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:
             status = runner.run(_until_ended(options, layout, cluster, recorder, data))
     finally:
-        keepers.close()
+        fork_servers.close()
         recorder.close()
         left_behind = leftovers.kill_leftovers(run.id, run.folder)
         show(

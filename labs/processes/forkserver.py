@@ -1,9 +1,9 @@
-"""The keeper: a process that imports a lab once, forks each of its servers, and kills everything that they started.
+"""The fork server: a process that imports a lab once, forks each of its servers, and kills everything that they started.
 
 A fork takes a millisecond, while a new interpreter takes a hundred. Forking is only safe in a process with one thread,
-so the keeper does not use asyncio. It inherits the processes that its servers leave behind, and kills every child that
-is not a server. The harness talks to it over a socket, with one line of JSON per message. When the socket closes,
-because the harness has finished or died, the keeper kills all servers, deletes the socket files, and ends.
+so the fork server does not use asyncio. It inherits the processes that its servers leave behind, and kills every child
+that is not a server. The harness talks to it over a socket, with one line of JSON per message. When the socket closes,
+because the harness has finished or died, the fork server kills all servers, deletes the socket files, and ends.
 
     python -m labs.processes.forkserver PACKAGE SOCKET SECONDS [FOLDER …]
 
@@ -11,7 +11,7 @@ SOCKET is an inherited file descriptor. SECONDS is the time limit for importing 
 of the module path, so that the packages of a submission are found before those of the reference. If the servers are
 started by a command, PACKAGE is empty and nothing is imported.
 
-    to the keeper     {"id": 1, "do": "start", "role", "name", "net", "log", "arguments"}
+    to the fork server     {"id": 1, "do": "start", "role", "name", "net", "log", "arguments"}
                       {"id": 1, "do": "start", "argv", "folder", "name", "net", "log"}      for a command
                       {"id": 2, "do": "kill", "pid": 2345}
                       {"id": 3, "do": "end", "net"}
@@ -80,8 +80,8 @@ class ForkServer:
         self._awaited: dict[int, list[int]] = {}
         """The servers that were killed for each unanswered command, by the command's id.
 
-        A command is answered when all its servers have ended. The keeper must not block until then: one server can keep
-        another one from ending, and a blocked keeper could not pause servers, as it has to in the sandbox.
+        A command is answered when all its servers have ended. The fork server must not block until then: one server can
+        keep another one from ending, and a blocked fork server could not pause servers, as it has to in the sandbox.
         """
         self._received = b""
         # Python writes the number of each signal to this pipe. So one `select` can wait for signals and for commands.
@@ -120,7 +120,7 @@ class ForkServer:
             remove_tree(Path(net))
 
     def _handle_events(self) -> bool:
-        """Wait for signals and commands, and handle them. Return False if the keeper has to end."""
+        """Wait for signals and commands, and handle them. Return False if the fork server has to end."""
         ready = self._wait()
         if self._signals in ready:
             if signal.SIGTERM in os.read(self._signals, MAX_SIGNALS_PER_READ):
@@ -192,13 +192,13 @@ class ForkServer:
     def _become_server(self, command: dict[str, Any]) -> NoReturn:
         """Turn this new child process into the server.
 
-        This function does not return, so the child never runs the keeper's code.
+        This function does not return, so the child never runs the fork server's code.
         """
         try:
             signal.set_wakeup_fd(-1)
             os.setsid()
             system.die_with_parent(self._pid)
-            # The server adopts the orphans of its own processes. When the server dies, the keeper inherits them.
+            # The server adopts the orphans of its own processes. When the server dies, the fork server inherits them.
             system.become_subreaper()
             self._control.close()
             os.close(self._signals)
@@ -312,7 +312,7 @@ def import_lab(package: str, builds_on: Collection[str]) -> str | None:
 
 
 def load(package: str, builds_on: Collection[str], seconds: float) -> str | None:
-    """Import a package into the keeper. Return the error as text, or None.
+    """Import a package into the fork server. Return the error as text, or None.
 
     If it takes longer than `seconds`, this process ends, and a traceback on standard error shows where it was.
     """
@@ -334,14 +334,14 @@ def _import_package(package: str, folders: list[str], seconds: float) -> str | N
     earlier_labs = labs[1:]
     for lab in reversed(labs):
         lab.load(lab.messages)
-    # The messages and the keeper's own modules are already imported, so a submission cannot replace them.
+    # The messages and the fork server's own modules are already imported, so a submission cannot replace them.
     sys.path[:0] = folders
     sys.path += [str(lab.solution) for lab in earlier_labs if lab.solution != packages_folder().resolve()]
     if withheld := os.environ.get(WITHHELD_VARIABLE):
         sys.meta_path.insert(0, SubmissionPackageFinder(withheld.split(), folders))
-    system.die_with_parent(os.getppid())  # during the import, the keeper would not notice that the socket closes
+    system.die_with_parent(os.getppid())  # during the import, the fork server would not notice that the socket closes
     failure = load(package, [lab.package for lab in earlier_labs], seconds)
-    system.outlive_parent()  # from now on, the keeper notices when the socket closes, and then cleans up
+    system.outlive_parent()  # from now on, the fork server notices when the socket closes, and then cleans up
     return failure
 
 
@@ -351,14 +351,14 @@ def main() -> None:
     system.become_subreaper()
     failure = _import_package(package, folders, float(seconds)) if package else None
     with socket.socket(fileno=int(descriptor)) as control:
-        keeper = ForkServer(package, control)
+        fork_server = ForkServer(package, control)
         if failure is None:
             shapes = shapes_of_solution(sys.modules[f"{package}.roles"]) if package else ()
-            keeper.run(shapes)
+            fork_server.run(shapes)
         else:
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the harness may have ended
-                keeper.send(failed=failure)
-            keeper.clear_up()  # even an import can start processes
+                fork_server.send(failed=failure)
+            fork_server.clear_up()  # even an import can start processes
 
 
 if __name__ == "__main__":

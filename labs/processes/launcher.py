@@ -16,7 +16,7 @@ class Launcher:
     """Starts servers as plain processes, with all rights of the user."""
 
     cluster: type[ProcessCluster] = ProcessCluster
-    """The class of each test's cluster. A cluster starts its servers through one of `self.keepers`."""
+    """The class of each test's cluster. A cluster starts its servers through one of `self.fork_servers`."""
     most_kept = math.inf
     """Each process that runs tests keeps this many bytes of their logs, traces and histories, and deletes the rest."""
     shares_ports = False
@@ -38,7 +38,7 @@ class Launcher:
                 withheld = set(course.packages) - lent
             return ForkServerClient(package, run, folders, command=command, withheld=withheld)
 
-        self.keepers = ForkServerPool(run, starter)
+        self.fork_servers = ForkServerPool(run, starter)
 
     def watch(self, cluster: ProcessCluster) -> LoadMonitor:
         """Return a meter that measures how busy the machine is during the test of this cluster."""
@@ -64,7 +64,7 @@ class Launcher:
 
     def close(self) -> None:
         """Stop all processes that were started."""
-        self.keepers.close()
+        self.fork_servers.close()
 
     def original_paths(self, text: str) -> str:
         """If servers run copies of the user's files, replace the paths of these copies in `text`."""

@@ -16,7 +16,7 @@ from labs.support.files import is_system_file, remove_tree
 from labs.support.text import pluralize
 
 FORK_SERVER_MODULES: Final = frozenset({"labs.processes.forkserver", "labs.sandbox.confined_forkserver"})
-"""The modules that a keeper can run."""
+"""The modules that a fork server can run."""
 FIRST_HIGH_ID: Final = 0x60000000
 """The first id for the users and groups that the sandbox gives to servers. No machine uses ids that are this high."""
 FIRST_LOW_ID: Final = 20_000
@@ -56,24 +56,24 @@ def _net_prefix(run: str) -> str:
     return f"lab-{run}-net-"
 
 
-def jail_prefix(run: str, keeper: int | str) -> str:
-    """Return the prefix of the folder in which a keeper has its copy of the submission. `keeper` is its process id."""
-    return f"lab-{run}-cell-{keeper}-"
+def jail_prefix(run: str, fork_server: int | str) -> str:
+    """Return the prefix of the folder in which a fork server has its copy of the submission. `fork_server` is its process id."""
+    return f"lab-{run}-cell-{fork_server}-"
 
 
-def remove_jails(run: str, keeper: int | str = "*") -> None:
-    """Delete the copy of the submission that a keeper has left behind. By default, delete those of all keepers."""
-    for cell in Path(tempfile.gettempdir()).glob(f"{jail_prefix(run, keeper)}*"):
+def remove_jails(run: str, fork_server: int | str = "*") -> None:
+    """Delete the copy of the submission that a fork server has left behind. By default, delete those of all fork servers."""
+    for cell in Path(tempfile.gettempdir()).glob(f"{jail_prefix(run, fork_server)}*"):
         remove_tree(cell)
 
 
 def kill_leftovers(run: str, *folders: Path) -> Leftovers:
     """Count the processes of a run and its socket files, then remove both.
 
-    The socket files are in folders made by `make_net_folder`, and in folders named `net` below `folders`. If a keeper
-    was killed, its copy of the submission is removed, too.
+    The socket files are in folders made by `make_net_folder`, and in folders named `net` below `folders`. If a fork
+    server was killed, its copy of the submission is removed, too.
 
-    Close the run's keepers first, because they are processes of the run, too.
+    Close the run's fork servers first, because they are processes of the run, too.
     """
     processes = list(belonging(run))
     nets = [net for folder in folders for net in find(folder, "net")]
@@ -92,33 +92,34 @@ def kill_leftovers(run: str, *folders: Path) -> Leftovers:
 
 
 def belonging(run: str) -> Iterator[psutil.Process]:
-    """Yield every process that was started by a keeper of the run or by its servers, except zombies."""
+    """Yield every process that was started by a fork server of the run or by its servers, except zombies."""
     for pid in psutil.pids():  # `process_iter` caches processes, and may return an old one with the same pid
         if _belongs(pid, run):
             with contextlib.suppress(*_UNREADABLE):
                 yield psutil.Process(pid)
 
 
-def kill_orphans(run: str, servers: Collection[int], keepers: Collection[int]) -> None:
-    """Kill the processes that this process inherited from a dead keeper, and wait for them.
+def kill_orphans(run: str, servers: Collection[int], fork_servers: Collection[int]) -> None:
+    """Kill the processes that this process inherited from a dead fork server, and wait for them.
 
-    These are the dead keeper's servers and the processes that they had started. `keepers` are the process ids of the
-    living keepers, which are not killed. `servers` are the process ids of the dead keeper's servers. We cannot
-    recognize these by `LAB_RUN`, because some may be dead, too, and the environment of a dead process cannot be read.
+    These are the dead fork server's servers and the processes that they had started. `fork_servers` are the process ids
+    of the living fork servers, which are not killed. `servers` are the process ids of the dead fork server's servers.
+    We cannot recognize these by `LAB_RUN`, because some may be dead, too, and the environment of a dead process cannot
+    be read.
     """
 
     def is_orphan(pid: int) -> bool:
-        return pid in servers or (pid not in keepers and _belongs(pid, run))
+        return pid in servers or (pid not in fork_servers and _belongs(pid, run))
 
     system.kill_children(is_orphan)
 
 
 def kill_servers(harness: int) -> None:
-    """Kill all servers below the harness process with this id. Their keepers stay, because they must delete files."""
+    """Kill all servers below the harness process with this id. Their fork servers stay, because they must delete files."""
     for child in system.children(harness):
         with contextlib.suppress(*_UNREADABLE):
-            is_keeper = any(word in FORK_SERVER_MODULES for word in psutil.Process(child).cmdline())
-            if is_keeper:
+            is_fork_server = any(word in FORK_SERVER_MODULES for word in psutil.Process(child).cmdline())
+            if is_fork_server:
                 for server in system.children(child):
                     system.kill(server)
             else:

@@ -58,7 +58,8 @@ MAX_BACKOFF: Final = 0.02
 class ServerSuspected(ServerStopped):
     """A server was stopped, but the machine may be the cause.
 
-    Either a check of the sandbox took too long, or the server or its keeper got SIGKILL, perhaps for lack of memory.
+    Either a check of the sandbox took too long, or the server or its fork server got SIGKILL, perhaps for lack of
+    memory.
     """
 
 
@@ -99,7 +100,7 @@ class ProcessCluster(Cluster):
     def __init__(
         self,
         package: str,
-        keeper: ForkServerClient,
+        fork_server: ForkServerClient,
         seed: int = 0,
         folder: Path | None = None,
         patience: float = 1.0,
@@ -117,7 +118,7 @@ class ProcessCluster(Cluster):
         self._root = Path(tempfile.mkdtemp(prefix="lab-")) if folder is None else folder.absolute()
         self.logs = self._root / "logs"
         self._logs = ClusterLogs(self.logs, self)
-        self._keeper = keeper
+        self._fork_server = fork_server
         self.net = self._make_net()
         self._servers: dict[str, Server] = {}
         self._tapped: dict[tuple[str, str], Tap] = {}
@@ -171,10 +172,11 @@ class ProcessCluster(Cluster):
     async def prepare(self) -> None:
         """Wait until servers can be started. The first time, this copies or imports the lab, which takes a while."""
         try:
-            await self._keeper.open()
+            await self._fork_server.open()
             if self.recorder is not None and not self.shapes:
-                # Prefer the keeper's shapes. It also knows the solution's own messages, and we only the official ones.
-                self.shapes = self._keeper.shapes or loaded_shapes()
+                # Prefer the fork server's shapes. It also knows the solution's own messages, and we only the official
+                # ones.
+                self.shapes = self._fork_server.shapes or loaded_shapes()
         except PackageNotImported:
             self.not_loaded = True
             raise
@@ -191,7 +193,7 @@ class ProcessCluster(Cluster):
         for task in (*check_tasks, *self._spawned):
             task.cancel()
         try:
-            await self._keeper.end(self.net)
+            await self._fork_server.end(self.net)
         finally:
             if self._is_trusted and self._logs.most_written() > logs.MAX_OUTPUT_BYTES:
                 self.remark = (
@@ -271,7 +273,7 @@ class ProcessCluster(Cluster):
         """Delete the files in a dead server's folder, and write there how often it has run. Only its disk survives."""
         folder = self.net / name
         remove_tree(folder)
-        folder.mkdir(0o700)  # keep other servers out until the keeper gives the folder to this one
+        folder.mkdir(0o700)  # keep other servers out until the fork server gives the folder to this one
         (folder / links.LIVES).write_text(f"{deaths}\n")
         (folder / links.LIVES).chmod(0o666)  # the server may run as another user
 
@@ -280,12 +282,13 @@ class ProcessCluster(Cluster):
         if name in self.disks:
             await self._serve_disk(name, server)
         await self._logs.mark(name, f"start as {server.role}")
-        # Wait for the keeper now. If `_keeper.start` had to wait for it, the test could end after `_check_not_over`.
+        # Wait for the fork server now. If `_fork_server.start` had to wait for it, the test could end after
+        # `_check_not_over`.
         await self.prepare()
         self.record("start", name, text=server.role)
         self._check_not_over(name)
         self._link_from(name)
-        server.process = process = await self._keeper.start(
+        server.process = process = await self._fork_server.start(
             server.role, name, server.arguments, self.net, self._logs.files[name]
         )
         self.processors.add([process.pid])
@@ -359,7 +362,7 @@ class ProcessCluster(Cluster):
             return
         server.endpoint = None
         self._close_disk(name)  # a process with much memory takes a while to die, and must not finish a sync meanwhile
-        await self._keeper.kill(server.process)
+        await self._fork_server.kill(server.process)
         server.endpoint = None  # if it was just starting, it may have begun to listen meanwhile
         self._logs.follow(name)
         await self._logs.mark(name, "killed")
@@ -471,7 +474,7 @@ class ProcessCluster(Cluster):
             return Snapshot("killed")
         if self._running(name).paused:
             return Snapshot("paused")
-        if self._keeper.command is not None:
+        if self._fork_server.command is not None:
             return Snapshot("running")  # our signals could end a program in another language
 
         def send(number: signal.Signals) -> None:
@@ -481,7 +484,7 @@ class ProcessCluster(Cluster):
 
     async def _examine(self, name: str) -> Snapshot:
         snapshot = await self.snapshot(name)
-        command = self._keeper.command
+        command = self._fork_server.command
         if command is not None and snapshot.state == "running":
             source = command.folder if self._is_trusted else None
             send = self._running(name).signal

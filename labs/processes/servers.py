@@ -1,4 +1,4 @@
-"""The harness's side of the connection to the keeper: start and kill servers, and notice when one has ended."""
+"""The harness's side of the connection to the fork server: start and kill servers, and notice when one has ended."""
 
 import asyncio
 import itertools
@@ -25,11 +25,11 @@ from labs.traces.shapes import Shape, parse_shapes
 IMPORT_TIMEOUT: Final = 30.0
 """The time limit for importing a lab's package, in seconds."""
 FORK_SERVER_TIMEOUT: Final = 30.0
-"""The time limit for the keeper's answer, in seconds. Normally it takes milliseconds."""
+"""The time limit for the fork server's answer, in seconds. Normally it takes milliseconds."""
 MAX_DESCRIPTORS: Final = 16
-"""The number of open files that can be received at once. The keeper sends at most one with each message."""
+"""The number of open files that can be received at once. The fork server sends at most one with each message."""
 READ_SIZE: Final = 65_536
-"""At most this many bytes of the keeper's messages are read at once."""
+"""At most this many bytes of the fork server's messages are read at once."""
 
 
 class PackageNotImported(AssertionError):
@@ -44,15 +44,15 @@ class NotConfined(Inconclusive):
 
 
 class ForkServerFailed(Exception):
-    """The keeper has ended or does not answer. Its servers are dead. The next start uses a new keeper."""
+    """The fork server has ended or does not answer. Its servers are dead. The next start uses a new fork server."""
 
 
 class ServerProcess:
     """One server process."""
 
-    def __init__(self, pid: int, keeper: int, net: str, listener: int | None = None) -> None:
+    def __init__(self, pid: int, fork_server: int, net: str, listener: int | None = None) -> None:
         self.pid = pid
-        self._keeper = keeper
+        self._fork_server = fork_server
         self.net = net
         self.listener = listener
         """In the sandbox, the descriptor at which the server's system calls arrive if the harness has to answer them.
@@ -62,7 +62,7 @@ class ServerProcess:
         self.how: str | None = None
         """How the process ended, such as "signal SIGKILL". None while it runs."""
         self.code: int | None = None
-        """The exit code of the process, or of its keeper if the keeper ended first. Negative for a signal."""
+        """The exit code of the process, or of its fork server if the fork server ended first. Negative for a signal."""
         self.killed = False
         """Whether the harness killed it."""
         self.paused = False
@@ -85,9 +85,9 @@ class ServerProcess:
     def has_its_pid(self) -> bool:
         """Return False if the process is known to have ended, or if another process has its id now.
 
-        The keeper's message about its end may reach us so late that the id is used again.
+        The fork server's message about its end may reach us so late that the id is used again.
         """
-        return self.how is None and system.parent_of(self.pid) in (self._keeper, None)
+        return self.how is None and system.parent_of(self.pid) in (self._fork_server, None)
 
     def signal(self, number: Signals) -> None:
         """Send a signal to the process and to those that it has started."""
@@ -112,15 +112,15 @@ class ServerProcess:
 
 
 class ForkServerClient:
-    """Starts servers of one lab through a keeper process, which is started when it is first needed.
+    """Starts servers of one lab through a fork server process, which is started when it is first needed.
 
     It can be used by several event loops, but only by one at a time.
     """
 
     _pids: ClassVar[set[int]] = set()
-    """The pids of all living keepers that this process has started."""
+    """The pids of all living fork servers that this process has started."""
     _timeout_error: ClassVar[type[Exception]] = ForkServerFailed
-    """The error if the keeper is not ready in time."""
+    """The error if the fork server is not ready in time."""
 
     def __init__(
         self,
@@ -137,16 +137,16 @@ class ForkServerClient:
         self.command = command
         """The command that starts a server, or None if the lab is a Python package."""
         self.run = run
-        """The run's id. Every process that the keeper starts has it in its environment as LAB_RUN."""
+        """The run's id. Every process that the fork server starts has it in its environment as LAB_RUN."""
         if command:
             folders = [command.folder]
         self._folders = [folder.absolute() for folder in folders]
         self._import_limit = import_limit
         self._process: subprocess.Popen[bytes] | None = None
         self._output = ""
-        """The output of the keeper process. We read it only when the keeper has ended."""
+        """The output of the fork server process. We read it only when the fork server has ended."""
         self._failure: PackageNotImported | NotConfined | None = None
-        """Why the keeper process ended before it was ready."""
+        """Why the fork server process ended before it was ready."""
         self._loop: asyncio.AbstractEventLoop | None = None
         self._ready: asyncio.Future[None]
         self._answers: dict[int, asyncio.Future[dict[str, Any]]] = {}
@@ -159,12 +159,12 @@ class ForkServerClient:
         """The open files from messages that were received, but not processed yet."""
         self._is_ready = False
         self.shapes: list[Shape] = []
-        """Descriptions of the solution's message types. Empty if the keeper has not imported the solution."""
+        """Descriptions of the solution's message types. Empty if the fork server has not imported the solution."""
 
     # --- for the cluster ---------------------------------------------------------------------------------------------
 
     async def open(self) -> None:
-        """Start the keeper process if it is not running.
+        """Start the fork server process if it is not running.
 
         Raises `NotConfined` or `PackageNotImported`. After `PackageNotImported`, every later call raises the same error
         at once.
@@ -176,12 +176,14 @@ class ForkServerClient:
             self._spawn()
         self._attach()
         ready = self._ready
-        if not ready.done():  # if the keeper is ready, do not await: callers expect that no other task runs meanwhile
+        if (
+            not ready.done()
+        ):  # if the fork server is ready, do not await: callers expect that no other task runs meanwhile
             await asyncio.wait([ready], timeout=self._import_limit + FORK_SERVER_TIMEOUT)
         if not ready.done():
             self.close()
             ready.exception()  # otherwise, asyncio would report that nobody has looked at this error
-            raise self._timeout_error(f"the keeper of {self.package} was not ready in time: {self._output}")
+            raise self._timeout_error(f"the fork server of {self.package} was not ready in time: {self._output}")
         ready.result()
 
     async def start(self, role: str, name: str, arguments: dict[str, Any], net: Path, log: Path) -> ServerProcess:
@@ -218,14 +220,14 @@ class ForkServerClient:
             await self._ask(do="end", net=str(net))
 
     def close(self) -> None:
-        """End the keeper and all its servers. A later `open` starts a new keeper."""
+        """End the fork server and all its servers. A later `open` starts a new fork server."""
         if self._process is not None:
-            self._shut_down("its keeper was closed")
+            self._shut_down("its fork server was closed")
 
     # --- the connection ----------------------------------------------------------------------------------------------
 
     def _program(self) -> tuple[list[str], dict[str, str]]:
-        """Return the keeper's module with its first arguments, and its environment."""
+        """Return the fork server's module with its first arguments, and its environment."""
         environment = {
             **for_servers(),
             links.ADDRESS: system.unique_loopback_address(),
@@ -234,18 +236,18 @@ class ForkServerClient:
         return ["labs.processes.forkserver"], environment
 
     def _never_ready(self, reason: str) -> PackageNotImported | NotConfined:
-        """Return the error for a keeper that has ended before it was ready."""
+        """Return the error for a fork server that has ended before it was ready."""
         return PackageNotImported(f"importing {self.package} ended the process:\n{self._output}")
 
     def _spawn(self) -> None:
-        system.become_subreaper()  # if the keeper is killed, we inherit its servers and can kill them
+        system.become_subreaper()  # if the fork server is killed, we inherit its servers and can kill them
         platforms.raise_file_limit()  # each tap needs three open files
         self._socket, theirs = socket.socketpair()
         self._socket.setblocking(False)
-        self._log = tempfile.TemporaryFile()  # noqa: SIM115 (it lives as long as the keeper)
+        self._log = tempfile.TemporaryFile()  # noqa: SIM115 (it lives as long as the fork server)
         program, environment = self._program()
         environment["LAB_RUN"] = self.run
-        environment["TMPDIR"] = tempfile.gettempdir()  # if the keeper is killed, we look for its files there
+        environment["TMPDIR"] = tempfile.gettempdir()  # if the fork server is killed, we look for its files there
         environment["PYTHONPATH"] = python_path()
         package = "" if self.command else self.package
         arguments = [package, str(theirs.fileno()), str(self._import_limit), *map(str, self._folders)]
@@ -267,7 +269,7 @@ class ForkServerClient:
         self._is_ready = False
 
     def _attach(self) -> None:
-        """Read the keeper's messages on the running event loop."""
+        """Read the fork server's messages on the running event loop."""
         loop = asyncio.get_running_loop()
         if self._loop is loop:
             return
@@ -286,7 +288,7 @@ class ForkServerClient:
         self._loop = None
 
     def _send(self, **command: Any) -> None:
-        """Send a command without blocking. Blocking could deadlock, because the keeper may be sending to us, too."""
+        """Send a command without blocking. Blocking could deadlock, because the fork server may be sending to us, too."""
         self._unsent += json.dumps(command).encode() + b"\n"
         self._flush()
 
@@ -296,7 +298,7 @@ class ForkServerClient:
             del self._unsent[:sent]
         except BlockingIOError:
             pass
-        except OSError:  # the keeper has ended, which `_receive` reports
+        except OSError:  # the fork server has ended, which `_receive` reports
             self._unsent.clear()
         if self._loop is None or self._loop.is_closed():
             return
@@ -309,7 +311,7 @@ class ForkServerClient:
         try:
             self._receive()
         except Exception:  # we may have missed that a server has started or ended
-            self._shut_down("the harness could not handle a message of its keeper")
+            self._shut_down("the harness could not handle a message of its fork server")
             raise
 
     def _receive(self) -> None:
@@ -321,7 +323,7 @@ class ForkServerClient:
             data = b""
         self._descriptors += descriptors
         if not data:
-            self._shut_down("its keeper ended unexpectedly")
+            self._shut_down("its fork server ended unexpectedly")
             return
         *lines, self._received = (self._received + data).split(b"\n")
         for line in lines:
@@ -357,9 +359,9 @@ class ForkServerClient:
             _abandon(message)
 
     async def _ask(self, **command: Any) -> dict[str, Any]:
-        """Send a command to the keeper, and return its answer. Raises `ForkServerFailed`."""
+        """Send a command to the fork server, and return its answer. Raises `ForkServerFailed`."""
         if self._process is None:
-            raise ForkServerFailed(f"the keeper of {self.package} has ended:\n{self._output}")
+            raise ForkServerFailed(f"the fork server of {self.package} has ended:\n{self._output}")
         command_id = next(self._command_ids)
         future: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
         self._answers[command_id] = future
@@ -372,20 +374,21 @@ class ForkServerClient:
                 _abandon(future.result())
             raise
         except TimeoutError as error:
-            self._shut_down(f"its keeper does not answer: {error!r}")
+            self._shut_down(f"its fork server does not answer: {error!r}")
             raise ForkServerFailed(
-                f"the keeper of {self.package} did not answer in {FORK_SERVER_TIMEOUT:g} s"
+                f"the fork server of {self.package} did not answer in {FORK_SERVER_TIMEOUT:g} s"
             ) from None
         return future.result()
 
     def _shut_down(self, reason: str) -> None:
-        """End the keeper and all its servers, if they have not ended already."""
+        """End the fork server and all its servers, if they have not ended already."""
         process, self._process = self._process, None
         if process is None:
             return
         self._detach()
         self._socket.close()
-        # Kill the servers first. They could block the keeper, and nobody checks their resources while we wait for it.
+        # Kill the servers first. They could block the fork server, and nobody checks their resources while we wait for
+        # it.
         for server in system.children(process.pid):
             system.kill(server)
         try:
@@ -395,7 +398,7 @@ class ForkServerClient:
             process.wait()
         self._pids.discard(process.pid)
         leftovers.kill_orphans(self.run, self._processes, self._pids)
-        # A keeper that fails leaves its copy of the submission behind. Many such copies could fill the disk.
+        # A fork server that fails leaves its copy of the submission behind. Many such copies could fill the disk.
         if process.returncode != 0:
             leftovers.remove_jails(self.run, process.pid)
         self._log.seek(0)
@@ -404,7 +407,7 @@ class ForkServerClient:
         self._report_end(f"{reason} ({system.describe_exit(process.returncode)})", process.returncode)
 
     def _report_end(self, reason: str, code: int) -> None:
-        """Tell all tasks that wait for the keeper or for its servers that the keeper has ended."""
+        """Tell all tasks that wait for the fork server or for its servers that the fork server has ended."""
         for server in self._processes.values():
             server.end(reason, code)
         self._processes.clear()
@@ -416,11 +419,13 @@ class ForkServerClient:
                 self._ready.set_exception(self._failure)
         for future in waiting:
             if not future.done():
-                future.set_exception(ForkServerFailed(f"the keeper of {self.package} ended: {reason}\n{self._output}"))
+                future.set_exception(
+                    ForkServerFailed(f"the fork server of {self.package} ended: {reason}\n{self._output}")
+                )
 
 
 def _abandon(answer: dict[str, Any]) -> None:
-    """If an answer of the keeper reports a new server, kill it. Its start was cancelled, so nobody would check it."""
+    """If an answer of the fork server reports a new server, kill it. Its start was cancelled, so nobody would check it."""
     process: ServerProcess | None = answer.get("process")
     if process is None:
         return
@@ -432,28 +437,29 @@ def _abandon(answer: dict[str, Any]) -> None:
 
 
 class ForkServerPool:
-    """The keepers of one harness process, one for each lab and submission. Tests share them."""
+    """The fork servers of one harness process, one for each lab and submission. Tests share them."""
 
     def __init__(self, run: str, starter: Callable[..., ForkServerClient] = ForkServerClient) -> None:
         self.run = run
         self._starter = starter
-        self._keepers: dict[tuple[str, tuple[Path, ...], SubmissionCommand | None], ForkServerClient] = {}
+        self._fork_servers: dict[tuple[str, tuple[Path, ...], SubmissionCommand | None], ForkServerClient] = {}
 
     def get(
         self, package: str, folders: Iterable[Path] = (), command: SubmissionCommand | None = None
     ) -> ForkServerClient:
-        """Return the keeper of a lab.
+        """Return the fork server of a lab.
 
-        The keeper looks for packages in `folders` first. If there is a `command`, the keeper starts servers with it.
+        The fork server looks for packages in `folders` first. If there is a `command`, the fork server starts servers
+        with it.
         """
         absolute_folders = tuple(folder.absolute() for folder in folders)
         key = (package, absolute_folders, command)
-        if key not in self._keepers:
-            self._keepers[key] = self._starter(package, self.run, absolute_folders, command=command)
-        return self._keepers[key]
+        if key not in self._fork_servers:
+            self._fork_servers[key] = self._starter(package, self.run, absolute_folders, command=command)
+        return self._fork_servers[key]
 
     def close(self, besides: ForkServerClient | None = None) -> None:
-        """End all keepers, or all but one. A keeper starts again when it is needed."""
-        for keeper in self._keepers.values():
-            if keeper is not besides:
-                keeper.close()
+        """End all fork servers, or all but one. A fork server starts again when it is needed."""
+        for fork_server in self._fork_servers.values():
+            if fork_server is not besides:
+                fork_server.close()

@@ -82,14 +82,14 @@ class _TestRunner:
         self._language = program.language
         self._rules = course.rules(setup.package, program.parameters)
         folders = module_path(course, Path(setup.submission), setup.package)
-        self._keeper = launcher.keepers.get(setup.package, folders, program.command)
+        self._fork_server = launcher.fork_servers.get(setup.package, folders, program.command)
 
     async def play_all(self, tests: list[GradedItem], round_: RoundRequest) -> list[RehearsedTest]:
         return await asyncio.gather(*(self._play(test, round_[test.key]) for test in tests if test.key in round_))
 
     async def _play(self, test: GradedItem, seconds: float) -> RehearsedTest:
         folder = Path(mkdtemp(dir=self._setup.scratch))
-        cluster = self._launcher.cluster(self._setup.package, self._keeper, 1, folder)
+        cluster = self._launcher.cluster(self._setup.package, self._fork_server, 1, folder)
         cluster.rules = self._rules
         cluster.language = self._language
         played = RehearsedTest(test.key)

@@ -54,7 +54,7 @@ LOAD_THROTTLE: Final = LoadThrottle()
 
 
 class ProcessRunner:
-    """Runs tests in real processes. The tests share the keepers: the processes that start servers (see `Keepers`)."""
+    """Runs tests in real processes. The tests share the fork servers: the processes that start servers (see `ForkServerPool`)."""
 
     def __init__(self, launcher: Launcher, programs: ProgramCache, options: TestOptions, lock: RunLock | None) -> None:
         self.options = options
@@ -221,15 +221,15 @@ class ProcessRunner:
         """Run the test in a new cluster, and record it. If it does not pass, write the reason into `failure`."""
         package = item.suite.package
         program = self._programs.get(package, "process")
-        keeper = self._launcher.keepers.get(
+        fork_server = self._launcher.fork_servers.get(
             package, module_path(self.options.course, self.options.submission, package), program.command
         )
-        self._launcher.keepers.close(besides=keeper)  # the next tests are probably of this lab, too
+        self._launcher.fork_servers.close(besides=fork_server)  # the next tests are probably of this lab, too
         header = header_of(item, "process", seed, failure.replay, tap_all, program.language)
         recorder = Recorder(header, folder / events.FILE)
         # Create the trace's file now. During the test, another submission could keep the file's folder locked.
         recorder.flush()
-        cluster = self._launcher.cluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
+        cluster = self._launcher.cluster(package, fork_server, seed, folder, self.options.patience, recorder, tap_all)
         cluster.rules = self.options.course.rules(package, program.parameters)
         cluster.language = program.language
         limit = item.grade.within * self.options.patience

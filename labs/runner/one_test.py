@@ -21,7 +21,7 @@ from labs.support.usage import BadUsage
 class Runner:
     """Runs the tests of one pytest process.
 
-    The tests share the options, the processes that start servers (`Keepers`), and the workers of the simulation.
+    The tests share the options, the processes that start servers (`ForkServerPool`), and the workers of the simulation.
     """
 
     def __init__(

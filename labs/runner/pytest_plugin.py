@@ -77,7 +77,7 @@ def pytest_configure(config: pytest.Config) -> None:
         worker_input: dict[str, Any] | None = getattr(config, "workerinput", None)
         if worker_input:
             run = Run(worker_input["lab_run"], Path(worker_input["lab_folder"]), worker_input["lab_prunable"])
-            system.die_with_parent(os.getppid())  # when this worker dies, its keepers stop their servers
+            system.die_with_parent(os.getppid())  # when this worker dies, its fork servers stop their servers
         else:
             run = Run.begin(None if options.out is None else str(options.out))
         confined = (
@@ -378,7 +378,7 @@ class _AbortOnMemoryError:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
-    """Stop the keepers and the simulation, however the tests ended."""
+    """Stop the fork servers and the simulation, however the tests ended."""
     is_worker = hasattr(session.config, "workerinput")
     if is_worker:  # a worker ends anyway, and a signal would now make pytest print a traceback
         for number in (signal.SIGINT, signal.SIGTERM):

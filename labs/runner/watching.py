@@ -39,7 +39,7 @@ from labs.support.usage import EXIT_INTERRUPTED, BadUsage, signal_handler
 POLL_INTERVAL_MS: Final = 100
 """How often to check whether the run is over, in milliseconds."""
 STOP_TIMEOUT: Final = 20.0
-"""Seconds that an interrupted run may take to clean up. After that it is killed, and its keepers clean up."""
+"""Seconds that an interrupted run may take to clean up. After that it is killed, and its fork servers clean up."""
 PYTHON_SUFFIX: Final = ".py"
 
 

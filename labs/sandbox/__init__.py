@@ -4,7 +4,8 @@
 
 * `confined_launcher`: The interface to the runner. Each `confined_` module extends a class of `labs.processes`.
 * `confined_cluster`: Enforces cut links and limits, and stops a server that breaks a rule.
-* `confined_forkserver`, `confined_starter`: The keeper, which confines each server, and the harness's connection to it.
+* `confined_forkserver`, `confined_starter`: The fork server, which confines each server, and the harness's connection
+  to it.
 * `confined_build`, `build_filter`: Builds a submission in a compiled language, and limits what the build can reach.
 * `imitation`, `imitated_launcher`: The same restrictions on a student's machine, for `lab pack`. They protect nothing.
 * `toolchains`: Finds the compilers of a build, wherever they are installed.
@@ -24,8 +25,8 @@
 
 How it works, and why:
 
-* The keeper never imports a submission's code. That code could change the functions that confine the next server, or
-  share memory with it. So each server is confined first and then imports its own code. This takes longer.
+* The fork server never imports a submission's code. That code could change the functions that confine the next server,
+  or share memory with it. So each server is confined first and then imports its own code. This takes longer.
 * The harness itself decides about each connection. Landlock could only allow ports that are known in advance, and a
   server has a new port after each restart. A network namespace for each server would need a relay for each link.
 * A server is the first process in its PID namespace. So no helper process is needed, and when the server is killed,

@@ -113,8 +113,8 @@ class Jail:
         return confine.start(self.settings, FilesAndUser(folder, log, self._root, user), with_submission_modules)
 
     def enter(self) -> None:
-        """Let a new server import the submission. The keeper is not confined, so it must never call this."""
-        tempfile.tempdir = None  # Python remembers the keeper's folder, but the server has its own TMPDIR
+        """Let a new server import the submission. The fork server is not confined, so it must never call this."""
+        tempfile.tempdir = None  # Python remembers the fork server's folder, but the server has its own TMPDIR
         if self.settings.libraries is not None:
             imitation.restrict(self.settings.libraries, self.settings.readable)
         sys.path[:0] = self._module_path

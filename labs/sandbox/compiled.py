@@ -1,6 +1,6 @@
 """Compile a submission's modules once for all of its servers. None of their code is run here.
 
-In the sandbox, each server imports the submission itself, and that is the largest part of its start. So the keeper
+In the sandbox, each server imports the submission itself, and that is the largest part of its start. So the fork server
 finds and reads the compiled modules in advance, and its servers inherit them.
 """
 

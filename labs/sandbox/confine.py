@@ -47,7 +47,7 @@ If the harness was installed by pip, its own files are there, too. Servers can s
 CONFINE_TIMEOUT: Final = 10.0
 """The time limit for confining a process, in seconds. Normally it takes milliseconds."""
 MAX_DESCRIPTORS: Final = 2**20
-"""A number above all descriptors that a keeper ever has."""
+"""A number above all descriptors that a fork server ever has."""
 KERNEL_LIMIT_FACTOR: Final = 1.5
 """The kernel's limits for the number of processes and for the disk are our own limits times this factor. So a server
 can exceed our limit, and the harness can report it."""
@@ -56,13 +56,13 @@ CONFINED_MESSAGE: Final = "confined"
 MAX_MESSAGE_BYTES: Final = 60_000
 """The maximum length of an error message, in bytes."""
 PROCEED_MESSAGE: Final = b"go"
-"""The keeper's answer to `CONFINED_MESSAGE`. After it, the new process may run the submission."""
+"""The fork server's answer to `CONFINED_MESSAGE`. After it, the new process may run the submission."""
 OOM_SCORE_ADJ_MAX: Final = 1000
 """If memory runs out, Linux kills processes with this score first."""
 
 
 class SandboxSettings(msgspec.Struct, frozen=True):
-    """The settings of the sandbox that a keeper needs."""
+    """The settings of the sandbox that a fork server needs."""
 
     layers: list[LayerName]
     limits: Limits
@@ -118,14 +118,14 @@ def start(settings: SandboxSettings, files_and_user: FilesAndUser, body: Callabl
         # process with the id 1. Each server has this id if it has its own PID namespace.
         seccomp.program("links" in settings.layers, 1)
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    keeper = os.getpid()
+    fork_server = os.getpid()
     try:
         pid = namespaces.fork_into_namespaces() if "processes" in settings.layers else os.fork()
     except OSError as error:
         raise ConfinementFailed(f"no new process: {error}") from None
     if pid == 0:
         ours.close()
-        _run_child(settings, files_and_user, body, theirs, keeper)
+        _run_child(settings, files_and_user, body, theirs, fork_server)
     theirs.close()
     with ours:
         ours.settimeout(CONFINE_TIMEOUT)
@@ -137,7 +137,7 @@ def start(settings: SandboxSettings, files_and_user: FilesAndUser, body: Callabl
 
 
 def _wait_until_confined(pid: int, ours: socket.socket) -> ConfinedProcess:
-    """Wait in the keeper until the child is confined."""
+    """Wait in the fork server until the child is confined."""
     message = ours.recv(MAX_MESSAGE_BYTES).decode()
     if not message.startswith(CONFINED_MESSAGE):
         os.waitpid(pid, 0)
@@ -152,12 +152,12 @@ def _run_child(
     settings: SandboxSettings,
     files_and_user: FilesAndUser,
     body: Callable[[], NoReturn],
-    keeper: socket.socket,
+    fork_server: socket.socket,
     parent: int,
 ) -> NoReturn:
     """Confine this new child process, and run `body`.
 
-    This function does not return, so the child never runs the keeper's code.
+    This function does not return, so the child never runs the fork server's code.
     """
     try:
         signal.set_wakeup_fd(-1)
@@ -171,21 +171,21 @@ def _run_child(
         if "processes" in settings.layers:
             system.die_with_parent(0)  # a parent outside the namespace has pid 0
         else:
-            system.become_subreaper()  # adopt orphans, so that the keeper inherits them when we die
+            system.become_subreaper()  # adopt orphans, so that the fork server inherits them when we die
             system.die_with_parent(parent)
         listener = _filter_calls(settings)
         message = CONFINED_MESSAGE if listener is None else f"{CONFINED_MESSAGE}{listener}"
-        # If the keeper has died, these calls fail, and the new process ends.
-        keeper.send(message.encode())
-        if not keeper.recv(len(PROCEED_MESSAGE)):
+        # If the fork server has died, these calls fail, and the new process ends.
+        fork_server.send(message.encode())
+        if not fork_server.recv(len(PROCEED_MESSAGE)):
             os._exit(1)
     except BaseException as error:
         why = str(error) if isinstance(error, OSError) else traceback.format_exc()
         with contextlib.suppress(OSError):
-            keeper.send(why[-MAX_MESSAGE_BYTES:].encode())
+            fork_server.send(why[-MAX_MESSAGE_BYTES:].encode())
         os._exit(1)
     try:
-        keeper.detach()
+        fork_server.detach()
         _close_descriptors()
         body()
     except BaseException:

@@ -59,12 +59,12 @@ class ConfinedServer(Server):
 
 
 class ConfinedCluster(ProcessCluster):
-    """A cluster whose keeper is a `ConfinedForkServerClient`."""
+    """A cluster whose fork server is a `ConfinedForkServerClient`."""
 
     _is_trusted = False
     _new_server = ConfinedServer
     _servers: dict[str, ConfinedServer]  # type: ignore[assignment]  # `_new_server` makes all of them
-    _keeper: ConfinedForkServerClient
+    _fork_server: ConfinedForkServerClient
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
@@ -72,14 +72,15 @@ class ConfinedCluster(ProcessCluster):
 
     def _make_net(self) -> Path:
         # The servers may run as other users, who cannot enter the run's folder.
-        return leftovers.make_net_folder(self._keeper.run, self._keeper.sandbox.disk)
+        return leftovers.make_net_folder(self._fork_server.run, self._fork_server.sandbox.disk)
 
     def _checks(self) -> list[Callable[[], Awaitable[None]]]:
         return [*super()._checks(), self._guard_and_report]
 
     async def _launch(self, name: str) -> None:
         self._servers[name].linked.clear()
-        # Make the folder here, not in the keeper. Servers can delay a `mkdir`, and a waiting keeper cannot pause them.
+        # Make the folder here, not in the fork server. Servers can delay a `mkdir`, and a waiting fork server cannot
+        # pause them.
         (self.net / name).mkdir(0o700, exist_ok=True)
         self._servers[name].has_folder = True
         await super()._launch(name)
@@ -101,7 +102,7 @@ class ConfinedCluster(ProcessCluster):
     def _describe_death(self, name: str, server: Server) -> str:
         first_line, _, rest = super()._describe_death(name, server).partition("\n")
         if "MemoryError" in rest:
-            limit = format_size(self._keeper.sandbox.limits.memory)
+            limit = format_size(self._fork_server.sandbox.limits.memory)
             first_line += f" The sandbox gives all servers together {limit} of memory."
         return f"{first_line}\n{rest}"
 
@@ -191,7 +192,7 @@ class ConfinedCluster(ProcessCluster):
         self.check()
 
     def _processes_of(self, name: str) -> list[int]:
-        processes = self._keeper.sandbox.processes_of(self.pid(name))
+        processes = self._fork_server.sandbox.processes_of(self.pid(name))
         if any(consumption.has_main_thread_exited(process) for process in processes):
             self._stop(name, consumption.MAIN_THREAD_EXITED_REASON)
             self.check()
@@ -199,7 +200,7 @@ class ConfinedCluster(ProcessCluster):
 
     async def _guard_and_report(self) -> None:
         await self._guard()
-        self._keeper.checked()
+        self._fork_server.checked()
 
     async def _guard(self, thoroughly: bool = False) -> None:
         """Check the resources that the servers in the sandbox use. Stop a server that uses too much.
@@ -207,7 +208,7 @@ class ConfinedCluster(ProcessCluster):
         A measurement is expensive, and servers are usually idle. So unless `thoroughly` is true, a server's
         `UsageMeter` decides whether its last measurement is still good enough.
         """
-        sandbox = self._keeper.sandbox
+        sandbox = self._fork_server.sandbox
         running = self._running_servers()
         # The process ids of each server. Dead servers have none, but are measured, too, because they still have files.
         trees: dict[str, list[int]] = {name: [] for name in self._servers}
@@ -233,7 +234,7 @@ class ConfinedCluster(ProcessCluster):
         processes = []
         for server in servers:
             if server.process and server.process.has_its_pid():
-                processes += self._keeper.sandbox.processes_of(server.process.pid)
+                processes += self._fork_server.sandbox.processes_of(server.process.pid)
         consumption.lower_priority(processes)
 
     async def _measure(self, trees: dict[str, list[int]], limits: Limits) -> list[str]:

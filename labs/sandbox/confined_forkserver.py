@@ -1,15 +1,15 @@
-"""The keeper in the sandbox. It confines each server, and never imports code of the submission.
+"""The fork server in the sandbox. It confines each server, and never imports code of the submission.
 
     python -m labs.sandbox.confined_forkserver SETTINGS PACKAGE SOCKET SECONDS [FOLDER …]
 
 SETTINGS is `SandboxSettings` as JSON. labs/processes/forkserver.py explains the other arguments and the messages.
 
-This keeper also pauses the servers if the harness has not checked their resources for a while. A server may find a way
-to delay this check. For example, it could send a reply that takes very long to decode. While such a reply is decoded,
-no thread of the harness can run, so only another process can pause the servers. The harness resumes them after its next
-check. If no check comes for a long time, the keeper kills them.
+This fork server also pauses the servers if the harness has not checked their resources for a while. A server may find a
+way to delay this check. For example, it could send a reply that takes very long to decode. While such a reply is
+decoded, no thread of the harness can run, so only another process can pause the servers. The harness resumes them after
+its next check. If no check comes for a long time, the fork server kills them.
 
-    to the keeper     {"do": "checked"}
+    to the fork server     {"do": "checked"}
     to the harness    {"paused": true}, after "checked", if the servers have to be resumed
                       {"id": 1, "unconfined": "reason"}, if a server could not be confined
                       {"id": 1, "pid": 2345, "net", "listener": true}, together with an open file (seccomp.py)
@@ -109,7 +109,7 @@ class ConfinedForkServer(ForkServer):
             mark.unlink()
 
 
-def main(keeper: Callable[[str, socket.socket, Jail], ForkServer] = ConfinedForkServer) -> None:
+def main(fork_server: Callable[[str, socket.socket, Jail], ForkServer] = ConfinedForkServer) -> None:
     """Run the command."""
     settings_json, package, descriptor, _, *folders = sys.argv[1:]
     system.become_subreaper()
@@ -117,7 +117,7 @@ def main(keeper: Callable[[str, socket.socket, Jail], ForkServer] = ConfinedFork
     packages = [package, *settings.builds_on] if package else []
     cell = Jail(settings, folders, packages)
     with socket.socket(fileno=int(descriptor)) as control:
-        keeper(package, control, cell).run()
+        fork_server(package, control, cell).run()
 
 
 if __name__ == "__main__":

@@ -40,7 +40,7 @@ class ConfinedLauncher(Launcher):
     """
 
     def __init__(self, course: Course, run: str, sandbox: Sandbox) -> None:
-        self.keepers = ForkServerPool(run, partial(ConfinedForkServerClient, course=course, sandbox=sandbox))
+        self.fork_servers = ForkServerPool(run, partial(ConfinedForkServerClient, course=course, sandbox=sandbox))
         self.sandbox = sandbox
         self.shares_ports = not sandbox.has("network")
         self.shares_disk = sandbox.disk is None
@@ -88,11 +88,11 @@ class ConfinedLauncher(Launcher):
         self._builds.enter_context(process)
         assert process.stdin
         assert process.stdout
-        with TemporaryDirectory(prefix=jail_prefix(self.keepers.run, "source")) as scratch:
+        with TemporaryDirectory(prefix=jail_prefix(self.fork_servers.run, "source")) as scratch:
             source = Path(scratch, "code")
             build.copy.write(source)
             words = toolchains.real_command(build)
-            order = BuildRequest(self.keepers.run, settings, tools, str(source), words, build.uses_kit)
+            order = BuildRequest(self.fork_servers.run, settings, tools, str(source), words, build.uses_kit)
             process.stdin.write(msgspec.json.encode(order) + b"\n")
             process.stdin.flush()
             line = process.stdout.readline()

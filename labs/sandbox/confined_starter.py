@@ -1,4 +1,4 @@
-"""The harness's side of the connection to a keeper in the sandbox."""
+"""The harness's side of the connection to a fork server in the sandbox."""
 
 import subprocess
 import threading
@@ -17,8 +17,8 @@ from labs.sandbox.plan import Sandbox, allowed_environment
 class ConfinedForkServerClient(ForkServerClient):
     """Starts confined servers. They run only as long as `checked` is called regularly."""
 
-    # If this keeper is not ready in time, the submission is not to blame, because none of its code has run yet. For
-    # example, another submission may keep a folder locked.
+    # If this fork server is not ready in time, the submission is not to blame, because none of its code has run yet.
+    # For example, another submission may keep a folder locked.
     _timeout_error = NotConfined
 
     def __init__(self, *arguments: Any, course: Course, sandbox: Sandbox, **options: Any) -> None:
@@ -33,9 +33,9 @@ class ConfinedForkServerClient(ForkServerClient):
         """Whether `_pause_unchecked` has paused servers since the last check."""
 
     def checked(self) -> None:
-        """Tell the keeper that the servers' resources were checked. If it has paused them, they are resumed soon.
+        """Tell the fork server that the servers' resources were checked. If it has paused them, they are resumed soon.
 
-        This does not wait for an answer. A server can delay the keeper, and would then delay our next check, too.
+        This does not wait for an answer. A server can delay the fork server, and would then delay our next check, too.
         """
         self._checks += 1
         if self._has_paused:
@@ -52,7 +52,7 @@ class ConfinedForkServerClient(ForkServerClient):
         return ["labs.sandbox.confined_forkserver", msgspec.json.encode(settings).decode()], environment
 
     def _never_ready(self, reason: str) -> NotConfined:
-        return NotConfined(f"{reason}\n{self._output}")  # this keeper runs no code of the submission
+        return NotConfined(f"{reason}\n{self._output}")  # this fork server runs no code of the submission
 
     def _spawn(self) -> None:
         super()._spawn()
@@ -64,16 +64,17 @@ class ConfinedForkServerClient(ForkServerClient):
         else:
             super()._handle_message(message)
 
-    def _pause_unchecked(self, keeper: "subprocess.Popen[bytes]") -> None:
-        """Pause servers whose resources were not checked for a while. A thread runs this while the keeper lives.
+    def _pause_unchecked(self, fork_server: "subprocess.Popen[bytes]") -> None:
+        """Pause servers whose resources were not checked for a while. A thread runs this while the fork server lives.
 
-        The keeper pauses them, too, but it can be blocked: servers can hold a kernel lock that it needs to start one.
+        The fork server pauses them, too, but it can be blocked: servers can hold a kernel lock that it needs to start
+        one.
         """
-        while self._process is keeper:
+        while self._process is fork_server:
             checks_before = self._checks
             processes = list(self._processes.values())
             time.sleep(WATCHDOG_TIMEOUT)
-            if processes and self._checks == checks_before and self._process is keeper:
+            if processes and self._checks == checks_before and self._process is fork_server:
                 for process in processes:
                     process.pause()
                 self._has_paused = True

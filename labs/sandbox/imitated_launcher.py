@@ -1,7 +1,7 @@
 """Start servers as nearly as possible as the sandbox would, on a machine that has none. Nothing is confined.
 
 Each server gets the sandbox's environment and a folder of its own. It imports a copy of the code by itself, under the
-restrictions of `imitation.py`. This module is also the program of the keeper, with the same arguments as
+restrictions of `imitation.py`. This module is also the program of the fork server, with the same arguments as
 `confined_forkserver.py`.
 """
 
@@ -27,7 +27,7 @@ class EmulatedLauncher(Launcher):
     """Starts servers in an imitation of `sandbox`, which has no layers."""
 
     def __init__(self, course: Course, run: str, sandbox: Sandbox) -> None:
-        self.keepers = ForkServerPool(run, partial(_EmulatedForkServerClient, course=course, sandbox=sandbox))
+        self.fork_servers = ForkServerPool(run, partial(_EmulatedForkServerClient, course=course, sandbox=sandbox))
 
     def original_paths(self, text: str) -> str:
         return original_paths(text)

@@ -186,9 +186,10 @@ class Sandbox(msgspec.Struct, frozen=True):
     def plan(
         self, course: Course, package: str, folders: Sequence[Path], command: SubmissionCommand | None
     ) -> SandboxSettings:
-        """Return the settings for a lab's keeper.
+        """Return the settings for a lab's fork server.
 
-        The keeper looks for packages in `folders` first. If there is a `command`, the keeper starts servers with it.
+        The fork server looks for packages in `folders` first. If there is a `command`, the fork server starts servers
+        with it.
         """
         labs = course.used_labs(package) if command is None else []
         lent = reference_labs(course, package, folders, self.lends) if labs else []

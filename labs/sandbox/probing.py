@@ -233,7 +233,7 @@ def _network() -> str:
         raise LayerUnavailable(why)
     namespaces.enter()
     if os.geteuid() != 0:
-        kernel.drop_capabilities()  # a keeper has no capabilities either, because it is started as a new program
+        kernel.drop_capabilities()  # a fork server has no capabilities either, because it is started as a new program
     return "a namespace with nothing but loopback"
 
 

@@ -181,7 +181,7 @@ PRCTL_OPTIONS: Final = (
     kernel.PR_SET_NO_NEW_PRIVS,
     kernel.PR_GET_NO_NEW_PRIVS,
 )
-"""The allowed options of `prctl`. With others, a process could hide from us, or outlive its keeper."""
+"""The allowed options of `prctl`. With others, a process could hide from us, or outlive its fork server."""
 SOCKET_OPTIONS: Final = (
     kernel.SO_BROADCAST,
     kernel.SO_SNDBUF,

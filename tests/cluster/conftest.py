@@ -22,7 +22,7 @@ LABS = Path(__file__).parents[1] / "simulation"
 @pytest.fixture(scope="session")
 def process():
     launcher = Launcher(inherited_course(), f"test-{uuid.uuid4().hex}")
-    with closing(launcher.keepers):
+    with closing(launcher.fork_servers):
         yield launcher
 
 
@@ -32,7 +32,7 @@ def sandbox(tmp_path_factory):
     if not any(layer.works for layer in layers if layer.name == "links"):
         pytest.skip("the layer links is missing")
     launcher = ConfinedLauncher(inherited_course(), f"test-{uuid.uuid4().hex}", Sandbox(layers, Limits()))
-    with closing(launcher.keepers):
+    with closing(launcher.fork_servers):
         yield launcher
 
 
@@ -50,7 +50,7 @@ def play(request):
         launcher = request.getfixturevalue(request.param)
 
         async def main():
-            async with launcher.cluster(package, launcher.keepers.get(package, [LABS])) as cluster:
+            async with launcher.cluster(package, launcher.fork_servers.get(package, [LABS])) as cluster:
                 await scenario(cluster)
 
         with asyncio.Runner(loop_factory=new_event_loop) as runner:

@@ -201,14 +201,16 @@ def test_common_is_always_the_official_one(write: Callable[[str, str], None], tm
 @pytest.fixture
 def start(tmp_path: Path) -> Iterator[Callable[..., None]]:
     """A function that starts a server with a command, and then calls another function with its cluster."""
-    keepers = []
+    fork_servers = []
 
     def start(*words: str, then: Callable[[ProcessCluster], object] = lambda _: None) -> None:
-        keeper = ForkServerClient("some_lab", f"test-{uuid.uuid4().hex}", command=SubmissionCommand(words, tmp_path))
-        keepers.append(keeper)
+        fork_server = ForkServerClient(
+            "some_lab", f"test-{uuid.uuid4().hex}", command=SubmissionCommand(words, tmp_path)
+        )
+        fork_servers.append(fork_server)
 
         async def main() -> None:
-            async with ProcessCluster("some_lab", keeper, folder=tmp_path / "run") as cluster:
+            async with ProcessCluster("some_lab", fork_server, folder=tmp_path / "run") as cluster:
                 await cluster.start("viewserver", "vs")
                 outcome = then(cluster)
                 if asyncio.iscoroutine(outcome):
@@ -217,8 +219,8 @@ def start(tmp_path: Path) -> Iterator[Callable[..., None]]:
         asyncio.run(main())
 
     yield start
-    for keeper in keepers:
-        keeper.close()
+    for fork_server in fork_servers:
+        fork_server.close()
 
 
 @pytest.mark.slow

@@ -97,17 +97,17 @@ def test_the_arguments_of_all_roles_are_json() -> None:
 
 
 @pytest.fixture(params=["reference", "lab1-node"])
-def keeper(request: pytest.FixtureRequest) -> Iterator[ForkServerClient]:
-    """The keeper of lab 1, for the reference solution and for the example in JavaScript."""
+def fork_server(request: pytest.FixtureRequest) -> Iterator[ForkServerClient]:
+    """The fork server of lab 1, for the reference solution and for the example in JavaScript."""
     run, package = f"test-{uuid.uuid4().hex}", "lab1_pbservice"
     if request.param == "reference":
-        keeper = ForkServerClient(package, run, [packages_folder()])
+        fork_server = ForkServerClient(package, run, [packages_folder()])
     else:
         if shutil.which("node") is None:
             pytest.skip("node is not installed, so no server in JavaScript can be started")
-        keeper = ForkServerClient(package, run, command=commands(inherited_course(), NODE)[package])
-    yield keeper
-    keeper.close()
+        fork_server = ForkServerClient(package, run, command=commands(inherited_course(), NODE)[package])
+    yield fork_server
+    fork_server.close()
 
 
 async def start(cluster: ProcessCluster, role: str) -> links.Endpoint:
@@ -145,8 +145,10 @@ class Connection:
 @pytest.mark.anyio
 @pytest.mark.parametrize("block", [block for block in blocks("frames", "refused") if block.role], ids=lambda b: b.role)
 @pytest.mark.slow
-async def test_a_real_server_answers_with_these_bytes(block: Block, keeper: ForkServerClient, tmp_path: Path) -> None:
-    async with ProcessCluster(keeper.package, keeper, folder=tmp_path) as cluster:
+async def test_a_real_server_answers_with_these_bytes(
+    block: Block, fork_server: ForkServerClient, tmp_path: Path
+) -> None:
+    async with ProcessCluster(fork_server.package, fork_server, folder=tmp_path) as cluster:
         connection = Connection(*await asyncio.open_connection(*await start(cluster, block.role)))
         with closing(connection.writer):
             for asked, answer in exchanges(block):

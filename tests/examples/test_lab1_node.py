@@ -95,12 +95,12 @@ def test_the_codec_explains_errors(data: bytes, complaint: str) -> None:
 @pytest.fixture
 async def cluster(tmp_path: Path) -> AsyncIterator[ProcessCluster]:
     """A cluster of servers in JavaScript."""
-    keeper = ForkServerClient(
+    fork_server = ForkServerClient(
         "lab1_pbservice", f"test-{uuid.uuid4().hex}", command=commands(inherited_course(), NODE)["lab1_pbservice"]
     )
-    async with ProcessCluster("lab1_pbservice", keeper, folder=tmp_path) as cluster:
+    async with ProcessCluster("lab1_pbservice", fork_server, folder=tmp_path) as cluster:
         yield cluster
-    keeper.close()
+    fork_server.close()
 
 
 async def view_server(cluster: ProcessCluster) -> Any:

@@ -68,7 +68,7 @@ def test_finished_tests_count_after_a_timeout(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_path: Path) -> None:
+def test_the_servers_of_a_killed_job_end_even_if_their_fork_server_is_blocked(tmp_path: Path) -> None:
     waits = job(attempt("test_backup_takes_over"), patience=1000.0)
     running = RunningJob(
         inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1"
@@ -77,15 +77,17 @@ def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_pat
     harness = psutil.Process(running._process.pid)
     try:
         until(lambda: any(tmp_path.glob("runs/1/*/*/net/vs*/vs*")), "the view service to listen")
-        (keeper,) = (child for child in harness.children() if FORK_SERVER_MODULES & set(child.cmdline()))
-        keeper.suspend()
+        (fork_server,) = (child for child in harness.children() if FORK_SERVER_MODULES & set(child.cmdline()))
+        fork_server.suspend()
     finally:
         running.kill()
     try:
-        assert keeper.children()
-        until(lambda: all(each.status() == psutil.STATUS_ZOMBIE for each in keeper.children()), "the servers to end")
+        assert fork_server.children()
+        until(
+            lambda: all(each.status() == psutil.STATUS_ZOMBIE for each in fork_server.children()), "the servers to end"
+        )
     finally:
-        keeper.resume()
+        fork_server.resume()
 
 
 @pytest.mark.slow

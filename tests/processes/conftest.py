@@ -24,18 +24,18 @@ def run() -> str:
 
 
 @pytest.fixture(scope="session")
-def keepers(run: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ForkServerPool]:
-    """The keepers of this session. At the end, check that they have left nothing behind."""
-    keepers = ForkServerPool(run)
-    yield keepers
-    keepers.close()
+def fork_servers(run: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ForkServerPool]:
+    """The fork servers of this session. At the end, check that they have left nothing behind."""
+    fork_servers = ForkServerPool(run)
+    yield fork_servers
+    fork_servers.close()
     assert kill_leftovers(run, tmp_path_factory.getbasetemp()) == Leftovers(0, 0)
 
 
 @pytest.fixture(scope="session")
-def keeper(keepers: ForkServerPool) -> ForkServerClient:
-    """The keeper of the toy lab."""
-    return keepers.get("toy_lab", [HERE])
+def fork_server(fork_servers: ForkServerPool) -> ForkServerClient:
+    """The fork server of the toy lab."""
+    return fork_servers.get("toy_lab", [HERE])
 
 
 @pytest.fixture
@@ -48,9 +48,9 @@ def unnoticed() -> Iterator[list[dict[str, Any]]]:
 
 @pytest.fixture
 async def cluster(
-    keeper: ForkServerClient, tmp_path: Path, unnoticed: list[dict[str, Any]]
+    fork_server: ForkServerClient, tmp_path: Path, unnoticed: list[dict[str, Any]]
 ) -> AsyncIterator[ProcessCluster]:
     """A cluster for toy servers in the test's own folder."""
     asyncio.get_running_loop().set_exception_handler(lambda _, mishap: unnoticed.append(mishap))
-    async with ProcessCluster("toy_lab", keeper, folder=tmp_path) as cluster:
+    async with ProcessCluster("toy_lab", fork_server, folder=tmp_path) as cluster:
         yield cluster

@@ -34,15 +34,15 @@ async def scenario(cluster: ProcessCluster, deed: str) -> None:
         await asyncio.sleep(3600)
 
 
-async def main(keepers: ForkServerPool, folder: Path, deed: str) -> None:
+async def main(fork_servers: ForkServerPool, folder: Path, deed: str) -> None:
     """Run the scenario with a cluster, as the harness runs a test."""
-    async with ProcessCluster("toy_lab", keepers.get("toy_lab", [HERE]), folder=folder) as cluster:
+    async with ProcessCluster("toy_lab", fork_servers.get("toy_lab", [HERE]), folder=folder) as cluster:
         await scenario(cluster, deed)
 
 
 if __name__ == "__main__":
-    keepers = ForkServerPool(sys.argv[1])
+    fork_servers = ForkServerPool(sys.argv[1])
     try:
-        asyncio.run(main(keepers, Path(sys.argv[2]), sys.argv[3]))
+        asyncio.run(main(fork_servers, Path(sys.argv[2]), sys.argv[3]))
     finally:
-        keepers.close()
+        fork_servers.close()

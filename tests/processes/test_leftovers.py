@@ -48,7 +48,7 @@ class Harness:
         kill_leftovers(self.id)
 
     def processes(self) -> list[psutil.Process]:
-        """Return the keeper, the servers, and the daemons that they have started."""
+        """Return the fork server, the servers, and the daemons that they have started."""
         return list(belonging(self.id))
 
     def wait(self) -> str:
@@ -96,7 +96,7 @@ def gone_soon(run: str, folder: Path) -> bool:
 def test_the_harness_has_processes_and_socket_files(start: Start, tmp_path: Path) -> None:
     """The other tests check that processes and socket files are removed, so there must be some."""
     harness = start(tmp_path, "wait")
-    assert len(harness.processes()) == 1 + 3 + 2  # keeper, servers, daemons
+    assert len(harness.processes()) == 1 + 3 + 2  # fork server, servers, daemons
     assert len(list((tmp_path / "net").rglob("*/*"))) >= 9
     harness.process.kill()
     harness.wait()
@@ -136,36 +136,36 @@ def test_nothing_is_left_after_the_harness_was_killed(start: Start, folder: Path
 
 
 @pytest.mark.slow
-def test_nothing_is_left_after_the_keeper_was_asked_to_end(start: Start, folder: Path) -> None:
+def test_nothing_is_left_after_the_fork_server_was_asked_to_end(start: Start, folder: Path) -> None:
     harness = start(folder, "wait")
-    keeper = psutil.Process(harness.process.pid).children()[0]
-    keeper.terminate()
-    keeper.wait(SOON)
+    fork_server = psutil.Process(harness.process.pid).children()[0]
+    fork_server.terminate()
+    fork_server.wait(SOON)
     assert [process.pid for process in harness.processes()] == []
     harness.process.kill()
     harness.wait()
 
 
 @pytest.mark.slow
-def test_nothing_is_left_after_keeper_and_harness_were_killed(start: Start, folder: Path) -> None:
+def test_nothing_is_left_after_fork_server_and_harness_were_killed(start: Start, folder: Path) -> None:
     harness = start(folder, "wait")
-    keeper = psutil.Process(harness.process.pid).children()[0]
-    servers = keeper.children()
-    harness.process.send_signal(signal.SIGSTOP)  # a stopped harness does not notice that its keeper dies
-    keeper.kill()
+    fork_server = psutil.Process(harness.process.pid).children()[0]
+    servers = fork_server.children()
+    harness.process.send_signal(signal.SIGSTOP)  # a stopped harness does not notice that its fork server dies
+    fork_server.kill()
     deadline = time.monotonic() + SOON
     while any(map(is_alive, servers)):
         assert time.monotonic() < deadline
         time.sleep(0.02)
     harness.process.kill()
     harness.wait()
-    # The servers have died with the keeper. Only the two daemons are left.
+    # The servers have died with the fork server. Only the two daemons are left.
     assert kill_leftovers(harness.id, folder).processes == 2
     assert kill_leftovers(harness.id, folder) == Leftovers(0, 0)
 
 
 @pytest.mark.slow
-def test_a_keeper_does_not_outlive_a_harness_that_dies_while_it_imports(tmp_path: Path) -> None:
+def test_a_fork_server_does_not_outlive_a_harness_that_dies_while_it_imports(tmp_path: Path) -> None:
     package = tmp_path / "endless_lab"
     package.mkdir()
     (package / "__init__.py").touch()
@@ -201,11 +201,11 @@ def test_nothing_is_left_of_a_daemon_started_by_an_import(tmp_path: Path) -> Non
         "os.wait()\n"
         "raise ZeroDivisionError('and then it fails')\n"
     )
-    keeper = ForkServerClient("haunted_lab", uuid.uuid4().hex, [tmp_path])
+    fork_server = ForkServerClient("haunted_lab", uuid.uuid4().hex, [tmp_path])
     with pytest.raises(PackageNotImported, match="and then it fails"):
-        asyncio.run(keeper.open())
-    keeper.close()
-    assert kill_leftovers(keeper.run) == Leftovers(0, 0)
+        asyncio.run(fork_server.open())
+    fork_server.close()
+    assert kill_leftovers(fork_server.run) == Leftovers(0, 0)
 
 
 def test_the_sentence_about_leftovers() -> None:
@@ -239,7 +239,7 @@ def test_a_sweep_kills_a_process_that_has_the_pid_of_an_older_one(monkeypatch: p
         straggler.wait()
 
 
-def test_a_sweep_removes_the_copy_of_a_submission_whose_keeper_was_killed() -> None:
+def test_a_sweep_removes_the_copy_of_a_submission_whose_fork_server_was_killed() -> None:
     run = uuid.uuid4().hex
     own, other = (Path(tempfile.mkdtemp(prefix=jail_prefix(each, 1))) for each in (run, f"{run}-another"))
     (own / "code-0").mkdir()

@@ -259,23 +259,23 @@ async def test_a_server_is_killed_if_its_start_is_cancelled(cluster: ProcessClus
 @pytest.mark.parametrize("turns", [0, 1])
 @pytest.mark.slow
 async def test_a_server_whose_start_is_cancelled_does_not_run_on_unchecked(
-    keeper: ForkServerClient, tmp_path: Path, turns: int
+    fork_server: ForkServerClient, tmp_path: Path, turns: int
 ) -> None:
-    """The start is cancelled before or after the keeper's answer has arrived."""
-    await keeper.open()
+    """The start is cancelled before or after the fork server's answer has arrived."""
+    await fork_server.open()
     net = tmp_path / "net"
-    starting = asyncio.create_task(keeper.start("adder", "a", {}, net, tmp_path / "log"))
+    starting = asyncio.create_task(fork_server.start("adder", "a", {}, net, tmp_path / "log"))
     await asyncio.sleep(0)
-    time.sleep(0.05)  # noqa: ASYNC251 (meanwhile the keeper answers)
+    time.sleep(0.05)  # noqa: ASYNC251 (meanwhile the fork server answers)
     for _ in range(turns):
         await asyncio.sleep(0)
     try:
         if starting.cancel():
-            await keeper.end(tmp_path / "another")  # the keeper answers in order
-            for process in [each for each in keeper._processes.values() if each.net == str(net)]:
+            await fork_server.end(tmp_path / "another")  # the fork server answers in order
+            for process in [each for each in fork_server._processes.values() if each.net == str(net)]:
                 await asyncio.wait_for(process.ended.wait(), SOON)
     finally:
-        await keeper.end(net)
+        await fork_server.end(net)
 
 
 @pytest.mark.slow
@@ -296,13 +296,13 @@ async def test_no_server_starts_while_the_cluster_is_closed(cluster: ProcessClus
 
 @pytest.mark.slow
 async def test_the_end_of_a_server_is_noticed_even_right_after_its_start(
-    keeper: ForkServerClient, tmp_path: Path
+    fork_server: ForkServerClient, tmp_path: Path
 ) -> None:
-    await keeper.open()
+    await fork_server.open()
     for _ in range(20):
-        starting = asyncio.create_task(keeper.start("broken", "b", {}, tmp_path / "net", tmp_path / "log"))
+        starting = asyncio.create_task(fork_server.start("broken", "b", {}, tmp_path / "net", tmp_path / "log"))
         await asyncio.sleep(0)
-        time.sleep(0.02)  # noqa: ASYNC251 (meanwhile the keeper reports both the start and the end)
+        time.sleep(0.02)  # noqa: ASYNC251 (meanwhile the fork server reports both the start and the end)
         process = await starting
         await asyncio.wait_for(process.ended.wait(), SOON)
         assert process.how == "exit status 1"
@@ -349,14 +349,14 @@ def write_lab(folder: Path, text: str) -> str:
 async def test_a_lab_that_cannot_be_imported_is_shown_with_the_reason(
     text: str, complaint: str, run: str, tmp_path: Path
 ) -> None:
-    keeper = ForkServerClient(
+    fork_server = ForkServerClient(
         write_lab(tmp_path, text), run, [tmp_path], import_limit=3.0 if text.startswith("while") else 60.0
     )
-    async with ProcessCluster("mistaken_lab", keeper, folder=tmp_path) as cluster:
+    async with ProcessCluster("mistaken_lab", fork_server, folder=tmp_path) as cluster:
         for name in "ab":  # the second attempt gets the same error, without another import
             with pytest.raises(PackageNotImported, match=complaint):
                 await cluster.start("adder", name)
-    keeper.close()
+    fork_server.close()
 
 
 @pytest.mark.slow
@@ -367,11 +367,11 @@ async def test_a_package_of_the_submission_is_preferred_to_an_installed_one(run:
     (package / "roles.py").write_text(
         "async def broken(host): raise ZeroDivisionError('in the submission')\nROLES = {'broken': broken}"
     )
-    keeper = ForkServerClient(package.name, run, [tmp_path])
-    async with ProcessCluster(package.name, keeper, folder=tmp_path / "run") as cluster:
+    fork_server = ForkServerClient(package.name, run, [tmp_path])
+    async with ProcessCluster(package.name, fork_server, folder=tmp_path / "run") as cluster:
         with pytest.raises(ServerStopped, match="in the submission"):
             await cluster.start("broken", "b")
-    keeper.close()
+    fork_server.close()
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems have only one loopback address")
@@ -380,13 +380,13 @@ async def test_the_servers_of_two_runs_have_different_addresses(run: str, tmp_pa
     """Otherwise, a call to a dead server could reach a server of another run that got its port."""
     hosts = set()
     for name in "ab":
-        keeper = ForkServerClient("toy_lab", run, [HERE])
-        async with ProcessCluster("toy_lab", keeper, folder=tmp_path / name) as cluster:
+        fork_server = ForkServerClient("toy_lab", run, [HERE])
+        async with ProcessCluster("toy_lab", fork_server, folder=tmp_path / name) as cluster:
             await cluster.start("adder", "a")
             await cluster.start("adder", "b")
             found = [links.read(cluster.net / name / name) for name in "ab"]
             hosts |= {endpoint.host for endpoint in found if endpoint is not None}
-        keeper.close()
+        fork_server.close()
     assert len(hosts) == 2
     assert all(host.startswith("127.") for host in hosts)
 
@@ -396,21 +396,21 @@ async def test_a_server_can_be_started_with_a_command(run: str, tmp_path: Path) 
     (tmp_path / "server.py").write_text(
         "import os, sys; print(sys.argv[1:], os.getsid(0) == os.getpid(), os.environ['LAB_RUN']); sys.exit(7)"
     )
-    keeper = ForkServerClient("some_lab", run, command=SubmissionCommand((sys.executable, "server.py"), tmp_path))
-    process = await keeper.start("adder", "a", {"greeting": "hello"}, net, log)
+    fork_server = ForkServerClient("some_lab", run, command=SubmissionCommand((sys.executable, "server.py"), tmp_path))
+    process = await fork_server.start("adder", "a", {"greeting": "hello"}, net, log)
     await asyncio.wait_for(process.ended.wait(), SOON)
     assert process.how == "exit status 7"
     words = ["adder", "a", str(net), '{"greeting": "hello"}']
     assert log.read_text() == f"{words} True {run}\n"
-    keeper.close()
+    fork_server.close()
 
 
 async def test_signals_for_a_snapshot_do_not_end_other_programs(run: str, tmp_path: Path) -> None:
     script = (
         "import pathlib, time; pathlib.Path('up').touch()\nwhile not pathlib.Path('end').exists(): time.sleep(0.01)"
     )
-    keeper = ForkServerClient("some_lab", run, command=SubmissionCommand((sys.executable, "-c", script), tmp_path))
-    process = await keeper.start("x", "x", {}, tmp_path / "net", tmp_path / "log")
+    fork_server = ForkServerClient("some_lab", run, command=SubmissionCommand((sys.executable, "-c", script), tmp_path))
+    process = await fork_server.start("x", "x", {}, tmp_path / "net", tmp_path / "log")
     while not (tmp_path / "up").exists():
         await asyncio.sleep(0.01)
     for number in (signal.SIGUSR1, signal.SIGUSR2):
@@ -418,7 +418,7 @@ async def test_signals_for_a_snapshot_do_not_end_other_programs(run: str, tmp_pa
     (tmp_path / "end").touch()
     await asyncio.wait_for(process.ended.wait(), SOON)
     assert process.how == "exit status 0"
-    keeper.close()
+    fork_server.close()
 
 
 @pytest.mark.slow
@@ -430,34 +430,36 @@ async def test_many_servers_can_start_at_the_same_time(cluster: ProcessCluster) 
 
 
 @pytest.mark.slow
-def test_a_killed_keeper_takes_its_servers_with_it_and_is_replaced(run: str, tmp_path: Path) -> None:
-    keeper = ForkServerClient("toy_lab", run, [Path(__file__).parent])
+def test_a_killed_fork_server_takes_its_servers_with_it_and_is_replaced(run: str, tmp_path: Path) -> None:
+    fork_server = ForkServerClient("toy_lab", run, [Path(__file__).parent])
 
     async def scenario(folder: Path) -> None:
-        async with ProcessCluster("toy_lab", keeper, folder=folder) as cluster:
+        async with ProcessCluster("toy_lab", fork_server, folder=folder) as cluster:
             await cluster.start("adder", "a")
             assert await cluster.call("a", Echo("x")) == "x"
 
     async def accident() -> None:
-        async with ProcessCluster("toy_lab", keeper, folder=tmp_path / "accident") as cluster:
+        async with ProcessCluster("toy_lab", fork_server, folder=tmp_path / "accident") as cluster:
             await cluster.start("adder", "a")
             daemon, server = await cluster.call("a", Leave()), psutil.Process(cluster.pid("a"))
             psutil.Process(server.ppid()).kill()
-            with pytest.raises(ServerStopped, match="its keeper ended unexpectedly"):
-                await cluster.until(lambda: False, SOON, "the end of the keeper")
+            with pytest.raises(ServerStopped, match="its fork server ended unexpectedly"):
+                await cluster.until(lambda: False, SOON, "the end of the fork server")
             assert not psutil.pid_exists(daemon)
             assert not server.is_running()
 
     asyncio.run(scenario(tmp_path / "before"))
     asyncio.run(accident())
     asyncio.run(scenario(tmp_path / "after"))
-    keeper.close()
+    fork_server.close()
 
 
 @pytest.mark.slow
-def test_a_keeper_can_be_used_by_several_event_loops_in_turn(keeper: ForkServerClient, tmp_path: Path) -> None:
+def test_a_fork_server_can_be_used_by_several_event_loops_in_turn(
+    fork_server: ForkServerClient, tmp_path: Path
+) -> None:
     async def scenario() -> None:
-        async with ProcessCluster("toy_lab", keeper, folder=tmp_path) as cluster:
+        async with ProcessCluster("toy_lab", fork_server, folder=tmp_path) as cluster:
             await cluster.start("adder", "a")
 
     for _ in range(3):
@@ -465,21 +467,21 @@ def test_a_keeper_can_be_used_by_several_event_loops_in_turn(keeper: ForkServerC
 
 
 @pytest.mark.slow
-async def test_a_keeper_that_was_closed_for_another_lab_starts_again(run, tmp_path):
-    with closing(ForkServerPool(run)) as keepers:
-        toy, other = keepers.get("toy_lab", [HERE]), keepers.get("lab1_pbservice", [])
+async def test_a_fork_server_that_was_closed_for_another_lab_starts_again(run, tmp_path):
+    with closing(ForkServerPool(run)) as fork_servers:
+        toy, other = fork_servers.get("toy_lab", [HERE]), fork_servers.get("lab1_pbservice", [])
         processes = []
         for number, kept in enumerate([toy, other, toy]):
             async with ProcessCluster("toy_lab", toy, folder=tmp_path / str(number)) as cluster:
                 await cluster.start("adder", "a")
                 processes.append(toy._process)
-            keepers.close(besides=kept)
+            fork_servers.close(besides=kept)
         assert [process.poll() is None for process in processes] == [False, False, True]
         assert processes[0] is processes[1]
 
 
 @pytest.mark.slow
-async def test_commands_may_be_longer_than_the_buffer_of_the_keepers_socket(cluster: ProcessCluster) -> None:
+async def test_commands_may_be_longer_than_the_buffer_of_the_fork_servers_socket(cluster: ProcessCluster) -> None:
     greetings = {name: name * 600_000 for name in "abc"}
     await asyncio.gather(*(cluster.start("adder", name, greeting=text) for name, text in greetings.items()))
     assert {name: await cluster.call(name, Echo("")) for name in greetings} == greetings

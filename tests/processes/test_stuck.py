@@ -179,13 +179,13 @@ async def test_only_the_state_of_a_program_in_another_language_is_reported(run: 
         "file.with_name('draft').rename(file)\n"
         "time.sleep(1000)\n"
     )
-    keeper = ForkServerClient("some_lab", run, command=SubmissionCommand((sys.executable, "server.py"), tmp_path))
-    async with ProcessCluster("some_lab", keeper, folder=tmp_path / "run") as cluster:
+    fork_server = ForkServerClient("some_lab", run, command=SubmissionCommand((sys.executable, "server.py"), tmp_path))
+    async with ProcessCluster("some_lab", fork_server, folder=tmp_path / "run") as cluster:
         await cluster.start("adder", "a")
         assert await cluster.snapshot("a") == Snapshot("running")
         cluster.pause("a")
         assert await cluster.snapshot("a") == Snapshot("paused")
-    keeper.close()
+    fork_server.close()
 
 
 async def test_requests_are_counted_over_all_connections(cluster: ProcessCluster) -> None:

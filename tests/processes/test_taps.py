@@ -286,10 +286,10 @@ async def test_unanswered_calls_fail_at_once_when_the_server_dies(cluster: Proce
 
 
 @pytest.mark.slow
-async def test_the_same_seed_loses_the_same_messages(keeper: ForkServerClient, tmp_path: Path) -> None:
+async def test_the_same_seed_loses_the_same_messages(fork_server: ForkServerClient, tmp_path: Path) -> None:
     seen: list[list[str]] = []
     for _ in range(2):
-        async with ProcessCluster("toy_lab", keeper, folder=tmp_path) as cluster:
+        async with ProcessCluster("toy_lab", fork_server, folder=tmp_path) as cluster:
             await start(cluster, UNRELIABLE)
             seen.append([(await send(cluster, 1))[0] for _ in range(60)])
     assert seen[0] == seen[1]

@@ -185,7 +185,7 @@ def test_a_slow_check_of_the_sandbox_counts_only_on_a_calm_machine(bench: Bench,
     ("victim", "number", "busy", "status"),
     [
         ("server", signal.SIGKILL, True, "passed"),
-        ("keeper", signal.SIGKILL, True, "passed"),
+        ("fork server", signal.SIGKILL, True, "passed"),
         ("server", signal.SIGKILL, False, "failed"),
         ("server", signal.SIGTERM, True, "failed"),
     ],

@@ -39,7 +39,7 @@ class LongRun:
 
     def __enter__(self) -> Self:
         deadline = time.monotonic() + LIMIT
-        while len(self.others()) < 3 or not self.socket_files():  # a keeper and its servers
+        while len(self.others()) < 3 or not self.socket_files():  # a fork server and its servers
             assert time.monotonic() < deadline, "no servers were started"
             time.sleep(0.05)
         return self

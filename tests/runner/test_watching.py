@@ -144,7 +144,7 @@ class Watching:
         return [process for process in marked(self._mark) if process.pid != self.process.pid]
 
     def wait_for_servers(self) -> None:
-        """Wait until a run has started a keeper and servers."""
+        """Wait until a run has started a fork server and servers."""
         deadline = time.monotonic() + LIMIT
         while len(self.others()) < 4:
             assert time.monotonic() < deadline, f"expected servers, got {self.said}"

@@ -1,4 +1,4 @@
-"""The keeper compiles a submission in advance. That must not harm it, and servers must import the same code."""
+"""The fork server compiles a submission in advance. That must not harm it, and servers must import the same code."""
 
 import subprocess
 import sys
@@ -60,7 +60,7 @@ def test_a_module_that_is_too_large_is_compiled_by_the_server(tmp_path: Path) ->
 
 
 def test_the_compiler_prints_no_warnings(tmp_path: Path) -> None:
-    """Each warning quotes its line. So a small module could fill the disk with the keeper's output."""
+    """Each warning quotes its line. So a small module could fill the disk with the fork server's output."""
     assert imported(tmp_path, {"module.py": "1 is 1\n"}) == ""
     assert (tmp_path / "theirs" / "__pycache__").is_dir()
 

@@ -587,14 +587,14 @@ def test_the_harness_writes_no_core_file_if_a_server_makes_it_crash(offered: Off
     assert in_a_child(deed) == "done"
 
 
-def test_the_keeper_does_not_look_for_modules_in_the_submission(tmp_path: Path, offered: Offered) -> None:
-    """The keeper is not confined, so it must not import anything from there, not even by mistake."""
+def test_the_fork_server_does_not_look_for_modules_in_the_submission(tmp_path: Path, offered: Offered) -> None:
+    """The fork server is not confined, so it must not import anything from there, not even by mistake."""
     plan = Sandbox(list(offered.values()), Limits()).plan(inherited_course(), "lab1_pbservice", [tmp_path], None)
     ours, theirs = socket.socketpair()
-    ours.shutdown(socket.SHUT_WR)  # the keeper ends at once
+    ours.shutdown(socket.SHUT_WR)  # the fork server ends at once
 
     def deed() -> None:
-        os.environ["LAB_RUN"] = "keeper"
+        os.environ["LAB_RUN"] = "fork server"
         before = list(sys.path)
         sys.argv = ["", msgspec.json.encode(plan).decode(), "", str(theirs.fileno()), "30", str(tmp_path)]
         confined_forkserver.main()

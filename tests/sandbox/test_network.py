@@ -60,23 +60,23 @@ pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture(scope="session")
-def keeper(offered: dict[str, layers.Layer]) -> Iterator[ConfinedForkServerClient]:
-    """The keeper of rogue servers. Its sandbox has all layers except the network namespace."""
+def fork_server(offered: dict[str, layers.Layer]) -> Iterator[ConfinedForkServerClient]:
+    """The fork server of rogue servers. Its sandbox has all layers except the network namespace."""
     if not offered["links"].works:
         pytest.skip(f"the layer links is missing: {offered['links'].found}")
     sandbox = Sandbox([layer for layer in offered.values() if layer.name != "network"], Limits())
-    keeper = ConfinedForkServerClient(
+    fork_server = ConfinedForkServerClient(
         "rogue_lab", f"test-{uuid.uuid4().hex}", [HERE], course=inherited_course(), sandbox=sandbox
     )
-    yield keeper
-    keeper.close()
-    assert kill_leftovers(keeper.run) == Leftovers(0, 0)
+    yield fork_server
+    fork_server.close()
+    assert kill_leftovers(fork_server.run) == Leftovers(0, 0)
 
 
 @pytest.fixture
-async def cluster(keeper: ConfinedForkServerClient, tmp_path: Path) -> AsyncIterator[ConfinedCluster]:
+async def cluster(fork_server: ConfinedForkServerClient, tmp_path: Path) -> AsyncIterator[ConfinedCluster]:
     """A cluster for rogue servers."""
-    async with ConfinedCluster("rogue_lab", keeper, folder=tmp_path) as cluster:
+    async with ConfinedCluster("rogue_lab", fork_server, folder=tmp_path) as cluster:
         yield cluster
 
 
@@ -317,10 +317,10 @@ async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: Confined
 
 @pytest.mark.slow
 async def test_the_logs_of_dead_servers_count_as_files(
-    cluster: ConfinedCluster, keeper: ConfinedForkServerClient, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, fork_server: ConfinedForkServerClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """In some tests, fast clerks are replaced more often. So a submission can choose the number of its logs."""
-    monkeypatch.setattr(keeper, "sandbox", Sandbox(keeper.sandbox.layers, Limits(disk=2**20)))
+    monkeypatch.setattr(fork_server, "sandbox", Sandbox(fork_server.sandbox.layers, Limits(disk=2**20)))
     for name in "ab":
         await cluster.check_resources()
         await cluster.start("rogue", name)
@@ -335,7 +335,9 @@ async def test_if_memory_runs_out_linux_kills_a_server_and_not_the_harness(clust
     await cluster.start("rogue", "a")
     server = psutil.Process(cluster.pid("a"))
     assert oom_score_adj(server.pid) == 1000
-    assert oom_score_adj(server.ppid()) == oom_score_adj(os.getpid()), "the keeper should live as long as the harness"
+    assert oom_score_adj(server.ppid()) == oom_score_adj(os.getpid()), (
+        "the fork server should live as long as the harness"
+    )
 
 
 def oom_score_adj(process: int) -> int:
@@ -348,7 +350,7 @@ def is_paused(cluster: ConfinedCluster, name: str) -> bool:
 
 
 def block_until_paused(cluster: ConfinedCluster, name: str) -> None:
-    """Block the event loop until the keeper has paused this server."""
+    """Block the event loop until the fork server has paused this server."""
     deadline = time.monotonic() + SOON
     while not is_paused(cluster, name):
         assert time.monotonic() < deadline
@@ -388,19 +390,21 @@ async def test_servers_are_killed_if_the_harness_cannot_check_them_for_long(clus
 
 
 @pytest.mark.slow
-async def test_servers_are_paused_while_both_the_harness_and_the_keeper_are_blocked(cluster: ConfinedCluster) -> None:
+async def test_servers_are_paused_while_both_the_harness_and_the_fork_server_are_blocked(
+    cluster: ConfinedCluster,
+) -> None:
     await cluster.start("rogue", "a")
-    keeper = psutil.Process(psutil.Process(cluster.pid("a")).ppid())
-    keeper.suspend()
+    fork_server = psutil.Process(psutil.Process(cluster.pid("a")).ppid())
+    fork_server.suspend()
     try:
         block_until_paused(cluster, "a")
         assert await cluster.call("a", Hello()) == "a"
     finally:
-        keeper.resume()
+        fork_server.resume()
 
 
 @pytest.mark.slow
-async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: ConfinedCluster) -> None:
+async def test_a_server_that_cannot_end_does_not_block_the_fork_server(cluster: ConfinedCluster) -> None:
     """A killed server may wait for a lock that another one holds. Here, a tracer keeps it from ending instead."""
     await cluster.start("rogue", "a")
     pid = cluster.pid("a")
@@ -420,11 +424,11 @@ async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: Confi
 
 
 @pytest.mark.slow
-async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_keeper(
-    keeper: ConfinedForkServerClient, tmp_path: Path
+async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_fork_server(
+    fork_server: ConfinedForkServerClient, tmp_path: Path
 ) -> None:
     own = ConfinedForkServerClient(
-        keeper.package, keeper.run, [HERE], course=inherited_course(), sandbox=keeper.sandbox
+        fork_server.package, fork_server.run, [HERE], course=inherited_course(), sandbox=fork_server.sandbox
     )
     async with ConfinedCluster("rogue_lab", own, folder=tmp_path) as cluster:
         await cluster.start("rogue", "a")
@@ -447,13 +451,13 @@ async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_keeper(
 
 @pytest.mark.slow
 async def test_a_server_that_is_paused_while_it_starts_is_resumed(cluster: ConfinedCluster) -> None:
-    """The keeper's two messages, that the server has started and that it was paused, arrive together."""
+    """The fork server's two messages, that the server has started and that it was paused, arrive together."""
     await cluster.start("rogue", "a")
     start = asyncio.create_task(cluster.start("rogue", "b"))
-    while not cluster._keeper._answers:
+    while not cluster._fork_server._answers:
         await asyncio.sleep(0)
     block_until_paused(cluster, "a")
-    cluster._keeper.checked()
+    cluster._fork_server.checked()
     time.sleep(0.5)  # noqa: ASYNC251 (meanwhile the second message arrives)
     await start
     assert await cluster.call("b", Hello()) == "b"
@@ -541,7 +545,7 @@ async def test_what_the_gate_reads_from_the_disk_counts_for_its_server(
 
 @pytest.mark.slow
 async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster: ConfinedCluster) -> None:
-    """The keeper learns it when it waits for the server. In Docker, the harness may not read it from /proc."""
+    """The fork server learns it when it waits for the server. In Docker, the harness may not read it from /proc."""
     in_memory = [each.mountpoint for each in psutil.disk_partitions(all=True) if each.fstype == "tmpfs"]
     if any(map(cluster.net.is_relative_to, in_memory)):
         pytest.skip("the folder for temporary files is not on a disk")
@@ -613,7 +617,7 @@ async def test_a_folder_in_place_of_a_link_cannot_hide_the_end_of_other_servers(
     disk = cluster.disks["a"].life
     assert disk is not None
     disk.is_excused = True  # so the harness goes on after the end of a, and deletes the links to it
-    for name in "ab":  # the event loop does not run meanwhile, so it gets both messages of the keeper at once
+    for name in "ab":  # the event loop does not run meanwhile, so it gets both messages of the fork server at once
         process = psutil.Process(cluster.pid(name))
         process.kill()
         process.wait(SOON)
@@ -648,15 +652,15 @@ async def test_no_signal_goes_to_a_process_that_has_got_the_id_of_a_server(
 
 @pytest.mark.slow
 async def test_no_server_runs_on_if_the_harness_fails_to_note_its_start(
-    cluster: ConfinedCluster, keeper: ConfinedForkServerClient, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, fork_server: ConfinedForkServerClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await cluster.start("rogue", "a")
     asyncio.get_running_loop().set_exception_handler(lambda *_: None)
     with monkeypatch.context() as patch:
-        patch.setattr(keeper, "_handle_message", Mock(side_effect=MemoryError))
+        patch.setattr(fork_server, "_handle_message", Mock(side_effect=MemoryError))
         with pytest.raises(ForkServerFailed, match="could not handle a message"):
             await cluster.start("rogue", "b")
-    assert not list(belonging(keeper.run))
+    assert not list(belonging(fork_server.run))
 
 
 @pytest.mark.slow
@@ -765,14 +769,14 @@ async def test_a_dying_server_cannot_finish_a_sync(cluster: ConfinedCluster, mon
     disk = cluster.disks["a"].life
     assert disk is not None
     await disk.append("log", b"x")
-    kill = cluster._keeper.kill
+    kill = cluster._fork_server.kill
 
     async def slowly(process: ServerProcess) -> None:
         with pytest.raises(DiskFailed, match="this server is dead"):
             await disk.sync()
         await kill(process)
 
-    monkeypatch.setattr(cluster._keeper, "kill", slowly)
+    monkeypatch.setattr(cluster._fork_server, "kill", slowly)
     await cluster.kill("a")
     assert cluster.disks["a"].syncs == 0
 
@@ -787,28 +791,28 @@ async def test_a_restarted_server_can_be_called(cluster: ConfinedCluster) -> Non
 
 
 @pytest.mark.slow
-async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submission(
-    keeper: ConfinedForkServerClient,
+async def test_a_fork_server_that_is_not_ready_in_time_is_not_the_fault_of_the_submission(
+    fork_server: ConfinedForkServerClient,
 ) -> None:
-    """Another submission can keep a folder locked that the keeper has to read."""
+    """Another submission can keep a folder locked that the fork server has to read."""
     late = ConfinedForkServerClient(
-        keeper.package,
-        keeper.run,
+        fork_server.package,
+        fork_server.run,
         [HERE],
         import_limit=-FORK_SERVER_TIMEOUT,
         course=inherited_course(),
-        sandbox=keeper.sandbox,
+        sandbox=fork_server.sandbox,
     )
     with pytest.raises(NotConfined, match="was not ready in time"):
         await late.open()
 
 
 @pytest.mark.slow
-async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_keeper_has_died(
-    keeper: ConfinedForkServerClient,
+async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_fork_server_has_died(
+    fork_server: ConfinedForkServerClient,
 ) -> None:
     own = ConfinedForkServerClient(
-        keeper.package, f"test-{uuid.uuid4().hex}", [HERE], course=inherited_course(), sandbox=keeper.sandbox
+        fork_server.package, f"test-{uuid.uuid4().hex}", [HERE], course=inherited_course(), sandbox=fork_server.sandbox
     )
     await own.open()
     (copy,) = (name for name in os.listdir(tempfile.gettempdir()) if own.run in name)

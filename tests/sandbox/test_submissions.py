@@ -213,16 +213,16 @@ def why_stopped(submission: Path, limits: str, offered: Offered) -> str:
     launcher = ConfinedLauncher(inherited_course(), f"test-{secrets.token_hex(8)}", sandbox)
 
     async def run() -> None:
-        keeper = launcher.keepers.get("lab1_pbservice", [submission])
-        async with launcher.cluster(keeper.package, keeper, patience=6.0) as cluster:
+        fork_server = launcher.fork_servers.get("lab1_pbservice", [submission])
+        async with launcher.cluster(fork_server.package, fork_server, patience=6.0) as cluster:
             await cluster.start("viewserver", "vs")
             with suppress(CallFailed):
                 await cluster.call("vs", GetView())
             await cluster.until(lambda: False, 10.0, "the server to be stopped")
 
-    with closing(launcher.keepers), pytest.raises(ServerStopped) as stopped:
+    with closing(launcher.fork_servers), pytest.raises(ServerStopped) as stopped:
         asyncio.run(run())
-    assert kill_leftovers(launcher.keepers.run) == Leftovers(0, 0)
+    assert kill_leftovers(launcher.fork_servers.run) == Leftovers(0, 0)
     return str(stopped.value)
 
 

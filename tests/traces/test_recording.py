@@ -114,19 +114,19 @@ async def _unrecorded(cluster: SimCluster) -> None:
 def in_processes(folder: Path) -> list[Event]:
     """Run the script with real processes, and return its trace."""
 
-    async def main(keepers: ForkServerPool) -> None:
+    async def main(fork_servers: ForkServerPool) -> None:
         header = Header(world="process", package="echo_lab")
-        keeper = keepers.get("echo_lab", [ECHO_LAB])
+        fork_server = fork_servers.get("echo_lab", [ECHO_LAB])
         with closing(Recorder(header, folder / FILE)) as recorder:
-            async with ProcessCluster("echo_lab", keeper, recorder=recorder, tap_all=True) as cluster:
+            async with ProcessCluster("echo_lab", fork_server, recorder=recorder, tap_all=True) as cluster:
                 await script(cluster)
 
-    keepers = ForkServerPool(f"test-{uuid.uuid4().hex}")
+    fork_servers = ForkServerPool(f"test-{uuid.uuid4().hex}")
     try:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:
-            runner.run(main(keepers))
+            runner.run(main(fork_servers))
     finally:
-        keepers.close()
+        fork_servers.close()
     return read(folder / FILE)[1]
 
 
