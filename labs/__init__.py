@@ -27,11 +27,11 @@ Students' commands:
 * `story`: Explains a failed run: the events about its subject, and the state table at the failure.
 * `report`: The page that shows a run, with a picture of each failure.
 * `runner`: `lab test` finds graded tests, runs them and shows the results.
-* `prompt`: The prompt of `lab debug` and `lab up`: its commands, completion and help.
+* `repl`: The prompt of `lab debug` and `lab up`: its commands, completion and help.
 * `debugger`: The commands `lab debug`, `lab shrink` and `lab replay` for simulated runs.
 * `live`: `lab up` starts a live cluster to play with.
 * `starter`: A student's first files, from `lab new`, and `lab update`.
-* `rehearsal`: The checks of `lab pack`: what works at home, but would not in grading.
+* `presubmit`: The checks of `lab pack`: what works at home, but would not in grading.
 * `archives`: `lab pack` makes the archive to hand in, and the grader unpacks it.
 
 Staff's commands:
@@ -48,6 +48,6 @@ The command line:
 Each server starts in `common/main.py`, which imports the code of a submission.
 """
 
-from labs import old_names
+from labs import compat
 
-old_names.install()
+compat.install()

@@ -18,8 +18,8 @@ def main() -> None:
     handler_outside_command = signal.SIG_DFL if callable(handler_in_command) else handler_in_command
     signal.signal(signal.SIGINT, handler_outside_command)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})  # ./lab blocks it while Python starts
-    from labs.support.garbage import gc_freeze_after
-    from labs.support.usage import EXIT_BAD_USAGE, EXIT_INTERRUPTED
+    from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_INTERRUPTED
+    from labs.support.gc_tuning import gc_freeze_after
 
     sys.unraisablehook = _unraisable
     try:

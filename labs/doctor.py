@@ -20,10 +20,10 @@ import psutil
 
 from common import platforms
 from labs.building import NotBuilt, ProgressCallback, ignore_progress
-from labs.building.for_simulation import toolchain
+from labs.building.go_simulation_build import toolchain
 from labs.course.submission import default_submission
 from labs.go import go_submission, installation
-from labs.processes import busyness, quota
+from labs.processes import available_resources, load_monitor
 from labs.sandbox import layers
 from labs.support.files import allows_symlinks
 from labs.support.paths import runs_folder
@@ -103,12 +103,12 @@ def _system() -> MachineCheck:
 
 
 def _cores() -> MachineCheck:
-    usable = quota.cores()
+    usable = available_resources.cores()
     return _fact("Cores", f"{usable:g}", usable > 1, "use --patience 2 in the process world")
 
 
 def _memory() -> MachineCheck:
-    total = quota.memory()
+    total = available_resources.memory()
     free = min(total, psutil.virtual_memory().available)
     found = f"{free / GIB:.1f} of {total / GIB:.1f} GiB free"
     return _fact("Memory", found, free > MIN_FREE_MEMORY_BYTES, "use fewer workers (-n)")
@@ -223,9 +223,9 @@ def _timers() -> MachineCheck:
 
 def _pressure() -> MachineCheck:
     """Measure how busy the machine is: the share of time that other virtual machines take, and that tasks wait."""
-    before = busyness.read_counters()
+    before = load_monitor.read_counters()
     time.sleep(PRESSURE_SECONDS)
-    after = busyness.read_counters()
+    after = load_monitor.read_counters()
     if not Path("/proc/stat").exists():
         return MachineCheck("Load", "unknown", False, "only delays of the harness itself show that the machine is busy")
     seconds = after.clock - before.clock
@@ -236,4 +236,4 @@ def _pressure() -> MachineCheck:
         waiting = f"tasks wait {waiting_share:.0%} of the time"
     found = f"{stolen_share:.0%} stolen by other virtual machines, {waiting}"
     consequence = "tests that fail here are repeated, and may be inconclusive"
-    return _fact("Load", found, stolen_share <= busyness.MAX_STEAL_FRACTION, consequence)
+    return _fact("Load", found, stolen_share <= load_monitor.MAX_STEAL_FRACTION, consequence)

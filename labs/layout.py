@@ -4,11 +4,11 @@ These names keep their meaning in later releases.
 """
 
 from labs.live.cluster_state import ClusterPicture, Observed, Observer, SeenServer
-from labs.live.code import literal, variable
 from labs.live.command_table import TypedCommand, command
 from labs.live.layouts import Experiment, Instruction, Launch, Layout, clerks
 from labs.live.live_session import LiveSession
-from labs.prompt.grammar import BadCommand
+from labs.live.python_literals import literal, variable
+from labs.repl.grammar import BadCommand
 
 __all__ = [  # noqa: RUF022  # the reference page has this order, and these headings
     # Layouts

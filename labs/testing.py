@@ -13,10 +13,11 @@ from labs.cluster import (
     NotInTime,
     ServerStopped,
 )
-from labs.cluster.actors import Actor, Stream, held_request
 from labs.cluster.attack import Attack
+from labs.cluster.background_tasks import Actor, Stream, held_request
 from labs.cluster.disks import DiskFaults, Remains, ServerDisk
 from labs.cluster.episodes import Episode, Step
+from labs.cluster.failure_subjects import about
 from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
 from labs.cluster.grading import (
     Inconclusive,
@@ -43,7 +44,6 @@ from labs.cluster.operations import (
     use_shared_keys,
 )
 from labs.cluster.storm import Storm, expect_dead
-from labs.cluster.subjects import about
 from labs.cluster.sweep import Routine, Stage, StoreStage
 from labs.cluster.traps import Message, Trap
 from labs.cluster.verdicts import contradiction

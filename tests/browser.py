@@ -10,7 +10,7 @@ from typing import Final
 import pytest
 from playwright.sync_api import Browser, ConsoleMessage, Dialog, Page, Request
 
-from labs.report.browser import NOT_INSTALLED_MESSAGE, chromium, find_executable
+from labs.report.headless_browser import NOT_INSTALLED_MESSAGE, chromium, find_executable
 
 LOCAL: Final = ("file:", "data:", "blob:", "about:", "http://127.0.0.1:", "ws://127.0.0.1:")
 

@@ -15,7 +15,7 @@ from playwright.sync_api import Browser, ViewportSize
 
 from labs.course import inherited_course
 from labs.live.layouts import load_layout
-from labs.report.browser import NOT_INSTALLED_MESSAGE, chromium, find_executable
+from labs.report.headless_browser import NOT_INSTALLED_MESSAGE, chromium, find_executable
 
 FOLDER: Final = Path(__file__).parents[1] / "pictures"
 SIZE: Final[ViewportSize] = {"width": 1280, "height": 900}

@@ -14,7 +14,7 @@ from playwright.sync_api import Browser, FloatRect, Page
 
 from labs.course import mistakes
 from labs.mistakes import demo
-from labs.report.browser import NOT_INSTALLED_MESSAGE, chromium, find_executable, wait_for_redraw, wait_until
+from labs.report.headless_browser import NOT_INSTALLED_MESSAGE, chromium, find_executable, wait_for_redraw, wait_until
 
 ROOT: Final = Path(__file__).parents[2]
 FOLDER: Final = ROOT / "docs" / "pictures"

@@ -12,20 +12,20 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from labs.archives import products, unpacking
-from labs.archives.apart import SubmissionRefused, run_with_limits
-from labs.building import BuildFailed, NotBuilt, build_submission, diagnosis, sources
+from labs.archives import build_artifacts, unpacking
+from labs.archives.limited_process import SubmissionRefused, run_with_limits
+from labs.building import BuildFailed, NotBuilt, build_submission, diagnosis, source_copy
 from labs.course import Course
 from labs.course.submission import SubmissionCommand, check_runnable, code_folder, commands, packages, unused_changes
 from labs.go import go_submission
-from labs.rehearsal import checks
-from labs.rehearsal.file_names import quoted_paths
-from labs.rehearsal.python_modules import imported_names, parse
-from labs.starter import official
+from labs.presubmit import checks
+from labs.presubmit.mentioned_files import quoted_paths
+from labs.presubmit.python_modules import imported_names, parse
+from labs.starter import official_files
+from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.files import EXCLUDED_PATHS
 from labs.support.paths import display_path, root
 from labs.support.text import printable_filename
-from labs.support.usage import EXIT_FAILED, EXIT_PASSED, BadUsage
 
 GUIDE: Final = "docs/students/hand-in.md"
 _PATH_EXPRESSION: Final = re.compile(r"""__file__|__import__|import_module|\bpath\.|Path\(|joinpath|/ *["']""")
@@ -52,7 +52,7 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
     if out.suffix.lower() != ".zip":
         raise BadUsage(f"the name of the archive must end in .zip, and {out} does not")
     _check_has_lab(course, submission, package)
-    changes = (official.describe_changes(root()), unused_changes(course, submission, package))
+    changes = (official_files.describe_changes(root()), unused_changes(course, submission, package))
     warnings = [text for text in changes if text]
     with TemporaryDirectory() as scratch:
         unpacked = Path(scratch, "unpacked")
@@ -131,7 +131,7 @@ def _contents_for_command(command: SubmissionCommand, package: str, top_names: s
     if command.kit:
         parts = {str(file) for file in go_submission.submission_files(command.kit, command.folder)}
     elif command.build:
-        copy = products.without_artifacts(command, code) if code else sources.read(command)
+        copy = build_artifacts.without_artifacts(command, code) if code else source_copy.read(command)
         parts = {printable_filename(str(name)) for name in (*copy.files, *copy.empty_folders)}
     else:  # we cannot know which files a program in another language needs
         parts = top_names
@@ -190,7 +190,7 @@ def _write(files: Iterable[unpacking.FileEntry], archive: Path) -> list[str]:
             if content is None:
                 warnings.append(f"{item.name} is left out, because it is a link or a device. Replace it by a copy.")
                 continue
-            changed_at = min(max(item.time, sources.BASE_MTIME), time.time())  # neither very old nor in the future
+            changed_at = min(max(item.time, source_copy.BASE_MTIME), time.time())  # neither very old nor in the future
             info = zipfile.ZipInfo(item.name, time.localtime(changed_at)[:6])
             info.external_attr = item.mode << unpacking.ZIP_MODE_SHIFT
             with content:  # a huge file is cut off just above the limit, so `_unpack` still refuses the archive

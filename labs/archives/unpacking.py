@@ -21,14 +21,14 @@ from shutil import rmtree
 from typing import IO, Final, NamedTuple, NoReturn
 
 from common import platforms
-from labs.archives.apart import SubmissionRefused, is_machine_error
-from labs.course import Course, given
+from labs.archives.limited_process import SubmissionRefused, is_machine_error
+from labs.course import Course, given_files
 from labs.course.submission import CONFIG_FILE
 from labs.go import go_submission
 from labs.starter.update import CHECKSUM_FILE, HARNESS_PATHS
+from labs.support.exit_status import BadUsage
 from labs.support.files import EXCLUDED_PATHS
 from labs.support.text import printable_filename, shown_part
-from labs.support.usage import BadUsage
 
 MAX_UNPACKED_BYTES: Final = 100 * 2**20
 """The greatest total size of an unpacked submission."""
@@ -341,8 +341,8 @@ _indexes: Final[dict[tuple[int, ...], _ZipIndex]] = {}
 def cache_zip_index(download: Path) -> None:
     """Keep the table of contents of a zip file, so that `unpack_submission` does not read it again for each student.
 
-    The processes that `apart` forks inherit the table. This function reads the file without any limits, so call it only
-    after one of those processes has read the file successfully.
+    The processes that `run_with_limits` forks inherit the table. This function reads the file without any limits, so
+    call it only after one of those processes has read the file successfully.
     """
     _indexes.clear()
     if _begins_like_zip(download):
@@ -535,12 +535,12 @@ def _listed(folders: list[Path], tree: Path) -> str:
 
 
 def _with_given_labs(course: Course, tree: Path) -> set[Path]:
-    """Return the top folder of each lab for which the staff give their own skeleton (see `labs.course.given`).
+    """Return the top folder of each lab for which the staff give their own skeleton (see `labs.course.given_files`).
 
     The labs are found in the same way as by `lab test`. Raises `SubmissionRefused`.
     """
     try:
-        files_by_package = given.submission_files(course.given, tree)
+        files_by_package = given_files.submission_files(course.given, tree)
     except BadUsage as error:
         raise SubmissionRefused(str(error)) from None
     tops = set()

@@ -10,11 +10,11 @@ import tempfile
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from labs.benchmark.figures import BenchmarkOptions, Metric, command
-from labs.benchmark.timing import time_command
+from labs.benchmark.command_cost import time_command
+from labs.benchmark.metrics import BenchmarkOptions, Metric, command
 from labs.course import Course, read_course
 from labs.course.manifest import Lab
-from labs.grade.running.budget import SUBMISSIONS_PER_CORE
+from labs.grade.running.concurrency import SUBMISSIONS_PER_CORE
 
 CLASS_SIZE: Final = 100
 CORE_COUNTS: Final = (2, 8, 32)

@@ -19,9 +19,9 @@ from typing import Final
 
 import msgspec
 
-from labs.benchmark.figures import BenchmarkOptions, Metric, command
+from labs.benchmark.metrics import BenchmarkOptions, Metric, command
 from labs.linearizability import STEP_LIMIT, by_key, check
-from labs.linearizability.files.reading import read
+from labs.linearizability.files.detect_format import read
 from labs.linearizability.keys.search import Budget, search
 from labs.linearizability.micro_operations import MicroOperation, transaction
 from labs.linearizability.values import encode_value

@@ -18,12 +18,12 @@ from common import platforms
 from common.links import DISK
 from common.main import new_event_loop
 from common.workload import RunLoad
-from labs.benchmark.figures import BenchmarkOptions, Metric, command
+from labs.benchmark.baselines import BaselineSystem, Etcd, NotInstalled
 from labs.benchmark.kvpaxos import KVPAXOS
-from labs.benchmark.load import KEYS, VALUE_SIZE, RunningService, System
-from labs.benchmark.peers import BaselineSystem, Etcd, NotInstalled
+from labs.benchmark.load_generator import KEYS, VALUE_SIZE, RunningService, System
+from labs.benchmark.metrics import BenchmarkOptions, Metric, command
+from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient
 from labs.support.paths import runs_folder
 
 CLERKS: Final = 128

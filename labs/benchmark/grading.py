@@ -6,10 +6,10 @@ import zipfile
 from pathlib import Path
 from typing import Final
 
-from labs.benchmark.figures import BenchmarkOptions, Metric, command
-from labs.benchmark.timing import time_command
+from labs.benchmark.command_cost import time_command
+from labs.benchmark.metrics import BenchmarkOptions, Metric, command
+from labs.support.exit_status import EXIT_PASSED
 from labs.support.paths import root
-from labs.support.usage import EXIT_PASSED
 
 TARGET_SECONDS_PER_STUDENT: Final = 0.1
 """The target: half a minute for 300 students."""

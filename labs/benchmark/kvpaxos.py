@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from labs.benchmark.load import Service, command
-from labs.benchmark.peers import Etcd
+from labs.benchmark.baselines import Etcd
+from labs.benchmark.load_generator import Service, command
 from labs.processes.process_cluster import ProcessCluster
 
 SERVERS: Final = ("kv-1", "kv-2", "kv-3")

@@ -14,12 +14,12 @@ import psutil
 
 from common.main import new_event_loop
 from common.workload import RunLoad
-from labs.benchmark.figures import BenchmarkOptions, Metric, command
 from labs.benchmark.kvpaxos import KVPAXOS
-from labs.benchmark.load import VALUE_SIZE, RunningService, Sample, sample
+from labs.benchmark.load_generator import VALUE_SIZE, RunningService, Sample, sample
+from labs.benchmark.metrics import BenchmarkOptions, Metric, command
 from labs.cluster.faults import Faults
+from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient
 
 CLERKS: Final = 128
 """The usual number of clerks, which is enough to keep two cores busy."""

@@ -3,8 +3,8 @@
 from typing import Final
 
 from common.protocol import GetView
-from labs.benchmark.load import Service, command
-from labs.benchmark.peers import Redis
+from labs.benchmark.baselines import Redis
+from labs.benchmark.load_generator import Service, command
 from labs.processes.process_cluster import ProcessCluster
 
 SERVERS: Final = ("pb-1", "pb-2")

@@ -27,8 +27,8 @@ from rich.table import Table
 from common.main import new_event_loop
 from common.protocol import DEFAULT_SHARDS, GetShards, Join, Move, Query, shard_of
 from common.workload import LoadDone, RunLoad
-from labs.benchmark import kvpaxos, loadpage
-from labs.benchmark.load import (
+from labs.benchmark import html_charts, kvpaxos
+from labs.benchmark.load_generator import (
     KEYS,
     TABLE_WIDTH,
     VALUE_SIZE,
@@ -41,8 +41,8 @@ from labs.benchmark.load import (
     summarise,
     tabulate,
 )
+from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient
 from labs.support.text import pluralize
 
 PACKAGE: Final = "lab3_shardkv"
@@ -324,7 +324,7 @@ def main(
         "moves": [{**asdict(each), "lost": each.lost} for each in moved],
     }
     if html_file is not None:
-        html_file.write_text(loadpage.page(report))
+        html_file.write_text(html_charts.page(report))
     if json_file is not None:
         json_file.write_bytes(msgspec.json.format(json.dumps(report).encode(), indent=1))
 

@@ -11,11 +11,11 @@ import importlib
 import time
 from typing import Any, Final
 
-from labs.benchmark.figures import BenchmarkOptions, Metric, command
+from labs.benchmark.metrics import BenchmarkOptions, Metric, command
 from labs.cluster import Clerk, Cluster
 from labs.course import read_course
 from labs.runner.discovery import graded_items
-from labs.simulation import guard
+from labs.simulation import determinism_guard
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome, run
 
@@ -55,7 +55,7 @@ def measure(options: BenchmarkOptions) -> list[Metric]:
     seeds = 5 if options.small else SEEDS
     rates: dict[str, list[float]] = {name: [] for name in BASIC_TESTS}
     calls, operations, virtual = [], [], []
-    with guard.installed():
+    with determinism_guard.installed():
         tests = _graded_tests()
         _run_busy()  # The first run imports the lab's code, so it is not measured.
         for number in range(options.rounds):

@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from common.main import new_event_loop
-from labs.benchmark.figures import BenchmarkOptions, Metric, command
+from labs.benchmark.metrics import BenchmarkOptions, Metric, command
+from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient
 
 RESTARTS: Final = 100
 SERVERS: Final = 12

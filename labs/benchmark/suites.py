@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from labs.benchmark.figures import BenchmarkOptions, Metric, command
-from labs.benchmark.timing import CommandCost, time_command
+from labs.benchmark.command_cost import CommandCost, time_command
+from labs.benchmark.metrics import BenchmarkOptions, Metric, command
 from labs.course import mistakes, read_course
 from labs.support import paths
 

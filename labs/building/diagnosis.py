@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from labs.building.sources import SourceFiles
-from labs.course import given
+from labs.building.source_copy import SourceFiles
+from labs.course import given_files
 from labs.course.submission import SubmissionCommand
 from labs.support.paths import display_path
 from labs.support.text import pluralize, printable, printable_line, truncate_middle
@@ -85,7 +85,7 @@ def with_student_paths(output: str, code: Path, copy: SourceFiles, submission: P
 
     text = _ANSI_ESCAPE.sub("", output)
     text = text.replace(f"{code}/", "").replace(str(code), ".").replace("\r\n", "\n")
-    text = given.original_paths(_LOCATION_PATH.sub(own_path, text))
+    text = given_files.original_paths(_LOCATION_PATH.sub(own_path, text))
     lines = [_cut(line) for line in text.strip().split("\n")]
     return printable("\n".join(line for line in lines if not re.fullmatch(r"# labs/\S+", line)))
 

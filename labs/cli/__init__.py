@@ -26,8 +26,8 @@ from labs.cli import (  # noqa: F401 (importing these modules adds their command
     student_commands,
 )
 from labs.cli.root_command import lab
+from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_INTERRUPTED, BadUsage, redirect_to_devnull
 from labs.support.paths import HARNESS_FOLDER
-from labs.support.usage import EXIT_BAD_USAGE, EXIT_INTERRUPTED, BadUsage, redirect_to_devnull
 
 __all__ = ["lab", "main"]
 
@@ -39,8 +39,8 @@ STAFF_COMMANDS = {
     "regrade": "grade",
     "mistakes": "mistakes",
     "freedoms": "mistakes",
-    "check": "checking.py",
-    "manual": "checking.py",
+    "check": "dev_commands.py",
+    "manual": "dev_commands.py",
     "mutants": "mistakes",
     "bench": "benchmark",
 }

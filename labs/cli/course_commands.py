@@ -9,7 +9,7 @@ from labs.cli.root_command import lab
 from labs.cli.shared_options import EXISTING_FILE, EXISTING_FOLDER, language_option, open_option
 from labs.course import Course, activate_course
 from labs.runner.options import FOLDER, NEW_FILE, with_options
-from labs.support.usage import EXIT_PASSED, BadUsage
+from labs.support.exit_status import EXIT_PASSED, BadUsage
 
 
 @lab.command(has_course=False)
@@ -144,14 +144,14 @@ def mistakes(order: bool, **options: Any) -> int:
     lab mistakes pbservice::B5        those that these tests must notice
     lab mistakes PX5 "promise"        a kind of mistake; a part of a name
     """
-    from labs.mistakes import ordering, planting
+    from labs.mistakes import mistakes_command, prioritize_tests
 
     if order:
         course, labs = options.pop("course"), options.pop("targets")
         if any(options.values()):
             raise BadUsage("--order takes only the names of labs. Leave the other options out")
-        return ordering.run(course, labs)
-    return planting.run(planting.MistakesOptions(**options))
+        return prioritize_tests.run(course, labs)
+    return mistakes_command.run(mistakes_command.MistakesOptions(**options))
 
 
 @lab.command()
@@ -172,6 +172,6 @@ def freedoms(**options: Any) -> int:
     lab freedoms --edition mit2015    also those that only this course allows
     lab freedoms pause --seeds 20     a part of a name
     """
-    from labs.mistakes import fairness
+    from labs.mistakes import freedoms_command
 
-    return fairness.run(fairness.FreedomsOptions(**options))
+    return freedoms_command.run(freedoms_command.FreedomsOptions(**options))

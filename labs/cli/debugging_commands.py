@@ -11,7 +11,7 @@ from labs.cli.subcommands import chosen_course, course_options
 from labs.course import Course, activate_course
 from labs.runner.options import FOLDER, NEW_FILE, with_options
 from labs.support import paths
-from labs.support.usage import EXIT_PASSED, BadUsage
+from labs.support.exit_status import EXIT_PASSED, BadUsage
 
 STEPS_HELP = "Stop a search after this many steps. Without this option it continues until it has a result."
 
@@ -31,11 +31,11 @@ def debug(course: Course, **options: Any) -> int:
     lab debug --schedule small.json --submission mine
     lab debug kvpaxos::test_basic --seed 3 < commands.txt     without a terminal, one command per line
     """
-    from labs.debugger import debugging
+    from labs.debugger import debug_command
 
     if options["test"] is None and options["schedule"] is None:
         course, options = _with_shown_failure(course, options)
-    return debugging.debug(course, **options)
+    return debug_command.debug(course, **options)
 
 
 @lab.command()
@@ -68,7 +68,7 @@ def shrink(course: Course, **options: Any) -> int:
 
 def _with_shown_failure(course: Course, options: dict[str, Any]) -> tuple[Course, dict[str, Any]]:
     """Return the course and the options that repeat the latest failure. Options that the user has typed stay."""
-    from labs.debugger.cause import SCHEDULE_FILE
+    from labs.debugger.auto_shrink import SCHEDULE_FILE
     from labs.runner.shown_failure import ShownFailure
 
     shown = ShownFailure.latest()
@@ -98,9 +98,9 @@ def replay(course: Course, **options: Any) -> int:
 
     Exit status: 1 if it still fails, 0 if it passes.
     """
-    from labs.debugger import replaying
+    from labs.debugger import replay_command
 
-    return replaying.replay(course, **options)
+    return replay_command.replay(course, **options)
 
 
 @lab.command()
@@ -149,12 +149,14 @@ def trace(
     lab trace small/1 --server pb-1 --key k --after 2.5       events of pb-1 that are about k
     lab trace small/1 --causes 42                             everything that may have led to message #42
     """
-    from labs.traces import printing
+    from labs.traces import trace_command
     from labs.traces.filters import TraceFilter
 
     filters["methods"] = tuple(method.lower() for method in filters["methods"])
-    options = printing.TraceOptions(place, TraceFilter(**filters), follow, causes, effects, shiviz, perfetto, course)
-    return printing.run(options)
+    options = trace_command.TraceOptions(
+        place, TraceFilter(**filters), follow, causes, effects, shiviz, perfetto, course
+    )
+    return trace_command.run(options)
 
 
 @lab.command()
@@ -215,8 +217,8 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
 
     Exit status: 0 all are linearizable, 1 one is not, 2 one could not be checked, 3 stopped by --steps.
     """
-    from labs.linearizability.files import judging
-    from labs.support.runfolders import locate
+    from labs.linearizability.files import check_commands
+    from labs.support.run_folders import locate
 
     files = tuple(map(locate, files))
     first = files[0]
@@ -224,13 +226,13 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
     if is_run and len(files) == 1:
         if options["html"] or options["initial"] is not None or options["verdict_only"]:
             raise BadUsage("--html, --initial and --verdict-only are for files. Name a history.jsonl of this run")
-        return judging.recheck_run(chosen_course(), str(first), options["json"], options["steps"])
+        return check_commands.recheck_run(chosen_course(), str(first), options["json"], options["steps"])
     for file in files:
         if file.is_dir():
             raise BadUsage(f"{file} is a folder. Name either files, or one run")
         if not file.exists():
             raise BadUsage(f"there is no file or run {file}")
-    return judging.check_files(files, judging.LinearizableOptions(**options))
+    return check_commands.check_files(files, check_commands.LinearizableOptions(**options))
 
 
 @lab.command(hidden=True)
@@ -239,7 +241,7 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
 @click.option("--steps", type=click.IntRange(min=1), help=STEPS_HELP)
 def recheck(course: Course, run: str, json: bool, steps: int | None) -> int:
     """The earlier name of `lab linearizable RUN`."""
-    from labs.linearizability.files.judging import recheck_run
+    from labs.linearizability.files.check_commands import recheck_run
 
     return recheck_run(course, run, json, steps)
 

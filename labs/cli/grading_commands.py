@@ -54,7 +54,7 @@ def grading_options(command: Callable[..., int]) -> Callable[..., int]:
 
 def _bundled(options: dict[str, Any]) -> dict[str, Any]:
     """Group the values of `grading_options` into two objects, `deadline` and `plan`, for `grade` and `regrade`."""
-    from labs.grade.lateness import DeadlineOptions
+    from labs.grade.deadline_options import DeadlineOptions
     from labs.grade.running.grader import GradingResources
 
     options["deadline"] = DeadlineOptions(options.pop("due"), options.pop("late_penalty"), options.pop("late_days"))
@@ -104,9 +104,9 @@ def grade(**options: Any) -> int:
     status: 0 all are graded, 2 bad usage or a full disk, 3 something needs your attention, 130 interrupted.
     docs/staff/grading.md describes the files.
     """
-    from labs.grade import grading_run
+    from labs.grade import grade_command
 
-    return grading_run.grade(grading_run.GradeOptions(**_bundled(options)))
+    return grade_command.grade(grade_command.GradeOptions(**_bundled(options)))
 
 
 @lab.command(

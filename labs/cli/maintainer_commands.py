@@ -18,9 +18,9 @@ def manual(out: Path | None, opens: bool) -> int:
 
     Exit status: 1 if a link is broken, or if docs/README.md does not list a page.
     """
-    from labs import checking
+    from labs import dev_commands
 
-    return checking.manual(out, opens)
+    return dev_commands.manual(out, opens)
 
 
 @lab.command(has_course=False)
@@ -34,9 +34,9 @@ def check(workers: int | None, seeds: int, full: bool, quick: bool) -> int:
     Without --full, it leaves out the long studies. Of the tests that start commands, real servers or a browser, it runs
     one for each command.
     """
-    from labs import checking
+    from labs import dev_commands
 
-    return checking.run(workers, seeds, quick or not full)
+    return dev_commands.run(workers, seeds, quick or not full)
 
 
 @lab.command(short_help="Find changes of the reference that no test notices.", has_course=False)
@@ -74,6 +74,6 @@ def bench(words: tuple[str, ...]) -> int:
     all measurements run, and one page shows all results. Then the options are --peers, --rounds N, --json FILE and
     --html FILE.
     """
-    from labs.benchmark.everything import run
+    from labs.benchmark.bench_command import run
 
     return run(words)

@@ -10,8 +10,8 @@ from labs.cli.shared_options import language_option, open_option
 from labs.course import Course
 from labs.runner.options import DEFAULT_SUBMISSION, DURATION, FOLDER, NEW_FILE, TestOptions, with_options
 from labs.support import paths
-from labs.support.garbage import gc_freeze_after
-from labs.support.usage import EXIT_PASSED, BadUsage
+from labs.support.exit_status import EXIT_PASSED, BadUsage
+from labs.support.gc_tuning import gc_freeze_after
 
 
 @lab.command(
@@ -61,33 +61,33 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
     if watch and seconds:
         raise BadUsage("choose either --watch or --for")
     if paths.is_handout():
-        from labs.starter.official import describe_changes
+        from labs.starter.official_files import describe_changes
         from labs.starter.update import warn_of_outdated_assignments
 
         warn_of_outdated_assignments(paths.root())
         if changes := describe_changes(paths.root()):
             click.echo(f"Warning: {changes}", err=True)
     if watch:
-        from labs.runner import watching
+        from labs.runner import watch_mode
 
-        return watching.watch(TestOptions(**options))
+        return watch_mode.watch(TestOptions(**options))
     chosen = TestOptions(**options)
     with gc_freeze_after():
         if chosen.world == "sim" and not seconds:
-            from labs.simulation import workers
+            from labs.simulation import worker_pool
 
-            workers.prestart_worker()
-        from labs.runner import searching, suites_run
+            worker_pool.prestart_worker()
+        from labs.runner import run_suites, seed_search
 
     def simplify_failure(*arguments: Any) -> Any:
         """Look for a simpler run with the same failure. The runner calls this with the arguments of `simplify`."""
-        from labs.debugger.cause import simplify  # a run that passes need not import the debugger
+        from labs.debugger.auto_shrink import simplify  # a run that passes need not import the debugger
 
         return simplify(chosen, *arguments)
 
     if seconds:
-        return searching.search(chosen, seconds, simplify_failure)
-    return suites_run.run(chosen, simplify_failure)
+        return seed_search.search(chosen, seconds, simplify_failure)
+    return run_suites.run(chosen, simplify_failure)
 
 
 @lab.command()
@@ -98,9 +98,9 @@ def show(course: Course, run: str, opens: bool) -> int:
 
     RUN is its folder, or its name in `runs`. Without one, show the latest run. FILE is a single trace.
     """
-    from labs.report import showing
+    from labs.report import show_command
 
-    return showing.show(run, opens, course)
+    return show_command.show(run, opens, course)
 
 
 @lab.command()

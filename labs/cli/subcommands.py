@@ -11,7 +11,7 @@ import click
 
 from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, editions, inherited_course, parameters
 from labs.runner.options import FOLDER, C
-from labs.support.usage import EXIT_BROKEN_PIPE, BadUsage, redirect_to_devnull
+from labs.support.exit_status import EXIT_BROKEN_PIPE, BadUsage, redirect_to_devnull
 
 
 def course_options(hidden: bool) -> Callable[[C], C]:
@@ -97,13 +97,13 @@ def _accept_archive_as_submission(course: Course, context: click.Context) -> Non
     given = context.params.get("submission")
     if not given or not os.path.isfile(given):
         return
-    from labs.archives import as_submission, unpacking
+    from labs.archives import submission_option, unpacking
 
     if context.command.name == "pack" or context.params.get("watch"):
         raise BadUsage(f"{given} is a file. For lab pack and --watch, name the folder in which you edit your code")
     if not unpacking.is_archive(given):
         raise BadUsage(f"{given} is neither a folder nor an archive. Name the folder of a submission, or its .zip")
-    context.params["submission"] = as_submission.unpack(course, given)
+    context.params["submission"] = submission_option.unpack(course, given)
 
 
 def _accept_package_as_submission(course: Course, params: dict[str, Any]) -> None:

@@ -3,25 +3,25 @@
 A graded test is a coroutine, `async def test_x(cluster)`. It runs unchanged with real processes (`labs/processes`)
 and in the simulation (`labs/simulation`). Tests import all this from `labs.testing`.
 
-* `cluster`: The interface that both worlds implement: servers, clerks and calls. Its base classes are in `timing`,
+* `cluster`: The interface that both worlds implement: servers, clerks and calls. Its base classes are in `waiting`,
   `recording` and `links`, and its exceptions in `errors`.
 * `faults`: The probabilities that a message is lost, delayed, duplicated or reordered.
 * `traps`: Catch a single request or reply, and release, drop or repeat it later.
 * `sweep`: Runs a test many times, and stops another kind of message (a *step*) each time. Each such run is an
-  *episode*. `episodes` names and orders the episodes, `episode_trap` stops the step of one episode, and `playlist`
-  chooses the episodes to play.
+  *episode*. `episodes` names and orders the episodes, `episode_trap` stops the step of one episode, and
+  `episode_selection` chooses the episodes to play.
 * `grading`: The `@graded` decorator, with a test's part, points and time limit, and common assertions.
-* `last_look`: Asks the servers for their state after a test, for the lab's table.
-* `subjects`: Lets a test say what a failure is about. `request_log` finds the answers that a check has compared in
-  the trace, and `wrong_reads` finds the writes that a wrong Get contradicts.
+* `final_state`: Asks the servers for their state after a test, for the lab's table.
+* `failure_subjects`: Lets a test say what a failure is about. `request_log` finds the answers that a check has compared
+  in the trace, and `wrong_reads` finds the writes that a wrong Get contradicts.
 * `verdicts`: Judges the history after a test, and describes the exception that has ended it.
 * `disks`: The disks of servers, and their faults.
-* `stored_files`: Decides which changes to a disk's files survive when the server dies.
+* `simulated_files`: Decides which changes to a disk's files survive when the server dies.
 * `operations`: Gets, puts and appends by clerks that must be answered in time.
-* `actors`: Background tasks of a test.
+* `background_tasks`: Background tasks of a test.
 * `attack`: Random faults at any moment, even several at once. A test can then only check that no answer is wrong.
 * `storm`: Random faults, one after the other, while a majority of the servers stays alive.
-* `stuck`: Reports what every server was waiting for when a test ran out of time.
+* `hang_report`: Reports what every server was waiting for when a test ran out of time.
 * `waiting_tasks`: Chooses the tasks and lines of code for that report.
 * `log_warnings`: Finds warnings in the servers' logs, to show them with a failure.
 
@@ -43,7 +43,7 @@ from labs.cluster.cluster import Clerk, Cluster, Situation
 from labs.cluster.errors import ForbiddenReply, NotInTime, ServerStopped
 from labs.cluster.links import Held, Link
 from labs.cluster.recording import MessageCounts
-from labs.cluster.timing import POLL
+from labs.cluster.waiting import POLL
 
 __all__ = [
     "POLL",

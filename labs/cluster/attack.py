@@ -17,7 +17,7 @@ from typing import Any, Final
 from labs.cluster.cluster import Cluster
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
-from labs.support.old_modules import add_old_names
+from labs.support.moved_names import add_old_names
 from labs.traces.events import EventData
 
 Fault = list[Any]

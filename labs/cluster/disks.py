@@ -11,8 +11,16 @@ from random import Random
 from typing import Final, Literal, Protocol, TypeVar
 
 from common.disk import CAPACITY, DiskFailed
-from labs.cluster.stored_files import CHANGE_KEPT, CHANGE_LOST, Change, ChangeFate, DataChange, NameChange, StoredFiles
-from labs.support.old_modules import add_old_names
+from labs.cluster.simulated_files import (
+    CHANGE_KEPT,
+    CHANGE_LOST,
+    Change,
+    ChangeFate,
+    DataChange,
+    NameChange,
+    StoredFiles,
+)
+from labs.support.moved_names import add_old_names
 from labs.traces.events import Kind
 from labs.traces.kinds import Subkind
 

@@ -8,7 +8,7 @@ from dataclasses import asdict, dataclass, field
 from random import Random
 from typing import Any, ClassVar, Final, NamedTuple
 
-from labs.support.old_modules import add_old_names
+from labs.support.moved_names import add_old_names
 
 REORDER_WINDOW: Final = 0.05
 """The default of `Faults.reorder_window`."""

@@ -19,9 +19,9 @@ from typing import Any, Final
 import msgspec
 
 from labs.cluster.errors import ForbiddenReply
+from labs.cluster.failure_subjects import about
 from labs.cluster.faults import NONE, OBSERVE_ONLY, Faults, Slowdown
 from labs.cluster.recording import Recording
-from labs.cluster.subjects import about
 from labs.cluster.traps import MAX_HELD_MESSAGES, Interceptor, Message, Trap
 from labs.traces.events import EventData
 from labs.traces.kinds import Subkind

@@ -5,9 +5,9 @@ from collections.abc import Coroutine, Sequence
 from typing import Any, Final, TypeVar
 
 from labs.cluster import Clerk, Cluster, NotInTime
+from labs.cluster.failure_subjects import about, attach
 from labs.cluster.grading import expect_equal, token
-from labs.cluster.subjects import about, attach
-from labs.support.old_modules import add_old_names
+from labs.support.moved_names import add_old_names
 from labs.support.text import shown
 from labs.traces.events import Subject
 

@@ -7,13 +7,13 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labs.cluster.request_log import RequestLog
-from labs.cluster.timing import Timing
-from labs.traces.bodies import MAX_BODY_LENGTH, truncate_text
+from labs.cluster.waiting import Timing
 from labs.traces.events import NO_DATA, Event, EventData, Kind, LastAnswer
 from labs.traces.history import History, Operation
 from labs.traces.kinds import Subkind
+from labs.traces.message_bodies import MAX_BODY_LENGTH, truncate_text
+from labs.traces.message_shapes import Shape
 from labs.traces.recorder import Recorder
-from labs.traces.shapes import Shape
 
 LastMessage = tuple[float, bool, type, str]
 """When a message was sent, whether it was a reply, the type of the request, and the receiver."""
@@ -60,7 +60,7 @@ class Recording(Timing):
         """The shapes of the messages. The first `start` event carries them into the trace."""
         self._has_started = False
         self.last_answers: list[LastAnswer] = []
-        """What the servers have said about their state after the test (`last_look`)."""
+        """What the servers have said about their state after the test (`query_final_state`)."""
         self.started_as: dict[str, str] = {}
         """The role of each server and clerk."""
         self.seen = MessageCounts()

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from labs.cluster import Cluster
 from labs.cluster.faults import Faults
-from labs.support.old_modules import add_old_names
+from labs.support.moved_names import add_old_names
 from labs.traces.events import EventData
 
 DEATH_DETECTION_TIMEOUT: Final = 2.0

@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Final
 
-from labs.cluster.timing import Timing
+from labs.cluster.waiting import Timing
 
 MAX_HELD_MESSAGES: Final = 2000
 """A trap or a link holds at most this many messages. Further ones are lost: a longer list would block the harness."""

@@ -9,15 +9,15 @@ from msgspec.structs import replace
 from common.host import CallFailed, CallRefused
 from labs import linearizability
 from labs.cluster import Cluster, NotInTime, ServerStopped
+from labs.cluster.failure_subjects import compared_in, subject_of
 from labs.cluster.grading import Inconclusive, NoStart, no_start_message
-from labs.cluster.subjects import compared_in, subject_of
 from labs.cluster.wrong_reads import ReadConflict, find_read_conflict
-from labs.course.slips import with_task_bug
+from labs.course.exception_hints import with_task_bug
 from labs.course.tracebacks import is_user_code, location_in_log, user_traceback
-from labs.traces.bodies import MAX_BODY_LENGTH, truncate_text
 from labs.traces.events import Subject, Symptom
 from labs.traces.findings import Cause, Finding, Frame
 from labs.traces.history import Operation
+from labs.traces.message_bodies import MAX_BODY_LENGTH, truncate_text
 
 HARNESS_FAILED_PREFIX: Final = "The harness or the test itself failed, so this is no verdict on the solution."
 """The message of a test that has crashed begins with this text."""

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from common.host import every
 from common.snapshot import AWAITS_HANDLER, CodeLine, Snapshot, Task, stack_text
 from labs.course.tracebacks import is_user_code
-from labs.go import stacks
+from labs.go import goroutine_stacks
 
 MAX_ENTRIES_READ: Final = 1000
 """At most this many calls and tasks of each server are read."""
@@ -27,10 +27,16 @@ FRAMES_PER_LOCK_WAIT: Final = 4
 """A wait for a lock has more lines, because one of the callers may hold the lock."""
 
 _LOCK: Final = "waits for a lock"
-_PYTHON_ACTIVITIES: Final = {"acquire": _LOCK, "sleep": stacks.SLEEPING, "call": stacks.CALLING}
+_PYTHON_ACTIVITIES: Final = {"acquire": _LOCK, "sleep": goroutine_stacks.SLEEPING, "call": goroutine_stacks.CALLING}
 """What a task does if the solution's innermost line has led to a function with this name."""
-_LOCKING: Final = (_LOCK, stacks.LOCKING)
-_NEVER_IDLE: Final = (*_LOCKING, stacks.LOOPING, stacks.RUNNING, stacks.SENDING, stacks.JOINING)
+_LOCKING: Final = (_LOCK, goroutine_stacks.LOCKING)
+_NEVER_IDLE: Final = (
+    *_LOCKING,
+    goroutine_stacks.LOOPING,
+    goroutine_stacks.RUNNING,
+    goroutine_stacks.SENDING,
+    goroutine_stacks.JOINING,
+)
 _TIMER: Final = re.compile(r"(?:<-|range )\s*(?:[\w.]+\.C\b|time\.)")
 """Matches Go code that receives from a timer or a ticker."""
 
@@ -116,8 +122,8 @@ def _callees(task: Task) -> list[str]:
 
 
 def _activity(task: Task) -> str:
-    if task.activity == stacks.RECEIVING and _TIMER.search(task.places[-1].text[:MAX_ENTRIES_READ]):
-        return stacks.SLEEPING
+    if task.activity == goroutine_stacks.RECEIVING and _TIMER.search(task.places[-1].text[:MAX_ENTRIES_READ]):
+        return goroutine_stacks.SLEEPING
     known = (_PYTHON_ACTIVITIES[name] for name in _callees(task) if name in _PYTHON_ACTIVITIES)
     return task.activity or next(known, "waits")
 
@@ -131,14 +137,14 @@ def _position(task: Task) -> _TaskPosition:
 def _is_idle(task: Task, is_stalled: bool) -> bool:
     """Whether a task waits as it would in a healthy server. `is_stalled` means that requests wait at its server."""
     activity = _activity(task)
-    if activity == stacks.LISTENING or every.__name__ in _callees(task):
+    if activity == goroutine_stacks.LISTENING or every.__name__ in _callees(task):
         return True
     if activity in _NEVER_IDLE or not (task.is_main or task.is_from_start):
         return False
     is_between_turns = len(_places(task)) == 1
     if is_stalled:  # a worker may have missed its signal, or a ticker may hold a lock during a call
-        return is_between_turns and activity == stacks.SLEEPING
-    return is_between_turns or activity == stacks.CALLING
+        return is_between_turns and activity == goroutine_stacks.SLEEPING
+    return is_between_turns or activity == goroutine_stacks.CALLING
 
 
 def _only_waits_for_locks(snapshot: Snapshot) -> bool:

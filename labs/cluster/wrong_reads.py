@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from labs import linearizability
-from labs.linearizability.keys.epochs import return_time
-from labs.linearizability.phrases import describe
+from labs.linearizability.keys.unique_writes import return_time
+from labs.linearizability.operation_text import describe
 from labs.traces.history import History, Operation
 
 STEP_LIMIT: Final = 10_000

@@ -5,14 +5,14 @@
 * `editions`: Our labs under the rules of one course, such as EECS 491.
 * `conditions`: Expressions such as `not B12`, which limit a passage of an assignment or a freedom to some courses.
 * `parameters`: Checks the `[parameters]` of a course against the manifests.
-* `loading`, `assertions`: Import a lab's files. In tests, `assert` shows the values that it has compared.
-* `helpers`: Finds the modules that lie beside a lab's tests.
+* `file_imports`, `assertion_rewriting`: Import a lab's files. In tests, `assert` shows the values that it has compared.
+* `helper_imports`: Finds the modules that lie beside a lab's tests.
 * `mistakes`, `freedoms`: Tables of changes to a lab's solution. Its tests must notice mistakes, and accept freedoms.
 * `submission`: The labs in a student's folder.
-* `given`: Combines the staff's own skeleton with the editable files of a submission.
+* `given_files`: Combines the staff's own skeleton with the editable files of a submission.
 * `tracebacks`: Separates the code of tests and servers from the code of the harness.
-* `slips`: Begins a failure's message with the solution's exception, its line of code and a remedy.
-* `version`: The version of the tests, for handouts and grades.
+* `exception_hints`: Begins a failure's message with the solution's exception, its line of code and a remedy.
+* `version_hash`: The version of the tests, for handouts and grades.
 
 The `Course` is passed as a value. `--course` also puts its path into the environment, where a new process finds it.
 Without it, the `course.toml` beside the harness counts. We never search the current folder, which may be a
@@ -32,8 +32,8 @@ import msgspec
 
 from common import protocol
 from common.wire import Request
-from labs.course import editions, helpers
-from labs.course.given import GivenFiles
+from labs.course import editions, helper_imports
+from labs.course.given_files import GivenFiles
 from labs.course.manifest import (
     MANIFEST_FILE,
     Lab,
@@ -46,7 +46,7 @@ from labs.course.manifest import (
     suggestion,
 )
 from labs.support import paths
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 COURSE_FILE: Final = "course.toml"
 ENVIRONMENT_VARIABLE: Final = paths.COURSE_VARIABLE
@@ -208,7 +208,7 @@ class Course:
 
     def load_modules(self) -> list[ModuleType]:
         """Let this process import the labs' helpers and messages. Return the modules of the messages."""
-        helpers.install(self.helper_folders)
+        helper_imports.install(self.helper_folders)
         return [lab.load(lab.messages) for lab in self.labs]
 
     def dropped_rules(self, lab: Lab) -> frozenset[str]:
@@ -256,7 +256,7 @@ class Course:
         labs = self.used_labs(package)
         if not labs:
             return LabTestSettings()
-        helpers.install(self.helper_folders)
+        helper_imports.install(self.helper_folders)
         own_lab = labs[0]
         check = None
         if own_lab.history:
@@ -275,7 +275,7 @@ class Course:
         labs = self.used_labs(package)[:1]
         for lab in labs:  # the loop appends the labs to try next
             if lab.table:
-                helpers.install(self.helper_folders)
+                helper_imports.install(self.helper_folders)
                 table = getattr(lab.load(lab.table), "TABLE", None)
                 if not isinstance(table, type):
                     raise BadUsage(f"{lab.table} of the lab {lab.name} needs TABLE = CLASS. See docs/authors/tables.md")

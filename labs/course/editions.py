@@ -4,7 +4,8 @@
 * `test_SUITE_TOPIC.py` and helpers. These tests join their suite, and replace our tests of the same name;
 * `start/PACKAGE` and `solution/PACKAGE`, if a lab needs another skeleton or reference solution.
 
-An edition has no assignments of its own. The labs' assignments adapt to its settings (`labs/starter/pages.py`).
+An edition has no assignments of its own. The labs' assignments adapt to its settings
+(`labs/starter/adapt_assignments.py`).
 """
 
 from pathlib import Path
@@ -12,9 +13,9 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from labs.course.manifest import MANIFEST_FILE, Lab, read_lab, suggestion
+from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files
 from labs.support.paths import editions
-from labs.support.usage import BadUsage
 
 
 def file_of(name: str) -> Path:

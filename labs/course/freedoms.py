@@ -7,8 +7,8 @@ from pathlib import Path
 from labs.course import Course
 from labs.course.manifest import Lab, manifest_path
 from labs.course.mistakes import Edit, read_table, tables
+from labs.support.exit_status import BadUsage
 from labs.support.files import copy_all, glob_files
-from labs.support.usage import BadUsage
 
 
 @dataclass(frozen=True, slots=True)

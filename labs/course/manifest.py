@@ -13,12 +13,12 @@ from typing import Annotated, Any, Final, TypeVar
 
 import msgspec
 
-from labs.course.helpers import suite_files
-from labs.course.loading import load_module
+from labs.course.file_imports import load_module
+from labs.course.helper_imports import suite_files
 from labs.course.stages import LabStage, repeated_names
 from labs.support import size_limit
+from labs.support.exit_status import BadUsage
 from labs.support.paths import HARNESS_FOLDER, lab_folders, packages_folder
-from labs.support.usage import BadUsage
 
 MANIFEST_FILE: Final = "manifest.toml"
 _MAX_CHOICES: Final = 20

@@ -9,9 +9,9 @@ from textwrap import dedent, indent
 from typing import Any, Literal, NamedTuple
 
 from labs.course import Course
+from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files
-from labs.support.old_modules import add_old_names
-from labs.support.usage import BadUsage
+from labs.support.moved_names import add_old_names
 
 DetectionFrequency = Literal["always", "sometimes", "never", ""]
 """How often the tests of MIT 6.824 (2015) notice a kind of mistake, measured or estimated. "" means unknown."""

@@ -1,22 +1,22 @@
 """Tools for a failing run of the simulation: `lab debug`, `lab shrink` and `lab replay`.
 
 After a failed test, `lab test` also looks for the simplest run that fails (`fault_search`), describes the faults
-that remain in it (`random_faults`), and saves it (`cause`).
+that remain in it (`fault_descriptions`), and saves it (`auto_shrink`).
 
 `lab debug` steps forward and backward through a run:
 
-* `debugging`: The command `lab debug`.
+* `debug_command`: The command `lab debug`.
 * `shell`: The commands that the user can type, and their output.
 * `session`: Goes to any moment of the run, and changes what happens next.
 * `timeline`: Holds the recorded events of the run, and searches them.
 * `divergence`: Finds where the run first differs from one that passes.
-* `player`: Plays a run in a worker process, and asks that process for the state of the servers.
-* `debug_worker`: The worker process. `messages` defines the messages between `player` and this process.
-* `inspection`: Reads the state of the servers in the worker process, and `fields` turns it into text.
+* `worker_client`: Plays a run in a worker process, and asks that process for the state of the servers.
+* `debug_worker`: The worker process. `worker_protocol` defines the messages between `worker_client` and this process.
+* `inspection`: Reads the state of the servers in the worker process, and `state_formatting` turns it into text.
 * `event_lines`: Describes an event in one line.
 
-`lab shrink` makes a run as small as possible (`shrinking`), and `lab replay` runs the result again (`replaying`).
-Both commands use files that contain a run (`schedules`).
+`lab shrink` makes a run as small as possible (`shrinking`), and `lab replay` runs the result again (`replay_command`).
+Both commands use files that contain a run (`schedule_files`).
 
 * The run is recorded once, so it takes no time to go to another moment. To show the state of the servers at some
   moment, the run is played again up to that moment. It is the same run every time, because everything in it comes from

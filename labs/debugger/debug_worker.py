@@ -10,7 +10,7 @@ from typing import BinaryIO, Final, TypeVarTuple, Unpack
 import msgspec
 
 from labs.debugger.inspection import snapshot_run
-from labs.debugger.messages import RecordedRun, RequestFailed, RunRequest
+from labs.debugger.worker_protocol import RecordedRun, RequestFailed, RunRequest
 from labs.simulation.choices import DELAY_PREFIX, Choice
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import SimHandle, SimLoop

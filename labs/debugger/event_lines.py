@@ -3,8 +3,8 @@
 from typing import Final
 
 from labs.support.text import printable_line
+from labs.traces.event_text import content, format_value, verb
 from labs.traces.events import Event
-from labs.traces.wording import content, format_value, verb
 
 MAX_MESSAGE_LENGTH: Final = 100
 """Longer messages are cut after this many characters."""

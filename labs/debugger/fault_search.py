@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final
 
-from labs.debugger.schedules import TEST_STEP_KIND, is_timing, kind_of
+from labs.debugger.schedule_files import TEST_STEP_KIND, is_timing, kind_of
 from labs.debugger.shrinking import Shrinker
 from labs.scoring.results import Failure
 from labs.simulation.choices import Choice, ChoiceKey

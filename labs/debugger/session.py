@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple, Protocol
 
 from labs.debugger.divergence import NearestPassingRun, nearest_passing_run
-from labs.debugger.messages import Field, MessageInFlight, RecordedRun, RunSnapshot, ServerSnapshot
 from labs.debugger.timeline import EventPredicate, Timeline
-from labs.prompt.grammar import BadCommand
+from labs.debugger.worker_protocol import Field, MessageInFlight, RecordedRun, RunSnapshot, ServerSnapshot
+from labs.repl.grammar import BadCommand
 from labs.simulation.choices import INFINITE_DELAY, Choice
 from labs.simulation.one_run import Outcome
 from labs.traces.events import Event

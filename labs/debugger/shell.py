@@ -10,11 +10,11 @@ from rich.text import Text
 
 from labs.debugger.divergence import TIMING_INDEPENDENT_KINDS, Divergence, first_divergences, with_simplest_outcome
 from labs.debugger.event_lines import describe_message
-from labs.debugger.messages import MessageInFlight, ServerSnapshot, TaskSnapshot
-from labs.debugger.schedules import describe
+from labs.debugger.schedule_files import describe
 from labs.debugger.session import CommandRefused, DebugSession, Difference, differences, label_messages, server_in
 from labs.debugger.timeline import Instant, Timeline, is_fault, is_operation, message_to
-from labs.prompt.grammar import Arguments, BadCommand, Command, complete, find, format_help
+from labs.debugger.worker_protocol import MessageInFlight, ServerSnapshot, TaskSnapshot
+from labs.repl.grammar import Arguments, BadCommand, Command, complete, find, format_help
 from labs.support.text import printable_line, shown
 from labs.traces.events import Event
 

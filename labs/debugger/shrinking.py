@@ -21,14 +21,14 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from labs.course import Course
-from labs.debugger.schedules import Schedule, describe_counts, job_of, kind_of, listing, run
+from labs.debugger.schedule_files import Schedule, describe_counts, job_of, kind_of, listing, run
 from labs.runner.selection import select_one
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
-from labs.simulation.workers import SimWorker
+from labs.simulation.worker_pool import SimWorker
+from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage
 from labs.support.paths import command, display_path, runs_folder
 from labs.support.text import pluralize
-from labs.support.usage import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage
 
 SHRINK_ORDER: Final = (
     "late locks",

@@ -6,13 +6,13 @@ from itertools import groupby
 from typing import Final
 
 from labs.debugger.event_lines import describe_event
-from labs.debugger.messages import RecordedRun
+from labs.debugger.worker_protocol import RecordedRun
 from labs.simulation.one_run import Outcome
 from labs.traces import kinds
+from labs.traces.event_text import content, format_value
 from labs.traces.events import HARNESS, Event
+from labs.traces.field_names import with_field_names
 from labs.traces.kinds import OPERATIONS
-from labs.traces.naming import with_field_names
-from labs.traces.wording import content, format_value
 
 FAULTS: Final = kinds.FAULTS | {"lose request", "lose reply"}
 

@@ -5,14 +5,14 @@ never built in place. A copy gets the official `kit/`, and its imports of `net`,
 the kit's stand-ins. A build for the simulation also gets the folder `simulation/`.
 
 * `go_submission`: Finds the packages of a submission, and collects the files of the copy.
-* `imports`, `modules`: Rewrite the copy's imports, and write its `go.mod`.
-* `variants`: Adapts a lab's roles to the skeleton of another course.
+* `import_rewriting`, `go_mod`: Rewrite the copy's imports, and write its `go.mod`.
+* `skeleton_variants`: Adapts a lab's roles to the skeleton of another course.
 * `installation`: Finds the Go that builds the copy.
 * `go_build`: The command that builds it. `labs.building` runs this command.
-* `overlay`: The changes to Go's own library in a build for the simulation.
-* `simulated`: Describes the result of such a build.
-* `stacks`: Reads the stacks of goroutines, in both worlds.
-* `words`: Adapts the hints of the tests to Go.
+* `stdlib_overlay`: The changes to Go's own library in a build for the simulation.
+* `simulated_program`: Describes the result of such a build.
+* `goroutine_stacks`: Reads the stacks of goroutines, in both worlds.
+* `hint_translation`: Adapts the hints of the tests to Go.
 
 The copy must mean the same as the original does under `go test`. So never add a line directive to a file: after one,
 some compilers forget the file's version of the language, and give each turn of a loop its own variable.

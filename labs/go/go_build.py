@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from labs.go.modules import MODULE_NAME
+from labs.go.go_mod import MODULE_NAME
 
 SERVER_COMMAND: Final[tuple[str, ...]] = ("./lab-server",)
 BUILD_TAGS: Final = "-tags=netgo,osusergo"

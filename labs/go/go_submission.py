@@ -14,11 +14,11 @@ from typing import Final, Protocol
 
 from labs.go import installation
 from labs.go.go_build import OVERLAY_FOLDER
-from labs.go.imports import rewrite
-from labs.go.modules import LOOPVAR_GO_MINOR, MIN_GO_MINOR, MODULE_NAME, GoModule
-from labs.go.variants import GoVariant, without_comments
+from labs.go.go_mod import LOOPVAR_GO_MINOR, MIN_GO_MINOR, MODULE_NAME, GoModule
+from labs.go.import_rewriting import rewrite
+from labs.go.skeleton_variants import GoVariant, without_comments
+from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files
-from labs.support.usage import BadUsage
 
 MAX_SOURCE_BYTES: Final = 16 * 2**20
 """The most bytes of source that are read from a submission."""

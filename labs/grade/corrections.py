@@ -8,11 +8,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from labs.grade.intake import staff_table
+from labs.grade.intake import adjustment_table
 from labs.grade.ledger.facts import Adjustment, reason_key
 from labs.grade.ledger.grades import Grade
-from labs.grade.names import NameResolver
-from labs.support.usage import BadUsage
+from labs.grade.student_lookup import NameResolver
+from labs.support.exit_status import BadUsage
 
 _AMOUNT: Final = re.compile(r"'?([-+]?(?:\d+[.,]?\d*|[.,]\d+)(?:e[-+]?\d+)?)(?:(%)|points?|pts)?", re.IGNORECASE)
 """A number (group 1), perhaps after a spreadsheet's apostrophe. A percent sign (group 2) or "points" may follow."""
@@ -37,7 +37,7 @@ def adjustment(grade: Grade, text: str, reason: str, team: str = "") -> Adjustme
 
 
 def from_table(
-    file: Path, table: staff_table.StaffTable, reason: str | None, grades: Mapping[str, Grade], names: NameResolver
+    file: Path, table: adjustment_table.StaffTable, reason: str | None, grades: Mapping[str, Grade], names: NameResolver
 ) -> list[Adjustment]:
     """Return the corrections in a table. `reason` is for the rows without one. Raises `BadUsage`."""
     adjustments: dict[tuple[str, str], Adjustment] = {}

@@ -8,17 +8,17 @@ from pathlib import Path
 
 from labs.archives import unpacking
 from labs.course import Course
-from labs.grade.intake.entry import StudentEntry
-from labs.grade.ledger import scale
+from labs.grade.intake.student_entry import StudentEntry
+from labs.grade.ledger import points_scale
+from labs.grade.ledger.compute_grades import GradingStage, Ledger, pending_runs
 from labs.grade.ledger.facts import JournalHeader, Work
 from labs.grade.ledger.grades import Grade, join_notes
-from labs.grade.ledger.rules import GradingStage, Ledger, pending_runs
 from labs.grade.output.result_files import HAND_INS_FOLDER
 from labs.grade.output.summary import times_of
-from labs.grade.running import budget
+from labs.grade.running import concurrency
+from labs.grade.running.copy_submissions import Submission, import_submission
 from labs.grade.running.grader import GradingResources
-from labs.grade.running.submissions import Submission, import_submission
-from labs.processes.quota import TESTS_PER_CORE, max_parallel_tests
+from labs.processes.available_resources import TESTS_PER_CORE, max_parallel_tests
 from labs.support.paths import display_path
 from labs.support.text import printable_filename, printable_line
 
@@ -102,9 +102,9 @@ def show_estimate(
     else:
         at_once = min(parallelism.at_once * parallelism.workers, max_parallel_tests(TESTS_PER_CORE))
         busy_cores = at_once / TESTS_PER_CORE
-        seconds = runs * tests * budget.CPU_SECONDS_PER_TEST / busy_cores
+        seconds = runs * tests * concurrency.CPU_SECONDS_PER_TEST / busy_cores
     time = f"{seconds / 3600:.0f} h" if seconds > 2 * 3600 else f"{math.ceil(seconds / 60)} min"
-    print(f"{scale.name(course, header)}: {scale.describe_scale(header)}")
+    print(f"{points_scale.name(course, header)}: {points_scale.describe_scale(header)}")
     if runs:
         noun = "runs" if runs > 1 else "run"
         print(f"{runs} {noun}: roughly {time} on this machine, and longer if many tests fail")

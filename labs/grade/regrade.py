@@ -10,25 +10,25 @@ from rich.text import Text
 
 from labs.archives import unpacking
 from labs.course import Course
-from labs.grade import choosing, corrections, grading_run, lateness
-from labs.grade.intake import staff_table
-from labs.grade.lateness import DeadlineOptions
-from labs.grade.ledger import decisions, rules, scale
-from labs.grade.ledger.commands import CommandBuilder
+from labs.grade import choose_hand_in, corrections, deadline_options, grade_command
+from labs.grade.deadline_options import DeadlineOptions
+from labs.grade.intake import adjustment_table
+from labs.grade.ledger import compute_grades, decisions, points_scale
 from labs.grade.ledger.decisions import with_teammates
 from labs.grade.ledger.facts import DatesChanged, Fact, JournalHeader, Regraded, Tested, Work, WorkResults, by_team
 from labs.grade.ledger.grades import Grade, GradingStats, TestGrade, is_hidden
 from labs.grade.ledger.journal import JOURNAL_FILE, Journal, RunsDiscarded, locked, now, resume_course
-from labs.grade.names import NameResolver
+from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output.publishing import prepare, publish
 from labs.grade.output.result_files import ROSTER_FILE, SUBMISSIONS_FOLDER
 from labs.grade.output.summary import show_decisions, times_of
 from labs.grade.running.grader import Grader, GradingResources, make_console
-from labs.grade.running.shelf import active_folder, swap_files
+from labs.grade.running.submission_store import active_folder, swap_files
+from labs.grade.student_lookup import NameResolver
 from labs.runner.selection import catalogue
 from labs.scoring.results import Attempt
+from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 from labs.support.text import printable, printable_line
-from labs.support.usage import EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +101,7 @@ def regrade(request: RegradeOptions) -> int:
             return _correct(journal, request, old, names)
         request = replace(request, students=names.ids(request.students, request.teams), teams=())
         if request.hand_ins:
-            choosing.show(journal.ledger, (old[name] for name in request.students or old))
+            choose_hand_in.show(journal.ledger, (old[name] for name in request.students or old))
             return _unchanged(journal, request)
         if request.gradebook:
             return _decide_typed_grades(journal, request)
@@ -123,7 +123,7 @@ def _apply(journal: Journal, facts: list[Fact], request: RegradeOptions, efforts
     return publish(make_console(), request.commands, journal, efforts)
 
 
-def _preview(before: rules.Ledger, after: rules.Ledger, grades: dict[str, Grade]) -> int:
+def _preview(before: compute_grades.Ledger, after: compute_grades.Ledger, grades: dict[str, Grade]) -> int:
     """End a dry run that would lead to these grades. Return the exit status."""
     has_doubts = show_decisions(make_console(), None, before, after, grades)
     print("This is a dry run, so no grade changes.")
@@ -142,17 +142,17 @@ def _unchanged(journal: Journal, request: RegradeOptions) -> int:
 def _choose(journal: Journal, request: RegradeOptions, number: int) -> int:
     """Let another hand-in count. Its tests run, unless it still has its results."""
     team = with_teammates(request.students, journal.grades)
-    fact = choosing.choice(journal.ledger, request.students, team, number, request.out)
+    fact = choose_hand_in.choice(journal.ledger, request.students, team, number, request.out)
     after = journal.ledger.after(fact)
     verb = "would count" if request.dry_run else "counts"
     print(printable(f"{fact.works[0].label} {verb} for {', '.join(team)}"))
     if request.dry_run:
         return _apply(journal, [fact], request)
-    with grading_run.rollback_on_bad_usage(journal, request.out):
+    with grade_command.rollback_on_bad_usage(journal, request.out):
         with swap_files(journal.ledger.works, after.works, request.out):
             journal.add(fact)
-        options = grading_run.GradeOptions(request.course, sources=(), out=request.out, plan=request.plan)
-        return grading_run.run_missing(journal, options, without_files=[])
+        options = grade_command.GradeOptions(request.course, sources=(), out=request.out, plan=request.plan)
+        return grade_command.run_missing(journal, options, without_files=[])
 
 
 # --- without running tests -------------------------------------------------------------------------------------------
@@ -166,17 +166,17 @@ def _date(journal: Journal, request: RegradeOptions, names: NameResolver) -> int
     if bool(request.extension or request.handed_in) != bool(request.students or request.teams):
         raise BadUsage("--extension and --handed-in need --student or --team. The other times are for the whole class")
     if request.dates:
-        lateness.require_due_date(deadline)
+        deadline_options.require_due_date(deadline)
     for students, team in names.groups(request.students, request.teams):
-        lateness.add(dated, ledger, students, team, request.extension, request.handed_in)
+        deadline_options.add(dated, ledger, students, team, request.extension, request.handed_in)
     table = None
     if request.extensions:
-        table = staff_table.read(request.extensions, ("extension", "handed in"))
+        table = adjustment_table.read(request.extensions, ("extension", "handed in"))
         for entry in table.entries:
             with corrections.error_location(request.extensions, entry.line):
                 students, team = names.of_entry(entry)
                 extension, handed_in = entry.values.get("extension"), entry.values.get("handed in")
-                lateness.add(dated, ledger, students, team, extension, handed_in)
+                deadline_options.add(dated, ledger, students, team, extension, handed_in)
     ledger.note(dated)
     extended = [extension.student for extension in dated.extensions]
     shown = [*extended, *dated.times]
@@ -211,7 +211,7 @@ def _decide_typed_grades(journal: Journal, request: RegradeOptions) -> int:
     return _apply(journal, [], request)
 
 
-def _with_table(table: staff_table.StaffTable | None, status: int) -> int:
+def _with_table(table: adjustment_table.StaffTable | None, status: int) -> int:
     """Print the notes and doubts about a table that staff have given, if there is one. Return the exit status."""
     if table is None:
         return status
@@ -233,13 +233,13 @@ def _reweight(journal: Journal, stored: JournalHeader, request: RegradeOptions) 
     )
     if request != allowed:
         raise BadUsage("--points is for the whole class and all tests. Use it alone, or with --dry-run")
-    header = scale.current_header(request.course, stored, request.tests)
+    header = points_scale.current_header(request.course, stored, request.tests)
     if added := set(header.settings.tests) - set(stored.settings.tests):
         raise BadUsage(f"there are no results for new tests, such as {min(added)}. Leave out --points to run them")
-    if not scale.differ(stored, header):
-        print(f"The points have not changed: {scale.describe_scale(stored)}")
+    if not points_scale.differ(stored, header):
+        print(f"The points have not changed: {points_scale.describe_scale(stored)}")
         return _unchanged(journal, request)
-    print(f"Today's scale has {scale.describe_scale(header)} (before: {scale.describe_scale(stored)})")
+    print(f"Today's scale has {points_scale.describe_scale(header)} (before: {points_scale.describe_scale(stored)})")
     return _apply(journal, [Regraded({}, now(), header)], request)
 
 
@@ -251,7 +251,7 @@ def _correct(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade]
         raise BadUsage("--corrections has the students and their points. Leave out --add, --student and --team")
     table = None
     if request.corrections:
-        table = staff_table.read(request.corrections, ("add",), ("reason",))
+        table = adjustment_table.read(request.corrections, ("add",), ("reason",))
         adjustments = corrections.from_table(request.corrections, table, request.reason, old, names)
     elif request.add is not None and request.reason and (request.students or request.teams):
         adjustments = []
@@ -273,25 +273,27 @@ def _correct(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade]
 class _RegradeResults:
     """Collects the results of a regrade. No grade changes until all tests have finished."""
 
-    def __init__(self, saved: rules.Ledger, header: JournalHeader, wanted: Mapping[str, set[str]], best: bool) -> None:
+    def __init__(
+        self, saved: compute_grades.Ledger, header: JournalHeader, wanted: Mapping[str, set[str]], best: bool
+    ) -> None:
         self.ledger = saved.for_regrade(header, wanted)
         self._saved = saved
         self._header = None if header is saved.header else header
         self._best = best
 
-    def progress(self, run: rules.PlannedRun, attempts: list[Attempt]) -> None:
+    def progress(self, run: compute_grades.PlannedRun, attempts: list[Attempt]) -> None:
         pass
 
     def save(self, tested: Tested) -> list[Grade]:
         self.ledger.note(tested)
-        if rules.pending_tests(self.ledger, self.ledger.students[tested.students[0]]):
+        if compute_grades.pending_tests(self.ledger, self.ledger.students[tested.students[0]]):
             return []
         regraded = self._saved.of(tested.students).after(self.fact(tested.students))
-        return list(rules.grades(regraded).values())
+        return list(compute_grades.grades(regraded).values())
 
     def fact(self, students: Collection[str]) -> Regraded:
         """Return the regrade of these students, whose tests have finished."""
-        results = {name: rules.final_results(self.ledger, self.ledger.students[name]) for name in students}
+        results = {name: compute_grades.final_results(self.ledger, self.ledger.students[name]) for name in students}
         return Regraded(results, now(), self._header, self._best)
 
 
@@ -300,8 +302,8 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
     is_full = not (request.students or request.only) and request.keyword is None
     header = stored
     if is_full:
-        today = scale.current_header(request.course, stored, request.tests)
-        if scale.differ(stored, today):
+        today = points_scale.current_header(request.course, stored, request.tests)
+        if points_scale.differ(stored, today):
             header = today
     wanted = _wanted(journal, header, request, old)
     if request.tests and not any(is_hidden(test) for test in stored.settings.tests):
@@ -341,14 +343,14 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
         verb = "would get" if request.dry_run else "now has"
         print(
             f"The whole class {verb} today's tests and points: "
-            f"{scale.describe_scale(header)} (before: {scale.describe_scale(stored)})"
+            f"{points_scale.describe_scale(header)} (before: {points_scale.describe_scale(stored)})"
         )
     elif not is_full:
         with suppress(BadUsage):  # for example, hidden tests that were not chosen are gone
-            if scale.differ(stored, scale.current_header(request.course, stored)):
-                print(scale.outdated_scale_message(stored, request.commands))
+            if points_scale.differ(stored, points_scale.current_header(request.course, stored)):
+                print(points_scale.outdated_scale_message(stored, request.commands))
     title = "These would change" if request.dry_run else "These have changed"
-    _show_results(old, rules.grades(journal.ledger.after(fact)), wanted, title)
+    _show_results(old, compute_grades.grades(journal.ledger.after(fact)), wanted, title)
     return _apply(journal, [fact], request, efforts)
 
 

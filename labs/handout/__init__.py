@@ -16,17 +16,17 @@ from typing import Final
 from labs import starter
 from labs.course import Course
 from labs.course.manifest import MANIFEST_FILE, Lab
-from labs.course.version import version
+from labs.course.version_hash import version
 from labs.handout.course_files import add_course, lab_folder
 from labs.handout.guides import add_guides
 from labs.runner.course_tests import load_course
 from labs.runner.discovery import check_stages, check_tests
 from labs.starter import Language
-from labs.starter.official import save_originals
+from labs.starter.official_files import save_originals
 from labs.starter.update import CHECKSUM_FILE, UpdateResult, apply, write_checksums
 from labs.support import paths
+from labs.support.exit_status import BadUsage
 from labs.support.files import all_files, copy, copy_all, is_empty
-from labs.support.usage import BadUsage
 
 HERE: Final = Path(__file__).parent
 WORKFLOW_FILE: Final = ".github/workflows/classroom.yml"
@@ -42,7 +42,7 @@ SETTINGS_FILES: Final = {
     "launch.json": ".vscode/launch.json",
 }
 """The settings of students' tools. Maps each file in our folder `settings/` to its path in a handout."""
-STAFF_ONLY_PATHS: Final = ("labs/benchmark", "labs/checking.py", "labs/handout", "labs/mistakes")
+STAFF_ONLY_PATHS: Final = ("labs/benchmark", "labs/dev_commands.py", "labs/handout", "labs/mistakes")
 """Parts of the harness that only staff need. Students get neither these parts nor the commands that use them."""
 
 

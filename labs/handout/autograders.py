@@ -14,12 +14,12 @@ from typing import Final
 import click
 
 from labs.course import Course
-from labs.grade.ledger.scale import hidden_files
+from labs.grade.ledger.points_scale import hidden_files
 from labs.handout import HERE, build, fill_template
 from labs.runner.selection import select
 from labs.starter import Language
+from labs.support.exit_status import BadUsage
 from labs.support.files import all_files, glob_files
-from labs.support.usage import BadUsage
 
 GRADESCOPE_TIMEOUT: Final = 540.0
 """By default Gradescope stops an autograder after 600 seconds. The remaining seconds are for starting and stopping."""

@@ -13,16 +13,16 @@ import msgspec
 import tomli_w
 
 from labs import starter
-from labs.course import COURSE_FILE, Course, built_in_labs, editions, helpers
+from labs.course import COURSE_FILE, Course, built_in_labs, editions, helper_imports
 from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.handout.guides import for_handout
 from labs.runner.course_tests import course_tests
 from labs.runner.discovery import graded_items
 from labs.scoring.results import round_points
 from labs.starter import Language
-from labs.starter.pages import copy_for, has_passages
+from labs.starter.adapt_assignments import copy_for, has_passages
+from labs.support.exit_status import BadUsage
 from labs.support.files import copy, copy_all, glob_files
-from labs.support.usage import BadUsage
 
 _PYTHON_VERSION_GUARD: Final = """
 import sys
@@ -136,8 +136,8 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
     _write_toml(target / MANIFEST_FILE, manifest)
     copy_all(glob_files(lab.folder, ["order.toml"]), target)
     modules = (manifest[key] for key in ("messages", "layout", "table", "history"))
-    named_helpers = list(helpers.files_of(modules, course.helper_folders))
-    for file in helpers.needed_by([*files, *named_helpers], course.helper_folders):
+    named_helpers = list(helper_imports.files_of(modules, course.helper_folders))
+    for file in helper_imports.needed_by([*files, *named_helpers], course.helper_folders):
         is_own = file in files and file.parent != lab.edition
         home = target if is_own else folder / _home(course, file)
         copied = home / file.name

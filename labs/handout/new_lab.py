@@ -5,8 +5,8 @@ from pathlib import Path
 
 from labs.course import built_in_labs
 from labs.handout import HERE, fill_template
+from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files, is_empty
-from labs.support.usage import BadUsage
 
 
 def new_lab(folder: Path) -> str:

@@ -5,9 +5,9 @@ A history is linearizable if a single server that does one operation at a time c
 * `keys`: Checks gets, puts and appends, one key at a time. The tests of labs 1 to 3 need only this.
 * `transactions`: Checks keys that transactions or swaps tie together.
 * `files`: The commands `lab linearizable` and `lab recheck`, which read histories from files.
-* `values`, `micro_operations`, `phrases`: Values that are not strings, the parts of a transaction, and the words that
-  describe an operation.
-* `ranks`: Replaces the times of a history by their order.
+* `values`, `micro_operations`, `operation_text`: Values that are not strings, the parts of a transaction, and the words
+  that describe an operation.
+* `timestamp_ranks`: Replaces the times of a history by their order.
 
 The search gives up after a number of steps, not after a time, so a history has the same verdict on every machine. If
 it gives up, the verdict is "inconclusive", never "passed".
@@ -18,11 +18,11 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from labs.linearizability.keys.deciding import UndecidedKey, decide
+from labs.linearizability.keys.check_keys import UndecidedKey, decide
 from labs.linearizability.keys.explain import explain, order_before
 from labs.linearizability.keys.search import Budget, LimitExceeded
 from labs.linearizability.values import shown
-from labs.support.garbage import gc_disabled
+from labs.support.gc_tuning import gc_disabled
 from labs.traces.history import Operation
 
 STEP_LIMIT: Final = 2_000_000
@@ -45,7 +45,7 @@ class Verdict:
     In a history with transactions, this is empty if the checker could not tell which answer is wrong.
     """
     anomaly: str = ""
-    """The kind of mistake: one of `epochs.Anomaly`, or of those in `serial_explain`. Empty if none was found."""
+    """The kind of mistake: one of `epochs.Anomaly`, or of those in `anomalies`. Empty if none was found."""
     key: str | None = None
     """The key whose history is not linearizable, or could not be checked. None if the history is linearizable."""
 
@@ -98,12 +98,12 @@ def has_transactions(operations: Iterable[Operation]) -> bool:
 
 
 def _check_transactions(operations: list[Operation], step_limit: float, is_thorough: bool) -> LazyVerdict:
-    from labs.linearizability.transactions import serial_explain, serial_search, serial_steps
+    from labs.linearizability.transactions import anomalies, order_search, read_write_steps
 
-    def refuted(anomaly: serial_explain.SerialAnomaly) -> Verdict:
+    def refuted(anomaly: anomalies.SerialAnomaly) -> Verdict:
         return Verdict(False, anomaly.text, anomaly.operations, anomaly.anomaly, anomaly.key)
 
-    if misread := serial_explain.find_internal_anomaly(operations):
+    if misread := anomalies.find_internal_anomaly(operations):
         return False, lambda: refuted(misread)
     tied_keys: set[str] = set()
     for each in operations:
@@ -116,10 +116,10 @@ def _check_transactions(operations: list[Operation], step_limit: float, is_thoro
     history = [each for each in operations if each.op == "txn" or each.key in tied_keys]
     work = Budget(UNLIMITED_STEPS)
     try:
-        serial_search.require_order(history, Budget(step_limit), work)
-    except serial_steps.NoSerialOrder as flaw:
+        order_search.require_order(history, Budget(step_limit), work)
+    except read_write_steps.NoSerialOrder as flaw:
         near = flaw.near
-        return False, lambda: refuted(serial_explain.explain(history, near, UNLIMITED_STEPS - work.left))
+        return False, lambda: refuted(anomalies.explain(history, near, UNLIMITED_STEPS - work.left))
     except LimitExceeded:
         return None, lambda: Verdict(
             None,

@@ -5,13 +5,13 @@
 * `data_folder`: The folder of `lab up --data`, in which a cluster keeps its data.
 * `live_session`: The running cluster, and the commands that the user has given.
 * `cluster_state`: Describes the state of the cluster, using the answers of its servers.
-* `leaders`: Finds the leader of a group from the requests between its servers.
+* `leader_detection`: Finds the leader of a group from the requests between its servers.
 * `command_table`: The table of commands, and the function that carries one out.
-* `key_value`, `server_commands`, `network_commands`, `message_commands`, `session_commands`: The commands. Their
-  docstrings are the help texts.
-* `scripts`, `code`: Save a session as a script, or as a graded test.
+* `key_value_commands`, `server_commands`, `network_commands`, `message_commands`, `session_commands`: The commands.
+  Their docstrings are the help texts.
+* `scripts`, `python_literals`: Save a session as a script, or as a graded test.
 * `terminal`: The prompt, with a line below it that shows all servers.
-* `panel`: The page in the browser. Its scripts are in `static`.
+* `web_panel`: The page in the browser. Its scripts are in `static`.
 
 How it works, and why:
 

@@ -1,7 +1,7 @@
 """Describe the state of a live cluster, using the answers of its servers. These functions never wait.
 
 The terminal and the panel both show a `ClusterPicture`. Some facts are not in any answer, such as which server is
-the leader. `leaders.py` finds it from the requests between the servers.
+the leader. `leader_detection.py` finds it from the requests between the servers.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -13,9 +13,9 @@ import msgspec
 from common.wire import Request
 from labs.cluster import Held, Link
 from labs.cluster.faults import NONE, Faults
-from labs.support.old_modules import add_old_names
+from labs.support.moved_names import add_old_names
 from labs.traces.history import Operation
-from labs.traces.tables import Grid
+from labs.traces.state_table_builder import Grid
 
 State = str
 """A key of `labs.traces.kinds.STATE_SIGNS`, such as "running" or "dead"."""

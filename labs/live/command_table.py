@@ -8,11 +8,11 @@ from typing import Any, Final
 from labs.live.layouts import Launch, Layout, requests_of
 from labs.live.live_session import COMMAND_ERRORS, ExecutedCommand, LiveSession, UnexpectedAnswer
 from labs.processes.process_cluster import ProcessCluster
-from labs.prompt import grammar
-from labs.prompt.grammar import Arguments, BadCommand, find, split
-from labs.support.old_modules import add_old_names
+from labs.repl import grammar
+from labs.repl.grammar import Arguments, BadCommand, find, split
+from labs.support.exit_status import EXIT_PASSED
+from labs.support.moved_names import add_old_names
 from labs.support.text import shown
-from labs.support.usage import EXIT_PASSED
 from labs.traces.recorder import Recorder
 
 SESSION_TOPIC: Final = "Session"

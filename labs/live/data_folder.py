@@ -24,9 +24,9 @@ import msgspec
 from common import links, platforms
 from labs.live.layouts import Launch, Layout
 from labs.processes import leftovers
+from labs.support.exit_status import BadUsage
 from labs.support.files import allows_symlinks, is_empty
 from labs.support.paths import display_path
-from labs.support.usage import BadUsage
 
 DESCRIPTION_FILE: Final = "cluster.json"
 PENDING_DESCRIPTION_FILE: Final = "unfinished.json"

@@ -12,10 +12,10 @@ from labs.course import Course
 from labs.course.manifest import MANIFEST_FILE, Lab, Suite
 from labs.course.submission import commands
 from labs.live.cluster_state import Observer
-from labs.prompt.grammar import BadCommand, Command
-from labs.support.old_modules import add_old_names
+from labs.repl.grammar import BadCommand, Command
+from labs.support.exit_status import BadUsage
+from labs.support.moved_names import add_old_names
 from labs.support.paths import display_path
-from labs.support.usage import BadUsage
 from labs.traces.state_table import StateTable
 
 INITIAL_CLERKS: Final = ("ck-1", "ck-2")

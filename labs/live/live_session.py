@@ -10,20 +10,20 @@ from typing import Any, Final
 from common.host import CallFailed, CallRefused
 from common.wire import Request
 from labs.cluster import Clerk, NotInTime, ServerStopped
-from labs.cluster.actors import Stream
+from labs.cluster.background_tasks import Stream
 from labs.cluster.disks import NO_DISK_FAULTS
-from labs.linearizability.phrases import describe
+from labs.linearizability.operation_text import describe
 from labs.live.cluster_state import ClusterObservations, ClusterPicture, Observed, Observer, build_picture
 from labs.live.layouts import INITIAL_CLERKS, Launch, Layout
-from labs.live.leaders import LeaderDetector
+from labs.live.leader_detection import LeaderDetector
+from labs.processes.forkserver_client import ForkServerFailed, PackageNotImported
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerFailed, PackageNotImported
-from labs.prompt.grammar import BadCommand
+from labs.repl.grammar import BadCommand
 from labs.support.text import shown
 from labs.traces.events import Event, LastAnswer
 from labs.traces.history import Operation, OperationKind
 from labs.traces.recorder import Recorder
-from labs.traces.tables import TableFeed, fields_of
+from labs.traces.state_table_builder import TableFeed, fields_of
 
 POLL_INTERVAL: Final = 0.25
 """Seconds between two updates of the state of all servers."""

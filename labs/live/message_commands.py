@@ -12,7 +12,7 @@ from labs.cluster import Clerk
 from labs.live.command_table import TypedCommand, command
 from labs.live.layouts import requests_of
 from labs.live.live_session import record
-from labs.prompt.grammar import BadCommand
+from labs.repl.grammar import BadCommand
 from labs.support.text import shown
 from labs.traces.history import Operation, OperationKind
 

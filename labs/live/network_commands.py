@@ -5,12 +5,12 @@ from dataclasses import replace
 from typing import Any, Final
 
 from labs.cluster import Held
-from labs.cluster.actors import held_request
+from labs.cluster.background_tasks import held_request
 from labs.cluster.faults import EVIL, UNRELIABLE, Faults
 from labs.live.cluster_state import describe_faults
-from labs.live.code import changed_fields, literal
 from labs.live.command_table import TypedCommand, command, require_known_name
-from labs.prompt.grammar import BadCommand
+from labs.live.python_literals import changed_fields, literal
+from labs.repl.grammar import BadCommand
 from labs.support.text import shown
 
 NETWORK_TOPIC: Final = "Network"

@@ -8,11 +8,11 @@ from string import Formatter
 from typing import Any, Final
 
 from labs import testing
-from labs.live.code import literal, variable
 from labs.live.command_table import SESSION_TOPIC, CommandSession, TypedCommand, command, execute
 from labs.live.layouts import INITIAL_CLERKS, Launch, Layout, messages_of
 from labs.live.live_session import COMMAND_ERRORS, ExecutedCommand
-from labs.prompt.grammar import QUIT_COMMANDS, Arguments, BadCommand, find, join_words, split
+from labs.live.python_literals import literal, variable
+from labs.repl.grammar import QUIT_COMMANDS, Arguments, BadCommand, find, join_words, split
 from labs.traces.history import Operation
 
 MIN_PAUSE_SECONDS: Final = 0.15

@@ -2,12 +2,12 @@
 
 from typing import Final
 
-from labs.cluster import stuck
+from labs.cluster import hang_report
 from labs.cluster.disks import NO_DISK_FAULTS, DiskFaults
 from labs.live.cluster_state import SeenLink, SeenServer
-from labs.live.code import changed_fields, literal
 from labs.live.command_table import TypedCommand, command
-from labs.prompt.grammar import BadCommand
+from labs.live.python_literals import changed_fields, literal
+from labs.repl.grammar import BadCommand
 from labs.support.text import shown
 
 LOG_LINES: Final = 20
@@ -193,7 +193,7 @@ async def stuck_(words: TypedCommand) -> str:
 
     The list contains the calls without an answer, and the line of code at which each task is waiting.
     """
-    return await stuck.describe(words.session.cluster)
+    return await hang_report.describe(words.session.cluster)
 
 
 def _running_server(words: TypedCommand) -> str:

@@ -4,7 +4,7 @@ from typing import Final
 
 from labs.cluster import NotInTime
 from labs.live.command_table import SESSION_TOPIC, TypedCommand, command
-from labs.prompt.grammar import BadCommand, format_help
+from labs.repl.grammar import BadCommand, format_help
 
 UNTIL_ANSWERED_TIMEOUT: Final = 20.0
 """How long `until answered` waits, in seconds."""

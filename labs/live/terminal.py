@@ -10,9 +10,9 @@ from prompt_toolkit.patch_stdout import patch_stdout
 from labs.live.cluster_state import ClusterPicture
 from labs.live.command_table import CommandSession, complete, execute
 from labs.live.live_session import COMMAND_ERRORS
-from labs.prompt.loop import is_interactive, run_repl, show
+from labs.repl.loop import is_interactive, run_repl, show
+from labs.support.exit_status import EXIT_FAILED
 from labs.support.text import pluralize
-from labs.support.usage import EXIT_FAILED
 from labs.traces.kinds import STATE_SIGNS
 
 HISTORY_FILE: Final = ".up-history"

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final
 
 from common.main import new_event_loop
 from labs.building import build_submission
-from labs.cluster import stuck
+from labs.cluster import hang_report
 from labs.course import Course
 from labs.course.submission import check_runnable, commands, module_path
-from labs.live import key_value, network_commands, scripts, server_commands
+from labs.live import key_value_commands, network_commands, scripts, server_commands
 from labs.live.command_table import CommandSession, LiveCommand, open_session
 from labs.live.data_folder import DataFolder
 from labs.live.layouts import INITIAL_CLERKS, Launch, Layout, load_layout
@@ -25,17 +25,17 @@ from labs.live.scripts import Quit, ScriptFailed
 from labs.live.session_commands import experiments, help_, until_answered, wait
 from labs.live.terminal import run_prompt
 from labs.processes import leftovers
+from labs.processes.forkserver_client import ForkServerPool
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerPool
-from labs.prompt.loop import show
+from labs.repl.loop import show
+from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, BadUsage
 from labs.support.paths import command, display_path
-from labs.support.runfolders import Run
-from labs.support.usage import EXIT_FAILED, EXIT_INTERRUPTED, BadUsage
+from labs.support.run_folders import Run
 from labs.traces.events import FILE, Header
 from labs.traces.recorder import Recorder
 
 if TYPE_CHECKING:
-    from labs.live.panel import Panel
+    from labs.live.web_panel import Panel
 
 SCRIPT_FILE: Final = "session.lab"
 """The file in the run's folder with the commands of the session, as a script."""
@@ -119,8 +119,8 @@ def commands_of(course: Course, layout: Layout) -> list[LiveCommand]:
     Their order matters to scripts, because an abbreviated name means the first command that it fits.
     """
     # A lab without Get, Put and Append still gets the command `check` if it has its own check of histories.
-    own_check = [key_value.check] if course.rules(layout.suite.package).check else []
-    operations = key_value.COMMANDS if layout.clerk is not None else own_check
+    own_check = [key_value_commands.check] if course.rules(layout.suite.package).check else []
+    operations = key_value_commands.COMMANDS if layout.clerk is not None else own_check
     session_commands = (wait, until_answered, scripts.save_, scripts.run_, help_, experiments)
     faults = [_with_names(each, layout) for each in (*server_commands.COMMANDS, *network_commands.COMMANDS)]
     lab_commands = [each for each in layout.commands if isinstance(each, LiveCommand)]
@@ -207,7 +207,7 @@ async def _run_session(
             show(f"the cluster could not be started: {error}")
             # If a server has ended, the error already shows why. Otherwise, show what the servers are waiting for.
             if all(cluster.running(name) for name in cluster.names):
-                show(stuck.summary(await stuck.describe(cluster)))
+                show(hang_report.summary(await hang_report.describe(cluster)))
             return EXIT_FAILED
         finally:
             session.close()
@@ -271,7 +271,7 @@ def _first_own_line(log: str) -> str:
 
 
 def _panel(session: CommandSession, recorder: Recorder) -> "Panel":
-    from labs.live.panel import Panel  # slow to import
+    from labs.live.web_panel import Panel  # slow to import
 
     return Panel(session, recorder)
 

@@ -1,14 +1,15 @@
 """`lab mistakes`: put known mistakes into copies of the reference solution, and check which graded tests notice them.
 
-* `planting`: The command `lab mistakes`. It measures all mistakes and shows the results.
-* `fairness`: The command `lab freedoms`. Changes that the rules allow must keep all points.
+* `mistakes_command`: The command `lab mistakes`. It measures all mistakes and shows the results.
+* `freedoms_command`: The command `lab freedoms`. Changes that the rules allow must keep all points.
 * `demo`: The command `lab demo`. It shows one mistake that the tests of 2015 miss.
 * `mutation_testing`: The command `lab mutants`. `mutations` generates its changes, and `mutant_trials` tests them.
 * `trial`: Puts one mistake into a copy, and runs tests on it. The project's own wrong solutions use it, too.
-* `measuring`: Counts how often tests notice a mistake, in a pool of processes.
-* `ordering`: `--order` finds the quick tests that notice the most mistakes. The simulation then runs them first.
-* `odds`: Computes how certain a measured rate is.
-* `matrix`: The results, as JSON. `matrix_table`, `heatmap` and `document` show them.
+* `detection_rates`: Counts how often tests notice a mistake, in a pool of processes.
+* `prioritize_tests`: `--order` finds the quick tests that notice the most mistakes. The simulation then runs them
+  first.
+* `confidence_bounds`: Computes how certain a measured rate is.
+* `detection_matrix`: The results, as JSON. `matrix_table`, `heatmap` and `markdown_report` show them.
 
 Each lab can have tables of mistakes (`labs/course/mistakes.py`). Language models wrote our tables. Each
 mistake is a small change of the code, with a list of the tests that must notice it.
@@ -22,6 +23,6 @@ mistake is a small change of the code, with a list of the tests that must notice
   every run.
 """
 
-from labs import old_names
+from labs import compat
 
-__getattr__ = old_names.fallback(__name__, "labs.course.mistakes")
+__getattr__ = compat.fallback(__name__, "labs.course.mistakes")

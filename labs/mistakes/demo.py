@@ -15,10 +15,10 @@ import click
 
 from labs.course import ENVIRONMENT_VARIABLE, activate_course, built_in_labs, inherited_course, mistakes
 from labs.course.manifest import Lab
-from labs.report import showing
+from labs.report import show_command
+from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.files import copy_all, glob_files
 from labs.support.paths import command, display_path, python_path, runs_folder
-from labs.support.usage import EXIT_FAILED, EXIT_PASSED, BadUsage
 
 LAB: Final = "lab1"
 MISTAKE: Final = "Gets do not ask the backup, and a server gives up its part when a Ping fails"
@@ -51,7 +51,7 @@ def run(opens: bool) -> int:
         raise BadUsage(f"this test should have failed. `{command()} doctor` checks this machine")
 
     _heading("4. The tests of 2015 have passed. Ours has found a stale read, and the report draws it")
-    showing.show(str(runs_folder() / "latest"), opens)
+    show_command.show(str(runs_folder() / "latest"), opens)
     click.echo(f"The same test in real processes: {command()} test {OUR_TEST} {shlex.join(submission)}")
     return EXIT_PASSED
 

@@ -5,9 +5,9 @@ The cells differ in lightness, not in hue, and each cell also shows its number. 
 
 from typing import Final
 
-from labs.mistakes import odds
-from labs.mistakes.matrix import WORLD_LABELS, DetectionMatrix, DetectionRate, MistakeResult, WorldResult
-from labs.mistakes.measuring import World
+from labs.mistakes import confidence_bounds
+from labs.mistakes.detection_matrix import WORLD_LABELS, DetectionMatrix, DetectionRate, MistakeResult, WorldResult
+from labs.mistakes.detection_rates import World
 from labs.support.html import render
 
 RATE_THRESHOLDS: Final = (0.0, 0.0228, 0.1, 0.5, 1.0)
@@ -33,7 +33,7 @@ def page(matrix: DetectionMatrix) -> str:
         maps=maps,
         labels=LEGEND_LABELS,
         where=WORLD_LABELS,
-        odds=odds,
+        odds=confidence_bounds,
         steps=RATE_THRESHOLDS,
     )
 

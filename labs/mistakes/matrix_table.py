@@ -6,9 +6,9 @@ from rich.console import RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from labs.mistakes import odds
-from labs.mistakes.matrix import WORLD_LABELS, DetectionMatrix, DetectionRate, MistakeResult, WorldResult
-from labs.mistakes.measuring import World
+from labs.mistakes import confidence_bounds
+from labs.mistakes.detection_matrix import WORLD_LABELS, DetectionMatrix, DetectionRate, MistakeResult, WorldResult
+from labs.mistakes.detection_rates import World
 
 RATE_COLOURS: list[tuple[float, str]] = [(0.9, "green"), (0.3, "cyan"), (0.0, "yellow")]
 """The colour of a test that notices a mistake. Each pair has the lowest rate for a colour, and that colour."""
@@ -34,7 +34,9 @@ def _table(suite: str, world: World, mistakes: list[MistakeResult]) -> Table:
     table.add_column("Noticed by", ratio=5, overflow="fold")
     table.add_column("Rate", justify="right")
     table.add_column("Seconds", justify="right")
-    table.add_column(f"{odds.RECOMMENDED_SEEDS} seeds" if world == "sim" else "Points lost", justify="right")
+    table.add_column(
+        f"{confidence_bounds.RECOMMENDED_SEEDS} seeds" if world == "sim" else "Points lost", justify="right"
+    )
     for mistake in mistakes:
         result = mistake.worlds[world]
         costs = [(f"\ncosts {cost}", "bold") for cost in result.costs]
@@ -56,9 +58,9 @@ def _rate(result: WorldResult) -> str:
 
 
 def _probability(result: WorldResult) -> Text:
-    if result.probability <= odds.MIN_DETECTION_PROBABILITY:
+    if result.probability <= confidence_bounds.MIN_DETECTION_PROBABILITY:
         return Text(f"{100 * result.probability:.1f} %", "red")
-    return Text(f"> {100 * odds.MIN_DETECTION_PROBABILITY:g} %")
+    return Text(f"> {100 * confidence_bounds.MIN_DETECTION_PROBABILITY:g} %")
 
 
 def _test(test: DetectionRate) -> Text:

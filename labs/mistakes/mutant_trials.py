@@ -13,13 +13,13 @@ import msgspec
 
 from labs.course import inherited_course
 from labs.course.mistakes import Mistake
-from labs.mistakes.measuring import message_summary
+from labs.mistakes.detection_rates import message_summary
 from labs.mistakes.trial import NoVerdict, trial
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
-from labs.simulation import guard, worker
+from labs.simulation import determinism_guard, worker
 from labs.simulation.one_run import run
-from labs.simulation.workers import SimWorker
+from labs.simulation.worker_pool import SimWorker
 from labs.support.paths import root
 
 MAX_SAME_RUNS: Final = 3
@@ -69,7 +69,7 @@ def observe(test: str, seeds: int) -> BaselineRuns:
     assert all(outcome.status == "passed" for outcome in outcomes), f"{test} fails on the unchanged solution"
     functions: set[tuple[str, int]] = set()
     function, rules = worker.load(job)
-    with guard.installed():
+    with determinism_guard.installed():
         sys.settrace(lambda frame, *_: functions.add((frame.f_code.co_filename, frame.f_code.co_firstlineno)))
         run(function, job, 1, rules)
         sys.settrace(None)

@@ -17,14 +17,14 @@ from rich.progress import track
 
 from labs.course import inherited_course
 from labs.course.mistakes import Edit, Mistake, changed_files, load
-from labs.mistakes.measuring import worker_pool
+from labs.mistakes.detection_rates import worker_pool
 from labs.mistakes.mutant_trials import MutantJob, MutantVerdict, first_failure, observe
 from labs.mistakes.mutations import Mutant, mutants
 from labs.runner import selection
 from labs.runner.graded_item import GradedItem
 from labs.support import jsonlines
+from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.paths import root
-from labs.support.usage import EXIT_FAILED, EXIT_PASSED, BadUsage
 
 ACCEPTED: Final = root() / "tests/mutants/accepted.txt"
 """The changes of our reference solutions that no test has to notice."""

@@ -17,10 +17,10 @@ from labs.runner.graded_item import GradedItem
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
 from labs.sandbox.confined_launcher import ConfinedLauncher
-from labs.sandbox.plan import Sandbox
+from labs.sandbox.policy import Sandbox
 from labs.scoring.results import Cause, Status
-from labs.simulation.workers import SimWorker
-from labs.support.runfolders import RunLock
+from labs.simulation.worker_pool import SimWorker
+from labs.support.run_folders import RunLock
 
 
 class NoVerdict(ValueError):

@@ -3,21 +3,21 @@
 * `launcher`: The interface through which the runner starts servers, plain or confined.
 * `process_cluster`: The cluster of a graded test, made of processes.
 * `forkserver`: The fork server: a process that starts the servers of one lab, and kills them.
-* `servers`: The harness's connection to the fork server: starts and kills servers.
+* `forkserver_client`: The harness's connection to the fork server: starts and kills servers.
 * `taps`: A tap sits on one link. It counts, delays, loses, duplicates, reorders or holds the messages.
-* `pacing`: Keeps a flood of messages from blocking the harness.
+* `paced_channel`: Keeps a flood of messages from blocking the harness.
 * `disk_server`: Serves the disk of one server from the harness's memory.
 * `harness_client`: The harness's own calls to servers.
 * `logs`, `cluster_logs`: Read the servers' logs, and cut those that grow too long.
-* `snapshots`, `measuring`: Find out what a server is doing, and how much memory and processor time it uses.
-* `busyness`: Decides whether the machine was so busy that a failed test does not count.
-* `crowding`: Delays the start of a test while too many tasks wait for a processor.
-* `quota`: The processors and the memory that the harness may use. In a container, the machine has more.
+* `stack_snapshots`, `resource_usage`: Find out what a server is doing, and how much memory and processor time it uses.
+* `load_monitor`: Decides whether the machine was so busy that a failed test does not count.
+* `load_throttle`: Delays the start of a test while too many tasks wait for a processor.
+* `available_resources`: The processors and the memory that the harness may use. In a container, the machine has more.
 * `tcp_table`: Reads the kernel's table of TCP sockets.
-* `interruption`: Lets a test clean up after Ctrl-C or SIGTERM.
+* `shutdown_signals`: Lets a test clean up after Ctrl-C or SIGTERM.
 * `leftovers`: Counts and removes the processes and socket files that a run has left behind.
-* `system`: Process control on Linux: kills a process when its parent dies, and adopts orphans.
-* `files`: Reads, writes and deletes files in folders that a server can write to.
+* `process_control`: Process control on Linux: kills a process when its parent dies, and adopts orphans.
+* `untrusted_files`: Reads, writes and deletes files in folders that a server can write to.
 
 How it works, and why:
 

@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from labs.cluster import Cluster
-from labs.course.slips import with_error_summary
+from labs.course.exception_hints import with_error_summary
 from labs.course.tracebacks import ERROR_START, filter_traceback
 from labs.processes import logs
-from labs.traces.bodies import MAX_BODY_LENGTH, truncate_text
 from labs.traces.events import Event
+from labs.traces.message_bodies import MAX_BODY_LENGTH, truncate_text
 
 R = TypeVar("R")
 

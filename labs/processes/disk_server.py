@@ -27,7 +27,7 @@ from common.storage import (
 from common.tcp import MAX_RUNNING, MAX_UNSENT, Served, TcpHost
 from common.wire import Malformed, RequestFrame, ResponseFrame
 from labs.cluster.disks import MemoryDisk
-from labs.processes.pacing import PacedChannel
+from labs.processes.paced_channel import PacedChannel
 
 FOLDER: Final = ".disks"
 """The subfolder of a network's folder for the socket files of disks. No server can have this name."""

@@ -46,13 +46,13 @@ from common import platforms
 from common.checks import check_request
 from common.wire import Request, reply_type
 from labs.course import inherited_course
-from labs.course.slips import with_error_summary
+from labs.course.exception_hints import with_error_summary
 from labs.course.submission import WITHHELD_VARIABLE
 from labs.course.tracebacks import user_traceback
-from labs.processes import system
+from labs.processes import process_control
 from labs.support.files import remove_tree
 from labs.support.paths import packages_folder
-from labs.traces.shapes import Shape, shapes_of_solution
+from labs.traces.message_shapes import Shape, shapes_of_solution
 
 BLOCK_SIZE: Final = 512
 """The unit in which the system counts what a process reads from the disk and writes to it, in bytes."""
@@ -114,8 +114,8 @@ class ForkServer:
     def clear_up(self) -> None:
         """Kill all processes and delete all socket files."""
         for pid in self._servers:
-            system.kill(pid)
-        system.kill_children(lambda _: True)
+            process_control.kill(pid)
+        process_control.kill_children(lambda _: True)
         for net in self._nets:
             remove_tree(Path(net))
 
@@ -179,7 +179,7 @@ class ForkServer:
         victims = [pid for pid, net in self._servers.items() if pid == command.get("pid") or net == command.get("net")]
         for pid in victims:
             platforms.signal_group(pid, signal.SIGKILL)
-            system.kill(pid)  # the server may not have its own process group yet
+            process_control.kill(pid)  # the server may not have its own process group yet
         self._awaited[command["id"]] = victims
 
     def _start(self, command: dict[str, Any]) -> tuple[int, int | None]:
@@ -197,13 +197,13 @@ class ForkServer:
         try:
             signal.set_wakeup_fd(-1)
             os.setsid()
-            system.die_with_parent(self._pid)
+            process_control.die_with_parent(self._pid)
             # The server adopts the orphans of its own processes. When the server dies, the fork server inherits them.
-            system.become_subreaper()
+            process_control.become_subreaper()
             self._control.close()
             os.close(self._signals)
             os.close(self._wakeup)
-            system.redirect_output(Path(command["log"]))
+            process_control.redirect_output(Path(command["log"]))
             os.chdir(Path(command["net"]).parent)
             self._serve(command)
         except BaseException:
@@ -251,7 +251,7 @@ class ForkServer:
                     del self._servers[pid]
                     ended.append((pid, status, usage))
         if ended:
-            system.kill_children(lambda pid: pid not in self._servers)
+            process_control.kill_children(lambda pid: pid not in self._servers)
         for pid, status, usage in ended:
             code = os.waitstatus_to_exitcode(status)
             self.send(ended=pid, code=code, read=BLOCK_SIZE * usage.ru_inblock, written=BLOCK_SIZE * usage.ru_oublock)
@@ -339,16 +339,18 @@ def _import_package(package: str, folders: list[str], seconds: float) -> str | N
     sys.path += [str(lab.solution) for lab in earlier_labs if lab.solution != packages_folder().resolve()]
     if withheld := os.environ.get(WITHHELD_VARIABLE):
         sys.meta_path.insert(0, SubmissionPackageFinder(withheld.split(), folders))
-    system.die_with_parent(os.getppid())  # during the import, the fork server would not notice that the socket closes
+    process_control.die_with_parent(
+        os.getppid()
+    )  # during the import, the fork server would not notice that the socket closes
     failure = load(package, [lab.package for lab in earlier_labs], seconds)
-    system.outlive_parent()  # from now on, the fork server notices when the socket closes, and then cleans up
+    process_control.outlive_parent()  # from now on, the fork server notices when the socket closes, and then cleans up
     return failure
 
 
 def main() -> None:
     """Run the command."""
     package, descriptor, seconds, *folders = sys.argv[1:]
-    system.become_subreaper()
+    process_control.become_subreaper()
     failure = _import_package(package, folders, float(seconds)) if package else None
     with socket.socket(fileno=int(descriptor)) as control:
         fork_server = ForkServer(package, control)

@@ -9,7 +9,7 @@ import msgspec
 from common import links
 from common.tcp import Client
 from common.wire import FrameReader
-from labs.processes.pacing import PacedChannel
+from labs.processes.paced_channel import PacedChannel
 
 MAX_REPLY_BYTES: Final = 16 * 1024 * 1024
 """The maximum length of a reply to the harness, in bytes. The longest reply in a graded test has 12 MB."""

@@ -5,11 +5,11 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labs.building import ProgressCallback, build_submission, ignore_progress
-from labs.course import Course, given
+from labs.course import Course, given_files
 from labs.course.submission import SubmissionCommand, reference_labs
-from labs.processes.busyness import LoadMonitor
+from labs.processes.forkserver_client import ForkServerClient, ForkServerPool
+from labs.processes.load_monitor import LoadMonitor
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient, ForkServerPool
 
 
 class Launcher:
@@ -68,4 +68,4 @@ class Launcher:
 
     def original_paths(self, text: str) -> str:
         """If servers run copies of the user's files, replace the paths of these copies in `text`."""
-        return given.original_paths(text)
+        return given_files.original_paths(text)

@@ -10,8 +10,8 @@ from typing import Final
 
 import psutil
 
-from labs.processes import system
-from labs.processes.files import find
+from labs.processes import process_control
+from labs.processes.untrusted_files import find
 from labs.support.files import is_system_file, remove_tree
 from labs.support.text import pluralize
 
@@ -111,17 +111,17 @@ def kill_orphans(run: str, servers: Collection[int], fork_servers: Collection[in
     def is_orphan(pid: int) -> bool:
         return pid in servers or (pid not in fork_servers and _belongs(pid, run))
 
-    system.kill_children(is_orphan)
+    process_control.kill_children(is_orphan)
 
 
 def kill_servers(harness: int) -> None:
     """Kill all servers below the harness process with this id. Their fork servers stay, because they must delete files."""
-    for child in system.children(harness):
+    for child in process_control.children(harness):
         with contextlib.suppress(*_UNREADABLE):
             is_fork_server = any(word in FORK_SERVER_MODULES for word in psutil.Process(child).cmdline())
             if is_fork_server:
-                for server in system.children(child):
-                    system.kill(server)
+                for server in process_control.children(child):
+                    process_control.kill(server)
             else:
                 kill_servers(child)
 

@@ -25,21 +25,21 @@ from common.mistakes import BLOCKED
 from common.snapshot import Snapshot
 from common.wire import Request
 from labs.cluster import Cluster, NotInTime, ServerStopped
+from labs.cluster.failure_subjects import attach
 from labs.cluster.faults import NONE, Slowdown
-from labs.cluster.subjects import attach
-from labs.processes import files, logs, snapshots, system
-from labs.processes.busyness import NO_DISK_IO
+from labs.processes import logs, process_control, stack_snapshots, untrusted_files
 from labs.processes.cluster_logs import ClusterLogs
 from labs.processes.disk_server import DiskServer
+from labs.processes.forkserver_client import ForkServerClient, PackageNotImported, ServerProcess
 from labs.processes.harness_client import BYTES_PER_ELEMENT, MAX_TOTAL_REPLY_BYTES, HarnessClient, count_elements
-from labs.processes.measuring import CpuTimeMeter, memory_of
-from labs.processes.servers import ForkServerClient, PackageNotImported, ServerProcess
+from labs.processes.load_monitor import NO_DISK_IO
+from labs.processes.resource_usage import CpuTimeMeter, memory_of
 from labs.processes.taps import Tap
 from labs.support.files import remove_tree
 from labs.traces import saved_calls
 from labs.traces.events import Subject
+from labs.traces.message_shapes import loaded_shapes
 from labs.traces.recorder import Recorder
-from labs.traces.shapes import loaded_shapes
 
 R = TypeVar("R")
 
@@ -309,7 +309,7 @@ class ProcessCluster(Cluster):
         await server.disk.open()
         link = self.net / name / links.DISK
         link.parent.mkdir(0o700, exist_ok=True)
-        files.write(link, links.text(server.disk.endpoint))
+        untrusted_files.write(link, links.text(server.disk.endpoint))
 
     def _ended(self, name: str, process: ServerProcess) -> None:
         """Called when a server's process has ended. Record a crash, unless the harness has killed the process."""
@@ -467,7 +467,7 @@ class ProcessCluster(Cluster):
 
     def _processes_of(self, name: str) -> list[int]:
         """Return the processes whose memory counts for a server."""
-        return system.tree(self.pid(name))
+        return process_control.tree(self.pid(name))
 
     async def snapshot(self, name: str) -> Snapshot:
         if not self.running(name):
@@ -480,7 +480,9 @@ class ProcessCluster(Cluster):
         def send(number: signal.Signals) -> None:
             self._running(name).signal(number)
 
-        return await snapshots.take(send, self.net / name, self._logs.files[name], self.patience, self._is_trusted)
+        return await stack_snapshots.take(
+            send, self.net / name, self._logs.files[name], self.patience, self._is_trusted
+        )
 
     async def _examine(self, name: str) -> Snapshot:
         snapshot = await self.snapshot(name)
@@ -488,7 +490,7 @@ class ProcessCluster(Cluster):
         if command is not None and snapshot.state == "running":
             source = command.folder if self._is_trusted else None
             send = self._running(name).signal
-            snapshot = await snapshots.take_if_supported(send, self.net / name, self.patience, source)
+            snapshot = await stack_snapshots.take_if_supported(send, self.net / name, self.patience, source)
         snapshot.is_starting = self.running(name) and self._servers[name].endpoint is None
         return snapshot
 

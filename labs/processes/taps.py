@@ -32,11 +32,11 @@ from common.wire import (
 )
 from labs.cluster.faults import NONE, Faults, MessageFate, Slowdown
 from labs.cluster.traps import Interceptor, Message, is_caught
-from labs.processes.pacing import PacedChannel
+from labs.processes.paced_channel import PacedChannel
 from labs.support.text import params_text
-from labs.traces.bodies import MAX_BODY_LENGTH, body_of, truncate_text
 from labs.traces.events import NO_DATA, Event, EventData, Kind
 from labs.traces.kinds import FailReason
+from labs.traces.message_bodies import MAX_BODY_LENGTH, body_of, truncate_text
 from labs.traces.recorder import Recorder
 
 FOLDER: Final = ".taps"

@@ -1,12 +1,12 @@
 """The report of a run: one page that shows every failure, with a sequence diagram of its story.
 
-* `gathering`: Collects the results, failures and traces of a run.
-* `columns`: Packs a trace, so that the page stays small and opens fast.
-* `sequence`: Lays out the story of a failure as a sequence diagram, which `sequence.html` draws.
+* `collect_results`: Collects the results, failures and traces of a run.
+* `columnar_trace`: Packs a trace, so that the page stays small and opens fast.
+* `sequence_diagram`: Lays out the story of a failure as a sequence diagram, which `sequence_diagram.html` draws.
 * `saved_diagrams`: Keeps these diagrams for the students' pages of `lab grade`.
 * `page`: Writes the page.
-* `showing`: `lab show` makes the report and opens it in a browser.
-* `browser`: Controls a browser, for tests and measurements.
+* `show_command`: `lab show` makes the report and opens it in a browser.
+* `headless_browser`: Controls a browser, for tests and measurements.
 
 Below the story, a picture shows the whole run. It is drawn by the scripts in `static`:
 
@@ -14,7 +14,7 @@ Below the story, a picture shows the whole run. It is drawn by the scripts in `s
 * `painter`: Draws the part of the picture that is visible.
 * `diagram`: Lets the user move, zoom and select. It uses `list` and `details`.
 * `table`, `timeline`: Draw the state table, and move it through time.
-* `sequence`: Lets the user choose a row of the story.
+* `sequence_diagram`: Lets the user choose a row of the story.
 * `report`: The script of the page itself.
 * `dom`: Creates elements.
 

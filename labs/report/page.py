@@ -16,17 +16,17 @@ from typing import Final
 import msgspec
 
 from labs.course import Course
-from labs.report.columns import columns, kinds_module, message_columns
-from labs.report.gathering import ReportedRun, ReportedTest
-from labs.report.sequence import Diagram, diagram_of
-from labs.scoring.headlines import headline, unimplemented_headline
+from labs.report.collect_results import ReportedRun, ReportedTest
+from labs.report.columnar_trace import columns, kinds_module, message_columns
+from labs.report.sequence_diagram import Diagram, diagram_of
+from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.server_errors import with_server_error
-from labs.story.telling import Story, story_of
+from labs.story.build_story import Story, story_of
 from labs.support.html import render
 from labs.support.paths import HARNESS_FOLDER, command, display_path
-from labs.traces import events, tables
+from labs.traces import events, state_table_builder
 from labs.traces.events import Event, Header
-from labs.traces.naming import named_run
+from labs.traces.field_names import named_run
 
 SCRIPT_MODULES: Final = (
     "kinds",
@@ -178,7 +178,7 @@ def _final_crash(recorded: list[Event], story: Story) -> int | None:
 
 def pack(header: Header, recorded: list[Event], story: Story, course: Course | None) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
-    history = tables.build_table_history(header, recorded, course, story.subject)
+    history = state_table_builder.build_table_history(header, recorded, course, story.subject)
     lines = [{"t": line.time, **line._asdict()} for line in story.lines]
     data = {
         "header": header,

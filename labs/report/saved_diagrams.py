@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from labs.report.sequence import Diagram
+from labs.report.sequence_diagram import Diagram
 
 DIAGRAMS_FILE: Final = "diagrams.json"
 MAX_DIAGRAM_LENGTH: Final = 50_000

@@ -4,29 +4,29 @@
 * `discovery`: Decides what a graded test is, and checks the files of tests before anything runs.
 * `names`: The names of tests. `course_tests` resolves the names in `course.toml`, and `selection` those in a command.
 * `keyword_expression`: The parser for the expressions of `-k`.
-* `suites_run`: Starts pytest on the selected tests, and writes the results.
-* `programs`: The built servers of a submission. `build_ahead` builds them before the first test.
-* `variants`: The runs of a test in each world. `order` decides which tests run first.
+* `run_suites`: Starts pytest on the selected tests, and writes the results.
+* `built_programs`: The built servers of a submission. `prebuild_plugin` builds them before the first test.
+* `parametrization`: The runs of a test in each world. `order` decides which tests run first.
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
 * `pytest_options`, `pytest_selection`: The options of that plugin, and the tests that it lets plain `pytest` collect.
 * `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
 * `graded_item`: A test, the commands that repeat it, and its result.
-* `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `more_seeds`.
+* `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `seed_budget`.
 * `failures`: Describes a failed run, and saves its logs, trace and history.
-* `display`: The terminal while the tests run. `progress` supplies the state of running tests.
+* `display`: The terminal while the tests run. `progress_file` supplies the state of running tests.
 * `last_screen`: The end of a run, with the figures of `summary` and the rows of `failure_text`.
-* `changes`: What was fixed or newly fails since the last run.
+* `result_changes`: What was fixed or newly fails since the last run.
 * `shown_failure`: Saves the failure of the last screen for plain `lab debug` and `lab shrink`.
-* `early_notice`: Explains an essential test that has hung, so that the user need not wait for its second run.
-* `output`: What the servers wrote, for `lab test -s`.
-* `watching`: `lab test --watch` runs the tests again after each change.
-* `searching`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
+* `hang_warning`: Explains an essential test that has hung, so that the user need not wait for its second run.
+* `captured_output`: What the servers wrote, for `lab test -s`.
+* `watch_mode`: `lab test --watch` runs the tests again after each change.
+* `seed_search`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
 
 How it works, and why:
 
 * Unfinished code fails with almost any seed. So the simulation gives each test one seed before any test gets a second.
   After a failure, a test gets no more seeds.
-* A sweep runs once to learn its episodes, and then once for each episode (`labs/cluster/playlist.py`). Only
+* A sweep runs once to learn its episodes, and then once for each episode (`labs/cluster/episode_selection.py`). Only
   the files of its last run are kept.
 * Tests with real processes mostly wait, so several of them run at the same time on each core.
 * If a test fails on a busy machine, it is repeated while no other test runs. Some failures count at once, because a

@@ -12,7 +12,7 @@ from labs.course.manifest import MANIFEST_FILE, Lab, suggestion
 from labs.runner.graded_item import GradedItem
 from labs.runner.names import resolve_name
 from labs.scoring.results import Attempt, round_points
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 MIN_POINTS_FOR_ROUNDING: Final = 50
 """If a lab has at least this many points, each of its suites gets a whole number of points.

@@ -13,14 +13,14 @@ from types import ModuleType
 from typing import Any
 
 from labs.cluster.grading import grading_info_of
-from labs.course import COURSE_FILE, Course, helpers, is_built_in
-from labs.course.loading import load_tests
+from labs.course import COURSE_FILE, Course, helper_imports, is_built_in
+from labs.course.file_imports import load_tests
 from labs.course.manifest import MANIFEST_FILE, Lab, Suite, suggestion
 from labs.course.stages import position_of
 from labs.course.tracebacks import user_traceback
 from labs.runner.graded_item import GradedItem
+from labs.support.exit_status import BadUsage
 from labs.support.paths import display_path, editions, lab_folders
-from labs.support.usage import BadUsage
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,7 +122,7 @@ def wrong_course_message(course: Course, path: Path) -> str | None:
 def _imported_files(course: Course) -> set[Path]:
     """Return the files of the course's tests, and all files that they import or reuse."""
     files = (file for suite in course.suites for file in suite.files)
-    return {file.resolve() for file in helpers.needed_by(files, course.helper_folders)}
+    return {file.resolve() for file in helper_imports.needed_by(files, course.helper_folders)}
 
 
 def _not_in_course(course: Course, file: Path, suite: Suite) -> str:

@@ -22,17 +22,17 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
-from labs.processes.system import CRASH_SIGNALS
-from labs.runner import failure_text, output, summary
-from labs.runner.early_notice import HangWarning
+from labs.processes.process_control import CRASH_SIGNALS
+from labs.runner import captured_output, failure_text, summary
 from labs.runner.graded_item import GradedItem
+from labs.runner.hang_warning import HangWarning
 from labs.runner.in_simulation import SeedsInterrupted
 from labs.runner.last_screen import FinishedRun, LastScreen, Simplifier, gets_ctrl_c
 from labs.runner.options import TestOptions
+from labs.runner.parametrization import blank_attempts
 from labs.runner.pytest_plugin import RUN_KEY
 from labs.runner.summary import STATUS_COLOURS
-from labs.runner.variants import blank_attempts
-from labs.scoring.headlines import unimplemented_headline
+from labs.scoring.failure_headlines import unimplemented_headline
 from labs.scoring.results import (
     ATTEMPTS_FILE,
     REMARK_FILE,
@@ -45,8 +45,8 @@ from labs.scoring.results import (
     summarise,
 )
 from labs.support import jsonlines
+from labs.support.exit_status import BadUsage, redirect_to_devnull
 from labs.support.text import pluralize, printable
-from labs.support.usage import BadUsage, redirect_to_devnull
 
 MAX_RUNNING_LINES: Final = 8
 """The greatest number of running tests that the terminal shows at once."""
@@ -199,7 +199,7 @@ class Reporter:
             jsonlines.append(self.folder / ATTEMPTS_FILE, self._attempts[nodeid])
             if self._attempts[nodeid].suite in self.unbuilt:
                 return
-            server_output = output.read(self.folder / folder_name(nodeid))
+            server_output = captured_output.read(self.folder / folder_name(nodeid))
             if self._live is None or server_output:
                 self._print_line(self._attempts[nodeid])
             if server_output:
@@ -208,7 +208,7 @@ class Reporter:
                 self._announce()
 
     def pytest_warning_recorded(self, warning_message: WarningMessage, nodeid: str) -> None:
-        """Print the explanation of a test that has hung (see `early_notice`), if the run will end with that test."""
+        """Print the explanation of a test that has hung (see `hang_warning`), if the run will end with that test."""
         if warning_message.category is not HangWarning:
             return
         rank = next(blank.rank for blank in self._expected.values() if blank.item_id == nodeid)

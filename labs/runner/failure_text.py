@@ -8,7 +8,7 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
-from labs.scoring.headlines import headline, without_traceback
+from labs.scoring.failure_headlines import headline, without_traceback
 from labs.scoring.results import CATCHES_PREFIX, Attempt, Failure
 from labs.support.paths import display_path, root
 

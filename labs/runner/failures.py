@@ -7,11 +7,11 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from labs.cluster import stuck
-from labs.course import given
+from labs.cluster import hang_report
+from labs.course import given_files
 from labs.course.tracebacks import location_in_log
-from labs.go.simulated import GoProgram
-from labs.go.words import translate_hint
+from labs.go.hint_translation import translate_hint
+from labs.go.simulated_program import GoProgram
 from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Failure, Status
 from labs.scoring.server_errors import with_server_error
@@ -35,18 +35,18 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
     # If the message already shows where a server has stopped, the failure needs no logs.
     message_shows_place = finding.symptom == "stop" and location_in_log(outcome.message)
     return Failure(
-        message=item.with_episode(given.original_paths(outcome.message.strip()), outcome.arose),
+        message=item.with_episode(given_files.original_paths(outcome.message.strip()), outcome.arose),
         seed=outcome.seed,
         replay=replay,
         folder=folder,
         where="" if finding.cause == "crash" else line_of_test(item, finding.frames),
         catches=translate_hint("go" if outcome.go else "python", item.hint_for(finding)),
         logs={} if message_shows_place else log_tails(outcome.logs),
-        stuck="" if outcome.runaway else stuck.summary(outcome.stuck),
+        stuck="" if outcome.runaway else hang_report.summary(outcome.stuck),
         cause=finding.cause,
         episode=item.episode,
         steps=outcome.steps,
-        finding=with_server_error(finding, given.original_paths(outcome.message)),
+        finding=with_server_error(finding, given_files.original_paths(outcome.message)),
     )
 
 
@@ -104,7 +104,7 @@ def save_artifacts(outcome: Outcome, folder: Path, failure: Failure, faults: Ite
     for name, log in outcome.logs.items():
         (logs / f"{name}.log").write_text(log)
     if outcome.stuck:
-        (folder / stuck.FILE).write_text(outcome.stuck)
+        (folder / hang_report.FILE).write_text(outcome.stuck)
     save_history(outcome, folder)
 
 

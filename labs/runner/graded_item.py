@@ -9,9 +9,9 @@ from typing import Any, Final, Literal
 from msgspec.structs import replace as replace_fields
 
 from common.host import CallRefused
+from labs.cluster.episode_selection import EpisodeCounts
 from labs.cluster.episodes import Episode
 from labs.cluster.grading import GradedTest, GradingInfo
-from labs.cluster.playlist import EpisodeCounts
 from labs.course.manifest import Suite
 from labs.course.stages import StagePosition
 from labs.course.submission import module_path
@@ -19,8 +19,8 @@ from labs.runner.options import TestOptions
 from labs.scoring.confidence import Decision
 from labs.scoring.results import Failure, RepeatStatus, Status, worst
 from labs.simulation.job import SimJob
+from labs.support.exit_status import BadUsage
 from labs.support.paths import command, display_path
-from labs.support.usage import BadUsage
 from labs.traces.findings import Finding, Hint
 
 World = Literal["process", "sim"]

@@ -11,25 +11,25 @@ from typing import Final
 
 from common import platforms
 from common.main import STAMP_OUTPUT
-from labs.cluster import playlist
+from labs.cluster import episode_selection
 from labs.course.submission import module_path
-from labs.go.words import translate_hint
-from labs.processes.busyness import wait_for_ports
-from labs.processes.crowding import LoadThrottle
-from labs.processes.interruption import run
+from labs.go.hint_translation import translate_hint
 from labs.processes.launcher import Launcher
-from labs.runner import output
+from labs.processes.load_monitor import wait_for_ports
+from labs.processes.load_throttle import LoadThrottle
+from labs.processes.shutdown_signals import run
+from labs.runner import captured_output
+from labs.runner.built_programs import ProgramCache
 from labs.runner.failures import header_of, verdict_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
 from labs.runner.process_run import ProcessRun
-from labs.runner.programs import ProgramCache
-from labs.runner.progress import progress_file
+from labs.runner.progress_file import progress_file
 from labs.scoring.confidence import MAX_RUNS, RunCounts, decide
 from labs.scoring.results import REMARK_FILE, Failure, Status
 from labs.scoring.server_errors import with_server_error
 from labs.support.paths import display_path
-from labs.support.runfolders import RunLock
+from labs.support.run_folders import RunLock
 from labs.traces import events
 from labs.traces.recorder import Recorder
 
@@ -121,18 +121,18 @@ class ProcessRunner:
         starved = 0
         report = WorldReport("passed", 1)
 
-        def run_episode(name: str) -> playlist.EpisodeRun:
+        def run_episode(name: str) -> episode_selection.EpisodeRun:
             nonlocal report, starved
             shutil.rmtree(folder, ignore_errors=True)
             self._room = bytes_left
             report = self._conclusively(item.playing(name), seed, folder)
             starved += report.starved
-            return playlist.EpisodeRun(report.status == "passed", self._arose)
+            return episode_selection.EpisodeRun(report.status == "passed", self._arose)
 
         if not item.episode and not run_episode("").passed:  # the run without an episode fills `_learned`
             return report
         order = [item.episode] if item.episode else self._learned
-        tally = playlist.run_episodes(order, item.grade.episodes, run_episode, MAX_EPISODE_ATTEMPTS)
+        tally = episode_selection.run_episodes(order, item.grade.episodes, run_episode, MAX_EPISODE_ATTEMPTS)
         if item.episode and report.status == "passed" and not tally.played:
             return WorldReport.not_arisen(item, self.options, "process", seed, folder)
         return replace(report, starved=starved, tally=tally)
@@ -256,7 +256,9 @@ class ProcessRunner:
             cluster.save_history()
         if self.options.show_output:
             _, recorded = events.read(folder / events.FILE)
-            output.write(folder, seed, ((event.t, event.src, event.text) for event in recorded if event.kind == "log"))
+            captured_output.write(
+                folder, seed, ((event.t, event.src, event.text) for event in recorded if event.kind == "log")
+            )
         if cluster.remark:
             (folder / REMARK_FILE).write_text(cluster.remark)
         if status == "passed" and not tap_all and (folder / events.FILE).stat().st_size > MAX_PASSED_TRACE_BYTES:

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 MAX_DEPTH: Final = 100
 """How deeply parentheses may be nested. Each level takes four of the 1,000 stack frames that Python allows."""

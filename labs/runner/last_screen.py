@@ -15,16 +15,16 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
-from labs.runner import changes, failure_text, summary
+from labs.runner import failure_text, result_changes, summary
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import are_whole_labs, select, whole_original_labs
 from labs.runner.shown_failure import ShownFailure
-from labs.scoring.headlines import headline, unimplemented_headline
+from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.results import SEED_SEARCH_HINT, Attempt, Failure, by_test, failures_in_order, remarks, summarise
-from labs.story.explaining import explain
+from labs.story.attach_to_failure import explain
+from labs.support.exit_status import BadUsage
 from labs.support.paths import command, display_path
-from labs.support.usage import BadUsage
 
 Simplifier = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
@@ -65,7 +65,7 @@ class LastScreen:
         self._items = items
         self._run = run
         self._failed = failures_in_order(run.attempts)
-        self._changes = changes.record(options, run.attempts, run.folder)
+        self._changes = result_changes.record(options, run.attempts, run.folder)
         self._is_simplified = False
 
     @property

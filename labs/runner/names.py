@@ -15,7 +15,7 @@ from labs.course import Course
 from labs.course.manifest import suggestion
 from labs.runner.discovery import graded_items
 from labs.runner.graded_item import GradedItem
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 
 def resolve_name(course: Course, name: str) -> list[GradedItem]:

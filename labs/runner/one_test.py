@@ -7,15 +7,15 @@ from pathlib import Path
 
 from labs.course.submission import check_runnable
 from labs.processes.launcher import Launcher
+from labs.runner.built_programs import ProgramCache
 from labs.runner.course_tests import course_tests
 from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.in_processes import ProcessRunner
 from labs.runner.in_simulation import SimRunner
 from labs.runner.options import TestOptions
-from labs.runner.programs import ProgramCache
 from labs.scoring.results import Failure
-from labs.support.runfolders import RunLock
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
+from labs.support.run_folders import RunLock
 
 
 class Runner:

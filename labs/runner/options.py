@@ -19,7 +19,7 @@ from labs.cluster.episodes import Episode
 from labs.course import Course, inherited_course
 from labs.course.submission import default_submission
 from labs.scoring.confidence import POLICIES, Policy
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 C = TypeVar("C", bound=Callable[..., Any])
 
@@ -226,14 +226,14 @@ class TestOptions:
     @property
     def sim_workers(self) -> int:
         """The number of processes that share the runs of `--world sim`."""
-        from labs.processes import quota  # other commands need not import it
+        from labs.processes import available_resources  # other commands need not import it
 
-        workers = int(quota.cores()) if self.workers is None else self.workers
+        workers = int(available_resources.cores()) if self.workers is None else self.workers
         return max(1, workers)
 
     @property
     def seeds_by_time(self) -> bool:
-        """Whether the user has chosen no seeds. Then each test gets as many as time allows (see `more_seeds`)."""
+        """Whether the user has chosen no seeds. Then each test gets as many as time allows (see `seed_budget`)."""
         return self.seeds is None and self.seed is None
 
     def seeds_from(self, repeat: int = 0) -> range:

@@ -8,18 +8,18 @@ from typing import Final
 from common.host import CallFailed, CallRefused
 from common.snapshot import Snapshot
 from labs import linearizability
-from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, log_warnings, stuck
+from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, hang_report, log_warnings
+from labs.cluster.final_state import query_final_state
 from labs.cluster.grading import Inconclusive, NoStart, in_episode, run_graded_test
-from labs.cluster.last_look import query_final_state
 from labs.cluster.verdicts import NotLinearizable, describe, judge, message_of, status_of
+from labs.processes.forkserver_client import PackageNotImported
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
-from labs.processes.servers import PackageNotImported
 from labs.runner.failures import line_of_test, log_tails
 from labs.runner.graded_item import GradedItem
 from labs.scoring.results import Failure, Status
 from labs.simulation import task_errors
-from labs.support import space
+from labs.support import disk_space
 from labs.support.text import truncate_middle
 
 MIN_HANG_SECONDS: Final = 3.0
@@ -103,7 +103,7 @@ class ProcessRun:
     async def _investigate(self, error: Exception) -> None:
         """Note what the servers have written and where they wait, while they still run."""
         cluster, failure = self._cluster, self._failure
-        if space.is_full(self._folder):  # ask now, because closing the cluster frees the space of its logs
+        if disk_space.is_full(self._folder):  # ask now, because closing the cluster frees the space of its logs
             raise Inconclusive("the disk with the run's folder is full. Free some space.") from error
         finding = describe(error, cluster)
         failure.where = line_of_test(self._item, finding.frames)
@@ -117,7 +117,7 @@ class ProcessRun:
             notes = log_warnings.describe(logs.values())
             if type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
                 with suppress(AssertionError):  # a later mistake must not hide this one
-                    notes += _task_errors(await stuck.take_snapshots(cluster))
+                    notes += _task_errors(await hang_report.take_snapshots(cluster))
             failure.stuck = notes.rstrip()
         if self._launcher.is_trusted:
             await query_final_state(cluster, finding.subject)
@@ -144,8 +144,8 @@ class ProcessRun:
 
     def _crashed(self, error: Exception) -> Status:
         """Return the status of a crash: "inconclusive" if a busy machine or a full disk may have caused it."""
-        lacks_space = isinstance(error, OSError) and error.errno in space.DISK_FULL_ERRNOS
-        is_full = lacks_space and (self._launcher.shares_disk or space.is_full(self._folder))
+        lacks_space = isinstance(error, OSError) and error.errno in disk_space.DISK_FULL_ERRNOS
+        is_full = lacks_space and (self._launcher.shares_disk or disk_space.is_full(self._folder))
         is_excused = is_full or (self._busyness.complaint() and not isinstance(error, MemoryError))
         return "inconclusive" if is_excused else "error"
 
@@ -180,9 +180,9 @@ def _task_errors(snapshots: dict[str, Snapshot]) -> str:
 async def _stuck(cluster: Cluster, folder: Path) -> str:
     """Write to a file what every server is doing. Return the most useful lines."""
     now = cluster.now()
-    snapshots = await stuck.take_snapshots(cluster)
+    snapshots = await hang_report.take_snapshots(cluster)
     text = _task_errors(snapshots)
-    states = await stuck.query_servers(cluster, snapshots)
-    text += stuck.report(cluster, snapshots, states, now)
-    (folder / stuck.FILE).write_text(text)
-    return stuck.summary(text)
+    states = await hang_report.query_servers(cluster, snapshots)
+    text += hang_report.report(cluster, snapshots, states, now)
+    (folder / hang_report.FILE).write_text(text)
+    return hang_report.summary(text)

@@ -11,7 +11,7 @@ import pytest
 from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, editions, inherited_course
 from labs.course.submission import enclosing_submission, packages
 from labs.runner.options import OPTIONS, TestOptions
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 PLUGIN_OPTIONS: Final = {
     name: option

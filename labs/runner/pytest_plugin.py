@@ -29,28 +29,28 @@ import msgspec
 import psutil
 import pytest
 
+from labs.cluster.episode_selection import FEW_EPISODES_WARNING
 from labs.cluster.grading import grading_info_of
-from labs.cluster.playlist import FEW_EPISODES_WARNING
-from labs.course.loading import load_tests
-from labs.processes import leftovers, quota, system
-from labs.processes.interruption import hide_errors_of_abandoned_generators
-from labs.runner import early_notice, output
+from labs.course.file_imports import load_tests
+from labs.processes import available_resources, leftovers, process_control
+from labs.processes.shutdown_signals import hide_errors_of_abandoned_generators
+from labs.runner import captured_output, hang_warning
 from labs.runner.course_tests import load_course
 from labs.runner.discovery import tests_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
 from labs.runner.order import long_first
+from labs.runner.parametrization import RunVariant, blank_attempt, variants
 from labs.runner.pytest_options import add_options, read_options
 from labs.runner.pytest_selection import SelectionHooks, graded_item, is_graded
-from labs.runner.variants import RunVariant, blank_attempt, variants
 from labs.scoring.results import Attempt, folder_name
-from labs.support.runfolders import Run, RunLock
-from labs.support.usage import BadUsage, redirect_to_devnull
+from labs.support.exit_status import BadUsage, redirect_to_devnull
+from labs.support.run_folders import Run, RunLock
 
 if TYPE_CHECKING:
     from labs.sandbox.confined_launcher import ConfinedLauncher
-    from labs.sandbox.plan import Sandbox
+    from labs.sandbox.policy import Sandbox
 
 
 OPTIONS_KEY: Final = pytest.StashKey[TestOptions]()
@@ -77,7 +77,7 @@ def pytest_configure(config: pytest.Config) -> None:
         worker_input: dict[str, Any] | None = getattr(config, "workerinput", None)
         if worker_input:
             run = Run(worker_input["lab_run"], Path(worker_input["lab_folder"]), worker_input["lab_prunable"])
-            system.die_with_parent(os.getppid())  # when this worker dies, its fork servers stop their servers
+            process_control.die_with_parent(os.getppid())  # when this worker dies, its fork servers stop their servers
         else:
             run = Run.begin(None if options.out is None else str(options.out))
         confined = (
@@ -91,8 +91,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.stash[RUNNER_KEY] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), confined)
     # `--noconftest` means that `lab test` has started pytest. Plain pytest would show the early notice only at the end.
     if config.getoption("noconftest"):
-        config.stash[RUNNER_KEY].explain_early = partial(early_notice.send, config)
-    if worker_input and "lab_programs" in worker_input:  # see `build_ahead`
+        config.stash[RUNNER_KEY].explain_early = partial(hang_warning.send, config)
+    if worker_input and "lab_programs" in worker_input:  # see `prebuild_plugin`
         config.stash[RUNNER_KEY].programs.known = pickle.loads(worker_input["lab_programs"])
     if confined and not config.getoption("collectonly"):
         config.pluginmanager.register(_AbortOnMemoryError())
@@ -116,7 +116,7 @@ def _confined_launcher(
     """
     from labs.sandbox.confined_launcher import ConfinedLauncher
     from labs.sandbox.limits import Limits
-    from labs.sandbox.plan import Sandbox
+    from labs.sandbox.policy import Sandbox
 
     if worker_input:
         return ConfinedLauncher(options.course, run.id, msgspec.json.decode(worker_input["lab_sandbox"], type=Sandbox))
@@ -219,7 +219,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     """Divide the time for further seeds among the tests, and make garbage collection cheaper."""
     tests = {item.nodeid.partition("[")[0] for item in session.items if is_graded(item) and not _is_skipped(item)}
     workers = getattr(session.config, "workerinput", {}).get("workercount", 1)
-    tests_per_core = len(tests) / min(workers, quota.cores())
+    tests_per_core = len(tests) / min(workers, available_resources.cores())
     session.config.stash[RUNNER_KEY].simulation.more_seconds /= max(1, tests_per_core)
     gc.freeze()  # pytest often runs the garbage collector, which can now skip all objects that exist so far
 
@@ -303,7 +303,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     started = time.monotonic()
     seeds = options.seeds_from(variant.repeat)
     report = config.stash[RUNNER_KEY].run(_graded(pyfuncitem), variant.world, seeds, folder)
-    if server_output := output.read(folder):
+    if server_output := captured_output.read(folder):
         print(server_output)  # for plain pytest
     attempt = blank_attempt(options, _graded(pyfuncitem), variant)
     _fill_in(attempt, report, time.monotonic() - started)

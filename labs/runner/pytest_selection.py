@@ -12,8 +12,8 @@ from labs.runner.discovery import replacements, tests_of, wrong_course_message
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import check_path_in_course, default_labs, is_in_course, named_by_keyword
+from labs.support.exit_status import BadUsage
 from labs.support.paths import HARNESS_FOLDER, command, display_path, is_checkout, root
-from labs.support.usage import BadUsage
 
 
 class _Target(NamedTuple):

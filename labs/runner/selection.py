@@ -32,10 +32,10 @@ from labs.runner.names import matching_tests, require_matches, resolve_name
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order, ranks
 from labs.scoring.results import Attempt
+from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files
 from labs.support.paths import command, display_path
 from labs.support.text import pluralize
-from labs.support.usage import BadUsage
 
 
 def select(

@@ -5,9 +5,9 @@ from typing import Final
 
 import msgspec
 
+from labs.support.exit_status import BadUsage
 from labs.support.paths import command, runs_folder
-from labs.support.runfolders import LATEST_LINK, locate
-from labs.support.usage import BadUsage
+from labs.support.run_folders import LATEST_LINK, locate
 
 SHOWN_FAILURE_FILE: Final = ".shown-failure.json"
 

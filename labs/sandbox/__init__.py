@@ -4,24 +4,25 @@
 
 * `confined_launcher`: The interface to the runner. Each `confined_` module extends a class of `labs.processes`.
 * `confined_cluster`: Enforces cut links and limits, and stops a server that breaks a rule.
-* `confined_forkserver`, `confined_starter`: The fork server, which confines each server, and the harness's connection
-  to it.
-* `confined_build`, `build_filter`: Builds a submission in a compiled language, and limits what the build can reach.
-* `imitation`, `imitated_launcher`: The same restrictions on a student's machine, for `lab pack`. They protect nothing.
+* `confined_forkserver`, `confined_forkserver_client`: The fork server, which confines each server, and the harness's
+  connection to it.
+* `confined_build`, `build_seccomp`: Builds a submission in a compiled language, and limits what the build can reach.
+* `emulation`, `emulated_launcher`: The same restrictions on a student's machine, for `lab pack`. They protect nothing.
 * `toolchains`: Finds the compilers of a build, wherever they are installed.
 * `layers`, `probing`: The sandbox's independent protections ("layers"), and the test of which ones work here.
-* `plan`: The sandbox of one run: the active layers, and the files that servers may read.
-* `cell`: What all servers of a submission share: a group of users, and a compiled copy of the code.
-* `compiled`: Compiles a submission's modules once for all its servers.
+* `policy`: The sandbox of one run: the active layers, and the files that servers may read.
+* `jail`: What all servers of a submission share: a group of users, and a compiled copy of the code.
+* `bytecode_cache`: Compiles a submission's modules once for all its servers.
 * `confine`: Confines a new process before it runs any code of the submission.
-* `system_calls`: The system calls that servers may make.
+* `syscall_allowlist`: The system calls that servers may make.
 * `permissions`: Closes our files to other users, if no other layer protects them.
-* `gate`: Opens each connection that a server asks for, but only to its own taps, to its disk and to itself.
-* `foreign`: Uses a server's socket without blocking the other threads of the harness.
-* `consumption`: Measures the servers' memory, disk space and processor time, and finds those that use too much.
+* `connection_broker`: Opens each connection that a server asks for, but only to its own taps, to its disk and to
+  itself.
+* `foreign_socket`: Uses a server's socket without blocking the other threads of the harness.
+* `resource_monitor`: Measures the servers' memory, disk space and processor time, and finds those that use too much.
 * `limits`: The limits for memory, disk space and other resources.
 * `landlock`, `seccomp`, `namespaces`, `users`: Each wraps one feature of Linux.
-* `kernel`: The system calls that Python has no function for.
+* `linux_api`: The system calls that Python has no function for.
 
 How it works, and why:
 

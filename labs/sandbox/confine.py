@@ -17,8 +17,8 @@ from typing import Final, NamedTuple, NoReturn
 
 import msgspec
 
-from labs.processes import system
-from labs.sandbox import build_filter, foreign, kernel, landlock, namespaces, seccomp, users
+from labs.processes import process_control
+from labs.sandbox import build_seccomp, foreign_socket, landlock, linux_api, namespaces, seccomp, users
 from labs.sandbox.layers import LayerName
 from labs.sandbox.limits import NO_CORE_DUMP, Limits
 from labs.sandbox.users import User
@@ -132,7 +132,7 @@ def start(settings: SandboxSettings, files_and_user: FilesAndUser, body: Callabl
         try:
             return _wait_until_confined(pid, ours)
         except OSError as error:
-            system.kill(pid)
+            process_control.kill(pid)
             raise ConfinementFailed(f"the new process does not answer: {error}") from None
 
 
@@ -143,7 +143,7 @@ def _wait_until_confined(pid: int, ours: socket.socket) -> ConfinedProcess:
         os.waitpid(pid, 0)
         raise ConfinementFailed(message or "the new process ended")
     descriptor = message.removeprefix(CONFINED_MESSAGE)
-    listener = foreign.duplicate_descriptor(pid, int(descriptor)) if descriptor else None
+    listener = foreign_socket.duplicate_descriptor(pid, int(descriptor)) if descriptor else None
     ours.send(PROCEED_MESSAGE)
     return ConfinedProcess(pid, listener)
 
@@ -162,17 +162,17 @@ def _run_child(
     try:
         signal.set_wakeup_fd(-1)
         os.setsid()
-        system.redirect_output(files_and_user.log)
+        process_control.redirect_output(files_and_user.log)
         _die_first()
         _restrict_files(settings, files_and_user)
         _limit(settings.limits, files_and_user.user)
         _drop_privileges(settings, files_and_user.user)
         os.environ.update(HOME=str(files_and_user.folder), TMPDIR=str(files_and_user.folder))
         if "processes" in settings.layers:
-            system.die_with_parent(0)  # a parent outside the namespace has pid 0
+            process_control.die_with_parent(0)  # a parent outside the namespace has pid 0
         else:
-            system.become_subreaper()  # adopt orphans, so that the fork server inherits them when we die
-            system.die_with_parent(parent)
+            process_control.become_subreaper()  # adopt orphans, so that the fork server inherits them when we die
+            process_control.die_with_parent(parent)
         listener = _filter_calls(settings)
         message = CONFINED_MESSAGE if listener is None else f"{CONFINED_MESSAGE}{listener}"
         # If the fork server has died, these calls fail, and the new process ends.
@@ -201,7 +201,7 @@ def _close_descriptors() -> None:
     In some builds of Python, such as conda's, `os.closerange` makes one call for each number, and takes a second.
     """
     try:
-        kernel.syscall(kernel.SYS_close_range, 3, MAX_DESCRIPTORS, 0)
+        linux_api.syscall(linux_api.SYS_close_range, 3, MAX_DESCRIPTORS, 0)
     except OSError:  # Linux before 5.9
         os.closerange(3, MAX_DESCRIPTORS)
 
@@ -216,9 +216,9 @@ def _restrict_files(settings: SandboxSettings, files_and_user: FilesAndUser) -> 
         namespaces.map_current_user()
         namespaces.enter_root(str(files_and_user.root), settings.readable, [folder, *devices], tmp)
     os.chdir(files_and_user.folder)
-    kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)  # Landlock and seccomp need this
+    linux_api.prctl(linux_api.PR_SET_NO_NEW_PRIVS, 1)  # Landlock and seccomp need this
     with contextlib.suppress(OSError):
-        kernel.prctl(kernel.PR_SET_THP_DISABLE, 1)  # no huge pages: one used byte would keep all of one in memory
+        linux_api.prctl(linux_api.PR_SET_THP_DISABLE, 1)  # no huge pages: one used byte would keep all of one in memory
     if "landlock" in settings.layers:
         if has_own_tmp:  # then /proc and /tmp show nothing but the build itself
             readable = [*settings.readable, "/proc"]
@@ -232,7 +232,7 @@ def _restrict_files(settings: SandboxSettings, files_and_user: FilesAndUser) -> 
 def _filter_calls(settings: SandboxSettings) -> int | None:
     """Apply the layers "calls" and "links". Return the listener, if there is one."""
     if "calls" in settings.layers and settings.builds:
-        seccomp.load(build_filter.program(settings.layers))
+        seccomp.load(build_seccomp.program(settings.layers))
     elif "calls" in settings.layers:
         return seccomp.install(ask="links" in settings.layers)
     return None
@@ -247,11 +247,11 @@ def _die_first() -> None:
 def _drop_privileges(settings: SandboxSettings, user: User | None) -> None:
     """Change the user, and give up root's privileges."""
     if "privileges" in settings.layers:
-        kernel.forbid_new_capabilities()
+        linux_api.forbid_new_capabilities()
     if user is not None:
         users.become(user)
     if "privileges" in settings.layers:
-        kernel.drop_capabilities()
+        linux_api.drop_capabilities()
 
 
 def _limit(limits: Limits, user: User | None) -> None:
@@ -264,4 +264,4 @@ def _limit(limits: Limits, user: User | None) -> None:
     }
     if user is not None:  # the kernel counts all processes of a user together, so this limit needs a separate user
         wanted[resource.RLIMIT_NPROC] = int(limits.processes * KERNEL_LIMIT_FACTOR)
-    system.lower_limits(wanted)
+    process_control.lower_limits(wanted)

@@ -24,11 +24,11 @@ import psutil
 
 from labs.building import wrap_in_shell
 from labs.go import go_build
-from labs.processes import system
+from labs.processes import process_control
 from labs.processes.forkserver import execute
 from labs.sandbox import namespaces
-from labs.sandbox.cell import Jail
 from labs.sandbox.confine import ConfinementFailed, SandboxSettings
+from labs.sandbox.jail import Jail
 from labs.sandbox.limits import Limits, format_size
 from labs.sandbox.toolchains import TOOLCHAINS_ENV_VAR, Toolchains, is_system_path
 from labs.support.files import remove_tree
@@ -86,7 +86,7 @@ def main() -> None:
     """Run the command."""
     order = msgspec.json.decode(sys.stdin.readline(), type=BuildRequest)
     os.environ["LAB_RUN"] = order.run
-    system.become_subreaper()
+    process_control.become_subreaper()
     os.umask(0o022)
     os.nice(NICENESS)
     with suppress(OSError, ValueError):  # the machine may have fewer cores
@@ -183,7 +183,7 @@ def _run(cell: Jail, code: Path, words: list[str]) -> tuple[int, str]:
         started = cell.start(code.parent, log, lambda: execute(words, str(code)))
         status, why = _watch(started.pid, code.parent, cell.settings.limits, reading, output)
     finally:
-        system.kill_children(lambda _: True)
+        process_control.kill_children(lambda _: True)
         os.close(writing)
         remove_tree(tmp)
     with os.fdopen(reading, "rb") as rest:
@@ -202,7 +202,7 @@ def _watch(pid: int, home: Path, limits: Limits, pipe: int, output: bytearray) -
             break
         _collect_output(pipe, output)
         if time.monotonic() > checked_at + RESOURCE_POLL_INTERVAL:
-            descendants = system.tree(os.getpid(), limits.processes + 1)[1:]
+            descendants = process_control.tree(os.getpid(), limits.processes + 1)[1:]
             why = _excess(descendants, limits) or _disk_excess(home, limits)
             if why:
                 return 1, why

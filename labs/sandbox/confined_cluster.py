@@ -13,16 +13,21 @@ from typing import Any, Final
 
 from common import links
 from labs.cluster import NotInTime, ServerStopped
-from labs.processes import files, leftovers, logs
-from labs.processes.busyness import DiskIO
+from labs.processes import leftovers, logs, untrusted_files
+from labs.processes.forkserver_client import ServerProcess
+from labs.processes.load_monitor import DiskIO
 from labs.processes.process_cluster import ProcessCluster, Server, ServerSuspected
-from labs.processes.servers import ServerProcess
-from labs.sandbox import consumption
+from labs.sandbox import resource_monitor
 from labs.sandbox.confined_forkserver import IMPORTING_MARKER_FILE
-from labs.sandbox.confined_starter import ConfinedForkServerClient
-from labs.sandbox.consumption import UsageMeter
-from labs.sandbox.gate import ConnectionBroker, is_expected_listener, listener_inode_at, owned_listener_inode
+from labs.sandbox.confined_forkserver_client import ConfinedForkServerClient
+from labs.sandbox.connection_broker import (
+    ConnectionBroker,
+    is_expected_listener,
+    listener_inode_at,
+    owned_listener_inode,
+)
 from labs.sandbox.limits import Limits, format_size
+from labs.sandbox.resource_monitor import UsageMeter
 
 MAX_SOCKET_FILE_BYTES: Final = 300
 """The harness reads at most this many bytes of a socket file."""
@@ -68,7 +73,7 @@ class ConfinedCluster(ProcessCluster):
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
-        self._greed = consumption.CpuHogDetector()
+        self._greed = resource_monitor.CpuHogDetector()
 
     def _make_net(self) -> Path:
         # The servers may run as other users, who cannot enter the run's folder.
@@ -134,7 +139,7 @@ class ConfinedCluster(ProcessCluster):
     def _read_socket_file(self, name: str) -> links.Endpoint | None:
         file = self.net / name / name
         try:
-            endpoint = links.parse(files.read(file, MAX_SOCKET_FILE_BYTES).decode(errors="replace"), file)
+            endpoint = links.parse(untrusted_files.read(file, MAX_SOCKET_FILE_BYTES).decode(errors="replace"), file)
         except FileNotFoundError:
             return None
         server = self._servers[name]
@@ -166,13 +171,13 @@ class ConfinedCluster(ProcessCluster):
         path = self.net.joinpath(src, dst)
         if target is None:
             del server.linked[dst]
-            files.remove(path)
+            untrusted_files.remove(path)
             return
         server.linked[dst] = target
         if src != dst:
             server.taps.add(target)
-        if src != dst or files.is_missing(path):
-            files.write(path, links.text(target))
+        if src != dst or untrusted_files.is_missing(path):
+            untrusted_files.write(path, links.text(target))
 
     def _check_ports(self, names: Iterable[str]) -> None:
         """Stop each of these servers at whose port another socket now listens.
@@ -193,8 +198,8 @@ class ConfinedCluster(ProcessCluster):
 
     def _processes_of(self, name: str) -> list[int]:
         processes = self._fork_server.sandbox.processes_of(self.pid(name))
-        if any(consumption.has_main_thread_exited(process) for process in processes):
-            self._stop(name, consumption.MAIN_THREAD_EXITED_REASON)
+        if any(resource_monitor.has_main_thread_exited(process) for process in processes):
+            self._stop(name, resource_monitor.MAIN_THREAD_EXITED_REASON)
             self.check()
         return processes
 
@@ -223,7 +228,7 @@ class ConfinedCluster(ProcessCluster):
         self.processors.add(all_processes)
         if self._greed.is_lasting(self.processors.seconds()):
             self._lower_priority(running.values())
-        offence = consumption.find_limit_violation(used, sandbox.limits)
+        offence = resource_monitor.find_limit_violation(used, sandbox.limits)
         if offence is not None:
             self._stop(*offence)
         elif too_slow:
@@ -235,7 +240,7 @@ class ConfinedCluster(ProcessCluster):
         for server in servers:
             if server.process and server.process.has_its_pid():
                 processes += self._fork_server.sandbox.processes_of(server.process.pid)
-        consumption.lower_priority(processes)
+        resource_monitor.lower_priority(processes)
 
     async def _measure(self, trees: dict[str, list[int]], limits: Limits) -> list[str]:
         """Measure the servers in `trees`, which maps their names to their process ids, and search for hidden files.
@@ -243,8 +248,8 @@ class ConfinedCluster(ProcessCluster):
         Return the names of the servers whose search did not finish within `HIDDEN_FILE_SCAN_TIMEOUT`.
         """
 
-        def measured() -> dict[str, consumption.Usage]:
-            return {name: consumption.measure_usage(tree, self.net / name, limits) for name, tree in trees.items()}
+        def measured() -> dict[str, resource_monitor.Usage]:
+            return {name: resource_monitor.measure_usage(tree, self.net / name, limits) for name, tree in trees.items()}
 
         # Use a thread. If this delayed the event loop, the harness would conclude that the machine is too busy.
         used = await asyncio.to_thread(measured)
@@ -260,14 +265,14 @@ class ConfinedCluster(ProcessCluster):
 
     def _search(self, server: ConfinedServer, processes: list[int]) -> "asyncio.Future[str]":
         epolls = None if server.gate is None else server.gate.epolls
-        return asyncio.get_running_loop().run_in_executor(None, consumption.hidden_files, processes, epolls)
+        return asyncio.get_running_loop().run_in_executor(None, resource_monitor.hidden_files, processes, epolls)
 
-    def _usage(self, name: str, is_running: bool) -> consumption.Usage:
+    def _usage(self, name: str, is_running: bool) -> resource_monitor.Usage:
         """Return a server's latest measurement, plus the size of its log and of its messages in our own memory."""
         server = self._servers[name]
         usage = server.meter.usage
         log = self._logs.files[name]
-        size = consumption.disk_usage_of(log)
+        size = resource_monitor.disk_usage_of(log)
         written = (self._logs.left_out[name] + size) if is_running else 0
         kept = min(size, logs.MAX_LOG_BYTES)
         return usage._replace(memory=usage.memory + self._buffered(name), disk=usage.disk + kept, output=written)

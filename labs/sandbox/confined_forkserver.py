@@ -26,10 +26,10 @@ from typing import Any, Final
 
 import msgspec
 
-from labs.processes import system
+from labs.processes import process_control
 from labs.processes.forkserver import ForkServer, execute, import_lab
-from labs.sandbox.cell import Jail
 from labs.sandbox.confine import ConfinementFailed, SandboxSettings
+from labs.sandbox.jail import Jail
 from labs.sandbox.limits import WATCHDOG_TIMEOUT
 
 IMPORTING_MARKER_FILE: Final = ".importing"
@@ -70,9 +70,9 @@ class ConfinedForkServer(ForkServer):
         self._pauses += 1
         for pid in self._servers:
             if self._pauses < MAX_MISSED_CHECKS:
-                system.pause(pid)
+                process_control.pause(pid)
             else:
-                system.kill(pid)
+                process_control.kill(pid)
 
     def _await_check(self) -> None:
         """Give the harness `WATCHDOG_TIMEOUT` seconds for its next check."""
@@ -112,7 +112,7 @@ class ConfinedForkServer(ForkServer):
 def main(fork_server: Callable[[str, socket.socket, Jail], ForkServer] = ConfinedForkServer) -> None:
     """Run the command."""
     settings_json, package, descriptor, _, *folders = sys.argv[1:]
-    system.become_subreaper()
+    process_control.become_subreaper()
     settings = msgspec.json.decode(settings_json, type=SandboxSettings)
     packages = [package, *settings.builds_on] if package else []
     cell = Jail(settings, folders, packages)

@@ -12,15 +12,15 @@ import msgspec
 from labs.building import Build, NotBuilt, ProgressCallback, ignore_progress
 from labs.course import Course
 from labs.course.submission import SubmissionCommand
-from labs.processes.busyness import wait_for_tcp_memory
+from labs.processes.forkserver_client import ForkServerPool
 from labs.processes.launcher import Launcher
 from labs.processes.leftovers import jail_prefix
-from labs.processes.servers import ForkServerPool
+from labs.processes.load_monitor import wait_for_tcp_memory
 from labs.sandbox import confined_build, toolchains
 from labs.sandbox.confined_build import BuildRequest, BuildResult
 from labs.sandbox.confined_cluster import ConfinedCluster
-from labs.sandbox.confined_starter import ConfinedForkServerClient
-from labs.sandbox.plan import Sandbox, allowed_environment, is_inside, original_paths
+from labs.sandbox.confined_forkserver_client import ConfinedForkServerClient
+from labs.sandbox.policy import Sandbox, allowed_environment, is_inside, original_paths
 from labs.support.paths import python_path
 from labs.support.text import printable, truncate_middle
 

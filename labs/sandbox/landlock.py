@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from functools import cache
 from typing import Final
 
-from labs.sandbox.kernel import syscall
+from labs.sandbox.linux_api import syscall
 
 # The numbers of the system calls. They are the same on every architecture that Landlock supports.
 SYS_landlock_create_ruleset: Final = 444

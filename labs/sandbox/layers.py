@@ -14,8 +14,8 @@ from typing import Final, Literal
 import msgspec
 
 from common import platforms
+from labs.support.exit_status import BadUsage
 from labs.support.paths import python_path
-from labs.support.usage import BadUsage
 
 LayerName = Literal["limits", "privileges", "landlock", "calls", "links", "processes", "network", "user"]
 

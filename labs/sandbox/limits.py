@@ -6,7 +6,7 @@ from typing import Final, Self
 import msgspec
 
 from labs.processes.logs import MAX_OUTPUT_BYTES
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 WATCHDOG_TIMEOUT: Final = 1.5
 """In the sandbox, servers are paused after this many seconds without a check of their resources."""

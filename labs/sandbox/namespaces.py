@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from labs.sandbox.kernel import (
+from labs.sandbox.linux_api import (
     CLONE_NEWIPC,
     CLONE_NEWNET,
     CLONE_NEWNS,

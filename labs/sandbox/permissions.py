@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 WORLD_WRITABLE_PATHS: Final = ("/tmp", "/var/tmp", "/dev/shm", "/dev/mqueue", "/run/lock", "/dev/zero")
 """Every user may write to these. By mapping /dev/zero, a server could use memory that the harness cannot measure."""

@@ -23,13 +23,13 @@ from typing import Any, Final, NamedTuple, NoReturn, cast
 
 import msgspec
 
-from labs.processes import files, system
-from labs.sandbox import gate, kernel, landlock, namespaces, seccomp
-from labs.sandbox.cell import Jail
+from labs.processes import process_control, untrusted_files
+from labs.sandbox import connection_broker, landlock, linux_api, namespaces, seccomp
 from labs.sandbox.confine import ConfinedProcess, ConfinementFailed, SandboxSettings
+from labs.sandbox.jail import Jail
 from labs.sandbox.layers import Layer, LayerName, ProbeResult
 from labs.sandbox.limits import Limits
-from labs.sandbox.plan import readable_paths
+from labs.sandbox.policy import readable_paths
 
 LIMITS: Final = Limits(files=64)
 LAYER_PROBE_TIMEOUT: Final = 10.0
@@ -69,7 +69,7 @@ def _limits(_: ProbeTargets) -> str:
 
 
 def _privileges(_: ProbeTargets) -> str:
-    if kernel.has_capabilities():
+    if linux_api.has_capabilities():
         raise LayerUnavailable("a process kept some of root's rights")
     return "no new privileges, no capabilities"
 
@@ -174,9 +174,9 @@ def _confined(names: list[LayerName], checks: list[Callable[[ProbeTargets], str]
             answer = _answer(started, log)
             if "missing" in answer:
                 raise LayerUnavailable(answer["missing"])
-            if gate.owned_listener_inode(started.pid, answer["port"]) is None:
+            if connection_broker.owned_listener_inode(started.pid, answer["port"]) is None:
                 raise LayerUnavailable("the harness cannot see where such a process listens")
-            files.write(folder / "link", "")  # the harness must be able to write a server's links
+            untrusted_files.write(folder / "link", "")  # the harness must be able to write a server's links
             return str(answer["found"])
         finally:
             with contextlib.suppress(ProcessLookupError, ChildProcessError):  # the process may have ended by itself
@@ -193,7 +193,7 @@ def _answer(started: ConfinedProcess, log: Path) -> dict[str, Any]:
     """
     deadline = time.monotonic() + LAYER_PROBE_TIMEOUT
     while time.monotonic() < deadline:
-        output = files.read(log, MAX_ANSWER_BYTES)
+        output = untrusted_files.read(log, MAX_ANSWER_BYTES)
         if output.endswith(b"\n"):
             return cast(dict[str, Any], json.loads(output))
         ended, _ = os.waitpid(started.pid, os.WNOHANG)
@@ -233,13 +233,13 @@ def _network() -> str:
         raise LayerUnavailable(why)
     namespaces.enter()
     if os.geteuid() != 0:
-        kernel.drop_capabilities()  # a fork server has no capabilities either, because it is started as a new program
+        linux_api.drop_capabilities()  # a fork server has no capabilities either, because it is started as a new program
     return "a namespace with nothing but loopback"
 
 
 def find(results: Path) -> ProbeResult:
     """Test all layers. Then test whether a process could still change results with all working layers."""
-    system.become_subreaper()
+    process_control.become_subreaper()
     os.environ["LAB_RUN"] = f"probing-{os.getpid()}"
     layers = [_layer("network", _network)]
     with (

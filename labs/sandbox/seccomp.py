@@ -1,7 +1,7 @@
 """A seccomp filter: it allows only the system calls that servers need, and lets the harness make each connection.
 
 A filter (man 2 seccomp) is a small program. The kernel runs it at every system call of a process and its descendants.
-system_calls.py lists the allowed calls. They include no local or datagram sockets, shared memory, message queues,
+syscall_allowlist.py lists the allowed calls. They include no local or datagram sockets, shared memory, message queues,
 keyrings or file locks.
 
 A server can start threads, but no processes, because the labs do not need any. So a server leaves no processes behind.
@@ -49,8 +49,8 @@ from contextlib import AbstractContextManager
 from functools import cache
 from typing import BinaryIO, Final, NamedTuple
 
-from labs.sandbox import kernel, system_calls
-from labs.sandbox.foreign import ForeignSocket
+from labs.sandbox import linux_api, syscall_allowlist
+from labs.sandbox.foreign_socket import ForeignSocket
 
 # The arguments of the system call `seccomp`, from linux/seccomp.h.
 SECCOMP_SET_MODE_FILTER: Final = 1
@@ -119,27 +119,27 @@ SOCKADDR_STORAGE_SIZE: Final = 128
 """The size of the longest address of a socket, in bytes."""
 
 NEW_NAMESPACES: Final = (
-    kernel.CLONE_NEWNS
-    | kernel.CLONE_NEWCGROUP
-    | kernel.CLONE_NEWUTS
-    | kernel.CLONE_NEWIPC
-    | kernel.CLONE_NEWUSER
-    | kernel.CLONE_NEWPID
-    | kernel.CLONE_NEWNET
+    linux_api.CLONE_NEWNS
+    | linux_api.CLONE_NEWCGROUP
+    | linux_api.CLONE_NEWUTS
+    | linux_api.CLONE_NEWIPC
+    | linux_api.CLONE_NEWUSER
+    | linux_api.CLONE_NEWPID
+    | linux_api.CLONE_NEWNET
 )
 """The flags of `clone` that create a namespace."""
 REFUSED_CLONE_FLAGS: Final = (
     NEW_NAMESPACES
-    | kernel.CLONE_PIDFD
-    | kernel.CLONE_PTRACE
-    | kernel.CLONE_VFORK
-    | kernel.CLONE_PARENT
-    | kernel.CLONE_UNTRACED
-    | kernel.CLONE_IO
+    | linux_api.CLONE_PIDFD
+    | linux_api.CLONE_PTRACE
+    | linux_api.CLONE_VFORK
+    | linux_api.CLONE_PARENT
+    | linux_api.CLONE_UNTRACED
+    | linux_api.CLONE_IO
 )
 """The flags of `clone` that no usual thread needs. With CLONE_VFORK, a thread could wait in the kernel for as long as
 it likes, and hold back a signal that should pause the server."""
-THREAD_CLONE_FLAGS: Final = kernel.CLONE_THREAD | kernel.CLONE_FILES
+THREAD_CLONE_FLAGS: Final = linux_api.CLONE_THREAD | linux_api.CLONE_FILES
 """These flags of `clone` create a thread, not a process, and let it share the table of open files. With a table of its
 own, a thread could hide files from us."""
 
@@ -151,58 +151,58 @@ O_DIRECT: Final = getattr(os, "O_DIRECT", 0)
 SYNC_IO_FLAGS: Final = O_DIRECT | os.O_SYNC
 """With these flags, each `write` waits for the disk."""
 FCNTL_COMMANDS: Final = (
-    kernel.F_DUPFD,
-    kernel.F_GETFD,
-    kernel.F_SETFD,
-    kernel.F_GETFL,
-    kernel.F_SETFL,
-    kernel.F_DUPFD_CLOEXEC,
+    linux_api.F_DUPFD,
+    linux_api.F_GETFD,
+    linux_api.F_SETFD,
+    linux_api.F_GETFL,
+    linux_api.F_SETFL,
+    linux_api.F_DUPFD_CLOEXEC,
 )
 """The allowed commands of `fcntl`: duplicate a descriptor, and read or change its flags. Others lock files, watch
 folders, or send signals to other processes."""
 IOCTL_REQUESTS: Final = (
-    kernel.TCGETS,  # is this a terminal?
-    kernel.TCGETS2,
-    kernel.TIOCGWINSZ,  # how large is the terminal?
-    kernel.FIONREAD,  # how many bytes can be read?
-    kernel.FIONBIO,  # set whether calls wait
-    kernel.FIONCLEX,  # set whether `exec` closes the descriptor
-    kernel.FIOCLEX,
+    linux_api.TCGETS,  # is this a terminal?
+    linux_api.TCGETS2,
+    linux_api.TIOCGWINSZ,  # how large is the terminal?
+    linux_api.FIONREAD,  # how many bytes can be read?
+    linux_api.FIONBIO,  # set whether calls wait
+    linux_api.FIONCLEX,  # set whether `exec` closes the descriptor
+    linux_api.FIOCLEX,
 )
 """The allowed requests of `ioctl`. Others reserve disk space, or send signals to other processes."""
 PRCTL_OPTIONS: Final = (
-    kernel.PR_GET_PDEATHSIG,
-    kernel.PR_GET_DUMPABLE,
-    kernel.PR_SET_NAME,
-    kernel.PR_GET_NAME,
-    kernel.PR_GET_SECCOMP,
-    kernel.PR_CAPBSET_READ,
-    kernel.PR_SET_TIMERSLACK,
-    kernel.PR_SET_NO_NEW_PRIVS,
-    kernel.PR_GET_NO_NEW_PRIVS,
+    linux_api.PR_GET_PDEATHSIG,
+    linux_api.PR_GET_DUMPABLE,
+    linux_api.PR_SET_NAME,
+    linux_api.PR_GET_NAME,
+    linux_api.PR_GET_SECCOMP,
+    linux_api.PR_CAPBSET_READ,
+    linux_api.PR_SET_TIMERSLACK,
+    linux_api.PR_SET_NO_NEW_PRIVS,
+    linux_api.PR_GET_NO_NEW_PRIVS,
 )
 """The allowed options of `prctl`. With others, a process could hide from us, or outlive its fork server."""
 SOCKET_OPTIONS: Final = (
-    kernel.SO_BROADCAST,
-    kernel.SO_SNDBUF,
-    kernel.SO_RCVBUF,
-    kernel.SO_KEEPALIVE,
-    kernel.SO_PRIORITY,
-    kernel.SO_RCVLOWAT,
-    kernel.SO_RCVTIMEO,
-    kernel.SO_SNDTIMEO,
+    linux_api.SO_BROADCAST,
+    linux_api.SO_SNDBUF,
+    linux_api.SO_RCVBUF,
+    linux_api.SO_KEEPALIVE,
+    linux_api.SO_PRIORITY,
+    linux_api.SO_RCVLOWAT,
+    linux_api.SO_RCVTIMEO,
+    linux_api.SO_SNDTIMEO,
 )
 """The allowed options of all sockets."""
 TCP_OPTIONS: Final = (
-    kernel.TCP_NODELAY,
-    kernel.TCP_MAXSEG,
-    kernel.TCP_CORK,
-    kernel.TCP_KEEPIDLE,
-    kernel.TCP_KEEPINTVL,
-    kernel.TCP_KEEPCNT,
-    kernel.TCP_DEFER_ACCEPT,
-    kernel.TCP_QUICKACK,
-    kernel.TCP_CONGESTION,
+    linux_api.TCP_NODELAY,
+    linux_api.TCP_MAXSEG,
+    linux_api.TCP_CORK,
+    linux_api.TCP_KEEPIDLE,
+    linux_api.TCP_KEEPINTVL,
+    linux_api.TCP_KEEPCNT,
+    linux_api.TCP_DEFER_ACCEPT,
+    linux_api.TCP_QUICKACK,
+    linux_api.TCP_CONGESTION,
 )
 """The allowed options of TCP. Some are left out on purpose.
 
@@ -212,27 +212,27 @@ after the end of the server.
 """
 
 MADVISE_VALUES: Final = (
-    kernel.MADV_NORMAL,
-    kernel.MADV_RANDOM,
-    kernel.MADV_SEQUENTIAL,
-    kernel.MADV_DONTNEED,
-    kernel.MADV_FREE,
-    kernel.MADV_HUGEPAGE,
-    kernel.MADV_NOHUGEPAGE,
+    linux_api.MADV_NORMAL,
+    linux_api.MADV_RANDOM,
+    linux_api.MADV_SEQUENTIAL,
+    linux_api.MADV_DONTNEED,
+    linux_api.MADV_FREE,
+    linux_api.MADV_HUGEPAGE,
+    linux_api.MADV_NOHUGEPAGE,
 )
 """The allowed values for `madvise`. With others, a server can keep its memory map locked for seconds. Meanwhile, we can
 neither read the address in a `connect` nor measure the server."""
-SHARED_ANONYMOUS_FLAGS: Final = kernel.MAP_SHARED | kernel.MAP_ANONYMOUS
+SHARED_ANONYMOUS_FLAGS: Final = linux_api.MAP_SHARED | linux_api.MAP_ANONYMOUS
 """`mmap` is refused if it has both of these flags, which let a process share memory with its children.
 
 Servers have no children, so they do not need such memory. And we could not measure it: all of it stays in use even if
 the server unmaps everything but one page.
 """
 REFUSED_MAP_FLAGS: Final = (
-    kernel.MAP_LOCKED  # with this flag or the next, a server can keep its memory map locked for seconds
-    | kernel.MAP_POPULATE
-    | kernel.MAP_GROWSDOWN  # the memory is a stack, and the kernel's limit for data does not apply to it
-    | kernel.MAP_HUGETLB  # the memory comes from a reserve of the machine, and our measurements would miss it
+    linux_api.MAP_LOCKED  # with this flag or the next, a server can keep its memory map locked for seconds
+    | linux_api.MAP_POPULATE
+    | linux_api.MAP_GROWSDOWN  # the memory is a stack, and the kernel's limit for data does not apply to it
+    | linux_api.MAP_HUGETLB  # the memory comes from a reserve of the machine, and our measurements would miss it
 )
 
 MAX_POLLED_DESCRIPTORS: Final = 128
@@ -361,15 +361,17 @@ def argument_checks(process: int) -> dict[str, list[bytes]]:
         "fsync": [FAKE_SUCCESS],
         "fdatasync": [FAKE_SUCCESS],
         "msync": [FAKE_SUCCESS],
-        "close_range": refuse_flags(2, kernel.CLOSE_RANGE_UNSHARE),  # it gives a thread its own table of open files
+        "close_range": refuse_flags(2, linux_api.CLOSE_RANGE_UNSHARE),  # it gives a thread its own table of open files
         "fallocate": [refuse(errno.EOPNOTSUPP)],  # programs then write the data, so that we can measure it
         "fcntl": [
             *refuse_unless(1, FCNTL_COMMANDS),
-            *if_equal(1, kernel.F_SETFL, refuse_flags(2, O_DIRECT, errno.EINVAL)),
+            *if_equal(1, linux_api.F_SETFL, refuse_flags(2, O_DIRECT, errno.EINVAL)),
         ],
         "ioctl": refuse_unless(1, IOCTL_REQUESTS, errno.ENOTTY),
         "mmap": [
-            *refuse_unless(3, (0, kernel.MAP_SHARED, kernel.MAP_ANONYMOUS), mask=SHARED_ANONYMOUS_FLAGS),  # not both
+            *refuse_unless(
+                3, (0, linux_api.MAP_SHARED, linux_api.MAP_ANONYMOUS), mask=SHARED_ANONYMOUS_FLAGS
+            ),  # not both
             *refuse_flags(3, REFUSED_MAP_FLAGS),
         ],
         "madvise": refuse_unless(2, MADVISE_VALUES, errno.EINVAL),
@@ -384,13 +386,13 @@ def argument_checks(process: int) -> dict[str, list[bytes]]:
         "setrlimit": _refuse_if(0, JUMP_IF_EQUAL, resource.RLIMIT_CORE),
         "socket": [
             *refuse_unless(0, (socket.AF_INET, socket.AF_INET6), errno.EACCES),
-            *refuse_unless(1, (socket.SOCK_STREAM,), errno.EACCES, mask=kernel.SOCK_TYPE_MASK),
+            *refuse_unless(1, (socket.SOCK_STREAM,), errno.EACCES, mask=linux_api.SOCK_TYPE_MASK),
             *refuse_unless(2, (0, socket.IPPROTO_TCP), errno.EPROTONOSUPPORT),
             *refuse_unless(0, (socket.AF_INET,), errno.EAFNOSUPPORT),  # programs then use IPv4
         ],
         "socketpair": [
             *refuse_unless(0, (socket.AF_UNIX,), errno.EACCES),
-            *refuse_unless(1, (socket.SOCK_STREAM,), errno.EACCES, mask=kernel.SOCK_TYPE_MASK),
+            *refuse_unless(1, (socket.SOCK_STREAM,), errno.EACCES, mask=linux_api.SOCK_TYPE_MASK),
         ],
         "setsockopt": [
             *_ignore_options(),
@@ -399,16 +401,16 @@ def argument_checks(process: int) -> dict[str, list[bytes]]:
             *if_equal(1, socket.IPPROTO_TCP, refuse_unless(2, TCP_OPTIONS, errno.ENOPROTOOPT)),
         ],
         # With MSG_FASTOPEN, sending data also opens the connection.
-        "sendto": refuse_flags(3, kernel.MSG_FASTOPEN, errno.EOPNOTSUPP),
-        "sendmsg": refuse_flags(2, kernel.MSG_FASTOPEN, errno.EOPNOTSUPP),
-        "sendmmsg": refuse_flags(3, kernel.MSG_FASTOPEN, errno.EOPNOTSUPP),
+        "sendto": refuse_flags(3, linux_api.MSG_FASTOPEN, errno.EOPNOTSUPP),
+        "sendmsg": refuse_flags(2, linux_api.MSG_FASTOPEN, errno.EOPNOTSUPP),
+        "sendmmsg": refuse_flags(3, linux_api.MSG_FASTOPEN, errno.EOPNOTSUPP),
     }
 
 
 @cache
 def program(ask: bool, process: int) -> bytes:
     """Return the filter for a server with this process id, as instructions for the kernel."""
-    calls = system_calls.allowed()
+    calls = syscall_allowlist.allowed()
     checks = argument_checks(process)
     steps = prologue()
     for name, number in calls.items():
@@ -423,7 +425,9 @@ def load(code: bytes, flags: int = 0) -> int:
     The process must have `PR_SET_NO_NEW_PRIVS` or root's privileges.
     """
     sock_fprog = _FilterProgram(len(code) // SOCK_FILTER.size, code)
-    return kernel.syscall(system_calls.number_of("seccomp"), SECCOMP_SET_MODE_FILTER, flags, ctypes.byref(sock_fprog))
+    return linux_api.syscall(
+        syscall_allowlist.number_of("seccomp"), SECCOMP_SET_MODE_FILTER, flags, ctypes.byref(sock_fprog)
+    )
 
 
 def install(ask: bool = False) -> int | None:
@@ -469,7 +473,7 @@ def perform(
 
     `process` is the server's only process. `epolls` are the epolls that it has got so far.
     """
-    calls = system_calls.allowed()
+    calls = syscall_allowlist.allowed()
     result = 0
     try:
         if pending.call == calls["connect"]:

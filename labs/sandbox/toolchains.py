@@ -19,9 +19,9 @@ from typing import Final
 
 import msgspec
 
-from labs.building import Build, sources
+from labs.building import Build, source_copy
 from labs.go import go_build, installation
-from labs.sandbox.plan import LIBRARY_FOLDERS, SYSTEM_FOLDERS, allowed_environment, is_inside
+from labs.sandbox.policy import LIBRARY_FOLDERS, SYSTEM_FOLDERS, allowed_environment, is_inside
 
 TOOLCHAINS_ENV_VAR: Final = "LAB_TOOLCHAINS"
 """In this environment variable, staff can name more files and folders that builds may read, separated as in PATH."""
@@ -123,7 +123,7 @@ def _add(tools: Toolchains, name: str, file: Path, is_named: bool, build: Build)
 
 def _is_compiled(file: Path) -> bool:
     with suppress(OSError), file.open("rb") as opened:
-        return sources.is_compiled(file, opened.read(MAGIC_LENGTH))
+        return source_copy.is_compiled(file, opened.read(MAGIC_LENGTH))
     return False
 
 

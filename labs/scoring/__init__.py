@@ -1,7 +1,7 @@
 """Scoring: turn the runs of a test into a verdict and points.
 
 * `results`: The results of one run, of one test, and of a whole `lab test`, as they are written to JSON files.
-* `headlines`: Says in one line how a test has failed.
+* `failure_headlines`: Says in one line how a test has failed.
 * `server_errors`: Classifies the error that a server has printed, such as that of code that is not written yet.
 * `points`: Adds up the points of tests. A failed essential test limits the points of its suite.
 * `confidence`: Estimates how often a test passes and how certain that is, and decides how many points it gets.

@@ -8,14 +8,15 @@
 * `job`: A test with its seeds and settings.
 * `one_run`: Runs a job with one seed.
 * `choices`: The random choices of a run, as a list that can be saved and replayed.
-* `workers`, `worker`: Run many seeds in child processes. `workers` is the harness's part, and `worker` the child's.
+* `worker_pool`, `worker`: Run many seeds in child processes. `worker_pool` is the harness's part, and `worker` the
+  child's.
 * `breakpoints`, `line_coverage`: Pdb and coverage.py for simulated servers.
 * `task_errors`: Describes an exception in a task that nothing has awaited. Real processes use it, too.
-* `guard`: Stops code that no seed can repeat, such as real time, threads and sockets.
-* `runaway`: Describes an endless loop.
+* `determinism_guard`: Stops code that no seed can repeat, such as real time, threads and sockets.
+* `busy_loops`: Describes an endless loop.
 * `lock_holders`: Remembers where each lock was taken.
-* `shared_state`: Finds variables of modules and classes that several servers would share.
-* `uniform`: Replaces the parts of asyncio that differ between Python versions.
+* `changed_globals`: Finds variables of modules and classes that several servers would share.
+* `deterministic_asyncio`: Replaces the parts of asyncio that differ between Python versions.
 * `output`: Catches what simulated servers print.
 * `digest`: A checksum of a run, to see whether two runs were the same.
 * `errors`: The reasons why a simulated run had to stop.

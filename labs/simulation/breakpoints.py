@@ -8,7 +8,7 @@ from typing import IO, Any, TextIO, cast
 
 from common.mistakes import NO_PROMPT, stop_timers
 from labs.course.tracebacks import caller
-from labs.simulation import guard
+from labs.simulation import determinism_guard
 from labs.simulation.errors import NotSimulated
 from labs.simulation.event_loop import SimLoop
 
@@ -54,8 +54,8 @@ class _Prompt(pdb.Pdb):
     def interaction(self, *arguments: Any) -> None:
         if self._loop.is_halted:
             return
-        self.message(f"{guard.running_name()} at {self._loop.now:.4f} s; the whole cluster stands still")
-        with guard.suspended():
+        self.message(f"{determinism_guard.running_name()} at {self._loop.now:.4f} s; the whole cluster stands still")
+        with determinism_guard.suspended():
             super().interaction(*arguments)
 
     def do_quit(self, arg: str) -> bool:
@@ -88,12 +88,12 @@ class Breakpoints:
 
     def _stop(self, *_arguments: Any, **_options: Any) -> None:
         """Show the prompt of Pdb, or end the run if there is no terminal. This replaces Python's `breakpoint()`."""
-        loop = guard.current_loop()
+        loop = determinism_guard.current_loop()
         if loop is None:
             return
         self.reached = True
         if not self._terminal:
-            error = NotSimulated(f"{NO_PROMPT}\n{guard.running_name()} is at {caller()}")
+            error = NotSimulated(f"{NO_PROMPT}\n{determinism_guard.running_name()} is at {caller()}")
             loop.halt(error)
             raise error
         if self._prompt is None:
@@ -101,7 +101,7 @@ class Breakpoints:
             keys = self._cleanup.enter_context(open(self._terminal))  # noqa: SIM115
             screen = self._cleanup.enter_context(open(self._terminal, "w"))  # noqa: SIM115
             self._cleanup.callback(sys.settrace, sys.gettrace())
-            with guard.suspended():
+            with determinism_guard.suspended():
                 self._prompt = _Prompt(loop, keys, screen)
         self._prompt.set_trace(sys._getframe(1))
 

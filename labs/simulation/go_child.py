@@ -16,7 +16,7 @@ from typing import Final
 
 import psutil
 
-from labs.simulation import guard
+from labs.simulation import determinism_guard
 
 MAX_BUSY_CPU_SECONDS: Final = 5.0
 """A server may use this many seconds of processor time without becoming idle. After that, it counts as hanging."""
@@ -90,7 +90,7 @@ class GoChild:
     """The running program of a Go server. It ends when `stop` is called, or when the simulation's process ends."""
 
     def __init__(self, words: Sequence[str], folder: str, environment: Mapping[str, str]) -> None:
-        with guard.suspended():
+        with determinism_guard.suspended():
             self._process = subprocess.Popen(
                 words,
                 cwd=folder,
@@ -193,7 +193,7 @@ class GoChild:
 
     def stop(self) -> int:
         """End the process, and return its exit status."""
-        with guard.suspended():
+        with determinism_guard.suspended():
             self._process.kill()
             self._input.close()
             self._output.close()

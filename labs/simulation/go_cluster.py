@@ -5,12 +5,12 @@ from typing import Any, Final
 
 from common.snapshot import Snapshot, Task
 from labs.cluster import ServerStopped
-from labs.go.simulated import GoProgram
+from labs.go.simulated_program import GoProgram
 from labs.simulation.go_process import GoProcess
 from labs.simulation.job import BusySince
 from labs.simulation.network import SimProcess
 from labs.simulation.sim_cluster import SimCluster
-from labs.traces.shapes import loaded_shapes
+from labs.traces.message_shapes import loaded_shapes
 
 BUSY_LOOP_SECONDS: Final = 1.0
 """If a test runs out of time, a loop is reported that has kept a server busy for this many virtual seconds."""

@@ -18,15 +18,15 @@ import msgspec
 
 from common.snapshot import Task
 from common.wire import LOST, Request, ResponseFrame, request_frame, response_frame
-from labs.go import go_build, stacks
-from labs.go.simulated import START_TIME_NS, GoProgram, environment
-from labs.simulation import guard
+from labs.go import go_build, goroutine_stacks
+from labs.go.simulated_program import START_TIME_NS, GoProgram, environment
+from labs.simulation import determinism_guard
+from labs.simulation.busy_loops import GO_LOOP_HINT, runaway
 from labs.simulation.choices import LOCK_PREFIX
 from labs.simulation.errors import NotSimulated, SimulationError
 from labs.simulation.event_loop import SimHandle
 from labs.simulation.go_child import ChildExited, ChildHung, FrameKind, GoChild, encode_frame
 from labs.simulation.network import ENCODED_NONE, NORMAL_DELAY_RANGE, Network, SimCall, SimProcess
-from labs.simulation.runaway import GO_LOOP_HINT, runaway
 from labs.traces.events import EventData
 
 MIN_SLEEP_NS: Final = 1_000_000
@@ -189,7 +189,7 @@ class GoProcess(SimProcess):
         return size
 
     def _goroutines_in(self, text: str) -> list[Task]:
-        return stacks.with_source_lines(stacks.goroutines(text), Path(self._program.folder))
+        return goroutine_stacks.with_source_lines(goroutine_stacks.goroutines(text), Path(self._program.folder))
 
     # --- what the process does ---------------------------------------------------------------------------------------
 
@@ -202,7 +202,7 @@ class GoProcess(SimProcess):
         child = self._child
         if child is None:
             return 0, b""
-        with guard.suspended():  # otherwise the guard would think that a server in Python blocks the loop
+        with determinism_guard.suspended():  # otherwise the guard would think that a server in Python blocks the loop
             try:
                 child.send(frames)
                 return self._follow(child)
@@ -256,7 +256,7 @@ class GoProcess(SimProcess):
             case FrameKind.EXITS:
                 self._report_exit(number, body.decode(errors="replace"))
             case FrameKind.LOOPS:
-                self._report_runaway(stacks.LOOPING, self._goroutines_in(body.decode(errors="replace")))
+                self._report_runaway(goroutine_stacks.LOOPING, self._goroutines_in(body.decode(errors="replace")))
             case FrameKind.REFUSES:
                 self._refuse(*body.decode(errors="replace").split("\0", maxsplit=2))
 
@@ -330,7 +330,7 @@ class GoProcess(SimProcess):
 
     def _report_end(self, reason: str, goroutines: list[Task] | None = None) -> None:
         last_lines = self._last_lines.splitlines()[-MAX_TAIL_LINES:]
-        report = f"{reason}{stacks.format_top_frames(goroutines or [])}\n"
+        report = f"{reason}{goroutine_stacks.format_top_frames(goroutines or [])}\n"
         self.write(report)
         self.end_by_itself(reason.partition("\n")[0], "\n".join([*last_lines, report]))
 
@@ -340,13 +340,11 @@ class GoProcess(SimProcess):
         self._forbid(action.format(name), instead, self._goroutines_in(stack))
 
     def _forbid(self, action: str, instead: str, goroutines: list[Task]) -> NoReturn:
-        message = (
-            f"{self.name} {action}{stacks.format_top_frames(goroutines)}\nA simulation cannot repeat that: {instead}."
-        )
+        message = f"{self.name} {action}{goroutine_stacks.format_top_frames(goroutines)}\nA simulation cannot repeat that: {instead}."
         self._halt(NotSimulated(message, goroutines[0].places[-1] if goroutines else None))
 
     def _report_hang(self, text: str, is_asleep: bool) -> None:
-        active = (stacks.IN_SYSTEM_CALL, stacks.RUNNING, stacks.LOOPING)
+        active = (goroutine_stacks.IN_SYSTEM_CALL, goroutine_stacks.RUNNING, goroutine_stacks.LOOPING)
         # A goroutine that only waits for its turn is "runnable", and Go prints the one that runs before it.
         goroutines = [each for each in self._goroutines_in(text) if each.activity in active]
         if is_asleep:

@@ -4,7 +4,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from labs.go.simulated import GoProgram
+from labs.go.simulated_program import GoProgram
 from labs.simulation.choices import Choice
 from labs.traces.events import Header
 

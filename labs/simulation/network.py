@@ -45,9 +45,9 @@ from labs.simulation.digest import Digest
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import OWNER, SimFuture, SimHandle, SimLoop, wake
 from labs.support.text import params_text
-from labs.traces.bodies import body_of
 from labs.traces.events import NO_DATA, Event, EventData, Kind
 from labs.traces.kinds import FailReason, Subkind
+from labs.traces.message_bodies import body_of
 from labs.traces.recorder import Recorder
 
 R = TypeVar("R")

@@ -20,9 +20,9 @@ from common.snapshot import Snapshot, Task, UnansweredCall, places_of
 from common.wire import Request
 from labs.cluster import Cluster, ServerStopped
 from labs.cluster.disks import MemoryDisk
+from labs.cluster.failure_subjects import attach
 from labs.cluster.faults import Slowdown
-from labs.cluster.subjects import attach
-from labs.course.slips import with_error_summary
+from labs.course.exception_hints import with_error_summary
 from labs.simulation import lock_holders
 from labs.simulation.choices import Choices
 from labs.simulation.digest import Digest
@@ -30,8 +30,8 @@ from labs.simulation.event_loop import SimHandle, SimLoop, all_tasks, wake
 from labs.simulation.job import BusySince
 from labs.simulation.network import LogMark, Network, SimCall, SimHost, SimProcess
 from labs.traces.events import Kind, Subject
+from labs.traces.message_shapes import shapes_of_solution
 from labs.traces.recorder import Recorder
-from labs.traces.shapes import shapes_of_solution
 
 R = TypeVar("R")
 

@@ -1,8 +1,8 @@
 """Make the starting point of a lab: `lab new`.
 
 The lab's manifest names its parts: the skeleton, the assignment, and the given files of the solution.
-`pages.py` adapts the assignment to the course, and `passages.py` changes its text.
-`update.py` brings a newer handout into a student's repository, and `official.py` finds changed files there.
+`adapt_assignments.py` adapts the assignment to the course, and `passages.py` changes its text.
+`update.py` brings a newer handout into a student's repository, and `official_files.py` finds changed files there.
 """
 
 import ast
@@ -12,14 +12,14 @@ from pathlib import Path
 from typing import Final, Literal
 
 from labs.course import Course, editions
-from labs.course.given import submission_files
+from labs.course.given_files import submission_files
 from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.course.submission import commands
 from labs.go import go_submission
-from labs.starter import pages
+from labs.starter import adapt_assignments
+from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files, remove_if_empty
 from labs.support.paths import command
-from labs.support.usage import BadUsage
 
 Language = Literal["python", "go"]
 _OTHER_LANGUAGE: Final[dict[Language, Language]] = {"python": "go", "go": "python"}
@@ -57,7 +57,7 @@ def new(course: Course, lab: str, folder: Path, language: Language | None = None
 
 def _add_missing(course: Course, files: dict[Path, Path], folder: Path) -> None:
     missing = {name: file for name, file in files.items() if not (folder / name).exists()}
-    pages.copy_for(course, missing, folder, command())
+    adapt_assignments.copy_for(course, missing, folder, command())
 
 
 def _new_given(course: Course, lab: Lab, folder: Path) -> Path:

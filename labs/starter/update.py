@@ -13,9 +13,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
+from labs.support.exit_status import EXIT_PASSED, BadUsage
 from labs.support.files import all_files, copy, remove_if_empty
 from labs.support.paths import HANDOUT_CHECKSUMS, command, display_path, root
-from labs.support.usage import EXIT_PASSED, BadUsage
 
 CHECKSUM_FILE: Final = HANDOUT_CHECKSUMS
 """The list of a handout's files, in the format of `sha256sum`."""

@@ -6,16 +6,18 @@ The *subject* is what the failure is about: a key, a shard, an instance or a vie
 A story has four kinds of evidence. They do not compete for room, and nothing is added to fill the screen.
 
 * `faults`: The faults that the failure needs, and those that have hit the story's servers.
-* `answers`: The answers that the check has compared.
-* `values`: How far the right value got, and where the wrong one first appeared. `proposals` follows it through Paxos.
+* `conflicting_answers`: The answers that the check has compared.
+* `value_flow`: How far the right value got, and where the wrong one first appeared. `proposals` follows it through
+  Paxos.
 * `hangs`: The calls that still repeat or wait at the end.
 
-The last two lead to a server. `inputs` finds what this server had last heard, and `roles` adds who was in charge.
+The last two lead to a server. `server_inputs` finds what this server had last heard, and `role_changes` adds who was in
+charge.
 
-To read the trace, `focus` finds the failing operation, with `guessing` for a test that states no subject. `calls` finds
-what became of each request, `topics` what it is about, and `groups` which servers belong together. `slicing`
-offers all this to the evidence.
+To read the trace, `failure_focus` finds the failing operation, with `subject_from_message` for a test that states no
+subject. `call_outcomes` finds what became of each request, `relevance` what it is about, and `server_groups` which
+servers belong together. `trace_index` offers all this to the evidence.
 
-To write the story, `telling` collects the evidence, and `narrator` turns calls into `lines`, with `shortening` for long
-messages. `explaining` adds the story and the `table_text` to a `Failure`.
+To write the story, `build_story` collects the evidence, and `narrator` turns calls into `lines`, with `shortening` for
+long messages. `attach_to_failure` adds the story and the `table_text` to a `Failure`.
 """

@@ -6,14 +6,14 @@ A fault of a single message needs no line of its own, because the line of the me
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
-from labs.story.answers import operation_text
-from labs.story.calls import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call
-from labs.story.groups import format_links, format_names
+from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call
+from labs.story.conflicting_answers import operation_text
 from labs.story.lines import Line
-from labs.story.slicing import TraceIndex
+from labs.story.server_groups import format_links, format_names
+from labs.story.trace_index import TraceIndex
+from labs.traces.event_text import verb
 from labs.traces.events import RandomFault
-from labs.traces.states import StateSpan, spans
-from labs.traces.wording import verb
+from labs.traces.fault_states import StateSpan, spans
 
 MAX_CUTS: Final = 3
 """A story has lines for at most this many changes of the links, the last ones. A storm may have dozens."""

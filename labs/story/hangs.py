@@ -4,12 +4,12 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from labs.story.calls import LATE_THRESHOLD_SECONDS, Call, group_calls, last_of_each
-from labs.story.inputs import last_calls_by_method, last_changes
+from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, Call, group_calls, last_of_each
+from labs.story.relevance import numbers_named
+from labs.story.server_inputs import last_calls_by_method, last_changes
 from labs.story.shortening import is_count
-from labs.story.slicing import TraceIndex
-from labs.story.topics import numbers_named
-from labs.traces.wording import content, scalars
+from labs.story.trace_index import TraceIndex
+from labs.traces.event_text import content, scalars
 
 MIN_REPEATS: Final = 3
 """A request repeats if it was sent at least this often."""

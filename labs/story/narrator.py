@@ -3,14 +3,14 @@
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
-from labs.story.calls import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call, group_calls
-from labs.story.groups import format_names
+from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call, group_calls
 from labs.story.lines import DeliveryStatus, Line
+from labs.story.relevance import configurations, disputed_values_in, wanted_texts
+from labs.story.server_groups import format_names
 from labs.story.shortening import MAX_TEXT_LENGTH, OMITTED, parts_of, shortened
-from labs.story.slicing import TraceIndex
-from labs.story.topics import configurations, disputed_values_in, wanted_texts
+from labs.story.trace_index import TraceIndex
+from labs.traces.event_text import NamedMessage, content, format_value
 from labs.traces.events import HARNESS, Event
-from labs.traces.wording import NamedMessage, content, format_value
 
 MAX_REQUEST_LENGTH: Final = 160
 MAX_REPLY_LENGTH: Final = 100

@@ -6,13 +6,13 @@ from itertools import takewhile
 
 from msgspec.structs import replace
 
-from labs.story.calls import Call, group_calls, request_ids
+from labs.story.call_outcomes import Call, group_calls, request_ids
+from labs.story.relevance import disputed_values_in, numbers_named
 from labs.story.shortening import is_status, parts_of
-from labs.story.slicing import TraceIndex
-from labs.story.topics import disputed_values_in, numbers_named
-from labs.traces.bodies import is_truncated
+from labs.story.trace_index import TraceIndex
+from labs.traces.event_text import content, scalars
 from labs.traces.events import HARNESS
-from labs.traces.wording import content, scalars
+from labs.traces.message_bodies import is_truncated
 
 
 def _instance(run: TraceIndex, call: Call) -> tuple[frozenset[str], frozenset[int]]:

@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from labs.support.text import first_difference
-from labs.traces.bodies import is_truncated
-from labs.traces.wording import NamedMessage, format_value
+from labs.traces.event_text import NamedMessage, format_value
+from labs.traces.message_bodies import is_truncated
 
 MAX_TEXT_LENGTH: Final = 44
 """If a text has more characters than this, its middle is left out."""

@@ -5,11 +5,11 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from labs.course import Course
-from labs.story.groups import format_names
-from labs.support.old_modules import add_old_names
+from labs.story.server_groups import format_names
+from labs.support.moved_names import add_old_names
 from labs.traces.events import Event, Header, Subject
 from labs.traces.state_table import NO_SUBJECT, Cell, Column, truncate_line
-from labs.traces.tables import Grid, TableFeed, TableHistory, build_table_history
+from labs.traces.state_table_builder import Grid, TableFeed, TableHistory, build_table_history
 
 MAX_NUMBERED_COLUMNS: Final = 16
 """A table shows at most this many numbered columns, such as instances or shards."""

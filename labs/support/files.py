@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 EXCLUDED_PATHS: Final = re.compile(
     r"(^|/)(\.git|\.hg|\.venv|venv|__pycache__|\.mypy_cache|\.idea|__MACOSX|\.DS_Store|\._[^/]*"

@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-from labs.support.old_modules import add_old_names
+from labs.support.moved_names import add_old_names
 
 MAX_VALUE_LENGTH: Final = 160
 """The maximum number of characters of a value that are shown."""

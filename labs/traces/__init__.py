@@ -4,19 +4,20 @@ Real processes and the simulation write the same file format, so every tool that
 `docs/students/trace-format.md` describes the format.
 
 * `events`: The file format: a header, then one event per line.
-* `kinds`: The table of the kinds of event. `states` uses it to follow which servers and links have a fault.
+* `kinds`: The table of the kinds of event. `fault_states` uses it to follow which servers and links have a fault.
 * `legacy`: Upgrades the events of old traces when they are read.
 * `findings`: Why a run has failed, as a value.
 * `recorder`: Collects the events of a run, passes them on to subscribers, and writes the file.
 * `saved_calls`: Saves the requests of a test, for labs that check histories with a function of their own.
 * `history`: The clients' operations and their results. The linearizability check reads it.
-* `bodies`: Converts messages to JSON for the trace, and cuts long ones.
+* `message_bodies`: Converts messages to JSON for the trace, and cuts long ones.
 * `causality`: Finds which events can have influenced which others.
 * `filters`: Selects events, such as those of one server or one key.
-* `shapes`: Describes the classes of a solution's messages. `naming` uses them to name the fields in a trace.
-* `state_table`: The base class of a lab's table. `tables` fills it from events.
-* `wording`: Describes an event in a few words.
-* `printing`: `lab trace` prints a trace, or exports it.
+* `message_shapes`: Describes the classes of a solution's messages. `field_names` uses them to name the fields in a
+  trace.
+* `state_table`: The base class of a lab's table. `state_table_builder` fills it from events.
+* `event_text`: Describes an event in a few words.
+* `trace_command`: `lab trace` prints a trace, or exports it.
 * `perfetto`: Exports a trace for ui.perfetto.dev.
 * `shiviz`: Exports a trace for ShiViz.
 

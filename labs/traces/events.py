@@ -9,8 +9,8 @@ from typing import Any, Final, Literal, TypeVar
 
 import msgspec
 
-from labs.support.garbage import gc_disabled
-from labs.support.old_modules import add_old_names
+from labs.support.gc_tuning import gc_disabled
+from labs.support.moved_names import add_old_names
 from labs.traces.kinds import KINDS, FailReason, KindInfo, Subkind
 from labs.traces.kinds import Kind as Kind
 from labs.traces.legacy import parse_event_text

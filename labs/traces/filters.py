@@ -5,9 +5,9 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from common import protocol
+from labs.traces.event_text import content, records, scalars
 from labs.traces.events import HARNESS, Event, Kind
 from labs.traces.kinds import FAULTS, MESSAGES, OPERATIONS, PROCESS_CHANGES
-from labs.traces.wording import content, records, scalars
 
 KIND_GROUPS: Final = {
     "message": MESSAGES,

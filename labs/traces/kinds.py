@@ -4,7 +4,7 @@ from typing import Final, Literal, NamedTuple
 
 Kind = Literal[
     # A process. `src` is its name.
-    # In the first "start" event of a run, `body` describes the solution's types of messages: see `shapes.py`.
+    # In the first "start" event of a run, `body` describes the solution's types of messages: see `message_shapes.py`.
     "start",  # The process begins. `text` is its role.
     "serve",  # The process now listens, and its socket file exists.
     "kill",  # The harness killed the process with SIGKILL.

@@ -21,10 +21,10 @@ from typing import Any, Final
 
 import msgspec
 
+from labs.traces.event_text import format_value, summary
 from labs.traces.events import HARNESS, Event, Header
+from labs.traces.fault_states import spans
 from labs.traces.kinds import MESSAGES, PROCESS_CHANGES
-from labs.traces.states import spans
-from labs.traces.wording import format_value, summary
 
 LIFECYCLE_TID: Final = 1
 """The number of the thread that shows when a process starts and ends, its log and its operations."""

@@ -12,7 +12,7 @@ from common import protocol
 from common.wire import Request, decode_result, encode
 from labs.course import Course
 from labs.course.tracebacks import user_traceback
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from labs.traces.history import MAX_HISTORY_BYTES, HarnessCall, History
 
 FILE: Final = "calls.jsonl"

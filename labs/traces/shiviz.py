@@ -7,8 +7,8 @@ from typing import Final
 import msgspec
 
 from labs.traces.causality import lane, vector_clocks
+from labs.traces.event_text import summary
 from labs.traces.events import Event
-from labs.traces.wording import summary
 
 PATTERN: Final = r"(?<host>\S*) (?<clock>{.*})\n(?<event>.*)"
 """Each event has two lines: first its lane and vector clock, then its description."""

@@ -9,12 +9,12 @@ import pytest
 from labs import cli, starter
 from labs.archives import unpacking
 from labs.course import inherited_course
-from labs.grade.intake import finding
-from labs.grade.running.shelf import inactive_folder
-from labs.grade.running.submissions import import_submission
-from labs.rehearsal import checks
-from labs.runner import suites_run
-from labs.support.usage import BadUsage
+from labs.grade.intake import find_submissions
+from labs.grade.running.copy_submissions import import_submission
+from labs.grade.running.submission_store import inactive_folder
+from labs.presubmit import checks
+from labs.runner import run_suites
+from labs.support.exit_status import BadUsage
 
 MINE = Path("mine")
 LAB1 = MINE / "lab1_pbservice"
@@ -23,7 +23,7 @@ LAB1 = MINE / "lab1_pbservice"
 @pytest.fixture(autouse=True)
 def skeletons(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(checks, "check", lambda *_: [])  # see tests/rehearsal
+    monkeypatch.setattr(checks, "check", lambda *_: [])  # see tests/presubmit
     for name in ("lab1", "lab2", "lab3"):
         starter.new(inherited_course(), name, MINE)
 
@@ -34,7 +34,7 @@ def lab(line):
 
 def received(archive):
     """Return the folder that the grader makes of an archive."""
-    (entry,) = finding.find(inherited_course(), [Path(archive)], None)
+    (entry,) = find_submissions.find(inherited_course(), [Path(archive)], None)
     taken = import_submission(inherited_course(), entry, Path("grades"))
     assert taken.packages
     return inactive_folder(taken.work(), Path("grades"))
@@ -122,7 +122,7 @@ def test_bad_input_is_explained(line, message):
 
 
 def test_the_folder_of_a_lab_stands_for_its_submission_and_its_tests(monkeypatch):
-    monkeypatch.setattr(suites_run, "run", lambda options, *_: (str(options.submission), *options.targets))
+    monkeypatch.setattr(run_suites, "run", lambda options, *_: (str(options.submission), *options.targets))
     assert lab("test --submission mine/lab2_kvpaxos/") == ("mine", "lab2_kvpaxos")
     monkeypatch.chdir(LAB1)
     assert lab("test viewservice --submission .") == ("..", "viewservice")

@@ -17,7 +17,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labs.archives import unpacking
-from labs.archives.apart import SubmissionRefused, run_with_limits
+from labs.archives.limited_process import SubmissionRefused, run_with_limits
 from labs.course import inherited_course
 
 

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from labs.benchmark import MEASUREMENTS
+from labs.benchmark.bench_command import run
 from labs.benchmark.capacity import SMALL_TEST, GradingCost
-from labs.benchmark.everything import run
-from labs.benchmark.figures import Metric
-from labs.benchmark.loadpage import page, spread_positions
-from labs.support.usage import BadUsage
+from labs.benchmark.html_charts import page, spread_positions
+from labs.benchmark.metrics import Metric
+from labs.support.exit_status import BadUsage
 from tests.commands import lab
 
 

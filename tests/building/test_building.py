@@ -18,13 +18,13 @@ import pytest
 from msgspec.structs import replace
 
 from labs.archives import unpacking
-from labs.building import BuildFailed, NotBuilt, build_submission, folders, sources
+from labs.building import BuildFailed, NotBuilt, build_cache, build_submission, source_copy
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.course.tracebacks import filter_traceback
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.limits import Limits
-from labs.sandbox.plan import Sandbox
+from labs.sandbox.policy import Sandbox
 from tests.building.projects import need, write
 
 COURSE = read_course("")
@@ -68,7 +68,7 @@ def test_each_version_is_built_once_and_the_submission_stays_as_it_is():
 
 @pytest.mark.slow
 def test_old_builds_are_deleted_unless_a_command_uses_them(tmp_path, monkeypatch):
-    monkeypatch.setattr(folders, "MAX_CACHED_BUILDS", 2)
+    monkeypatch.setattr(build_cache, "MAX_CACHED_BUILDS", 2)
     builds, command = tmp_path / "builds", submission(MAKES)
     in_use = build_submission(command, builds).folder
     script = "from labs.building import build_submission; import pickle, sys; print(build_submission(*pickle.load(sys.stdin.buffer)).folder)"
@@ -121,7 +121,7 @@ def test_the_copy_has_all_but_the_products():
     }
     products = {"server": ELF, "obj/a.o": ELF, "obj/a.d": "obj/a.o: /old/a.c", "B$1.class": ELF, "a.h.gch": "gpch"}
     products |= {"target/CACHEDIR.TAG": "", "target/x": "", "out/CMakeCache.txt": "", "CMakeFiles/x": ""}
-    copy = sources.read(submission("true", kept | products | {"empty": None}))
+    copy = source_copy.read(submission("true", kept | products | {"empty": None}))
     assert {*map(str, copy.files)} == {*kept, "source", "lab.toml"}
     assert {*map(str, copy.empty_folders)} == {"empty", "obj"}
 
@@ -133,7 +133,7 @@ def test_the_grader_keeps_folders_and_sees_which_generated_file_is_old(archive):
     os.utime("mine/a.in", (4e9, 4e9))
     source = Path(shutil.make_archive("sent", archive, "mine") if archive else "mine").absolute()
     unpacking.unpack_submission(COURSE, source, Path("taken"))
-    sources.read(command._replace(folder=Path("taken"))).write(Path("copy"))
+    source_copy.read(command._replace(folder=Path("taken"))).write(Path("copy"))
     times = [os.path.getmtime(name) for name in ("copy/lib.a", "copy/z.out", "copy/a.in", "copy/empty")]
     assert times == sorted(set(times))
 

@@ -12,7 +12,7 @@ import pytest
 
 from labs.archives.pack import pack
 from labs.course import read_course
-from labs.rehearsal import checks
+from labs.presubmit import checks
 from tests.building.projects import PROJECTS, TEST, C, need, project, write
 from tests.commands import lab
 

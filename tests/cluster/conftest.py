@@ -13,7 +13,7 @@ from labs.processes.launcher import Launcher
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.layers import probe
 from labs.sandbox.limits import Limits
-from labs.sandbox.plan import Sandbox
+from labs.sandbox.policy import Sandbox
 from tests.simulating import run
 
 LABS = Path(__file__).parents[1] / "simulation"

@@ -10,7 +10,7 @@ from disk_lab.roles import Add, HasDisk, Log
 from labs.cluster import CallFailed, Cluster
 from labs.cluster.attack import Attack
 from labs.cluster.disks import DiskFaults
-from labs.cluster.stored_files import CHANGE_KEPT
+from labs.cluster.simulated_files import CHANGE_KEPT
 from labs.debugger.inspection import snapshot_run
 from labs.simulation.sim_cluster import SimCluster
 from tests.simulating import run

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from labs.course import helpers, read_course
+from labs.course import helper_imports, read_course
 from labs.course.mistakes import load_all
-from labs.course.version import version
+from labs.course.version_hash import version
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
 from labs.testing import reuse
@@ -25,7 +25,7 @@ MISTAKES = [Mistake("", "always 1", "Two customers share a ticket.", (EDIT,), ("
 @pytest.fixture(autouse=True)
 def folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(helpers.FINDER, "folders", helpers.FINDER.folders)
+    monkeypatch.setattr(helper_imports.FINDER, "folders", helper_imports.FINDER.folders)
 
 
 def write(name, text):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.course import helpers
+from labs.course import helper_imports
 
 
 @pytest.mark.parametrize(
@@ -18,4 +18,4 @@ from labs.course import helpers
 def test_an_import_is_found_anywhere_in_a_file(source, tmp_path):
     (tmp_path / "ours.py").touch()
     (tmp_path / "test_it.py").write_bytes(source.encode())
-    assert list(helpers.imported_by(tmp_path / "test_it.py", [tmp_path])) == [tmp_path / "ours.py"]
+    assert list(helper_imports.imported_by(tmp_path / "test_it.py", [tmp_path])) == [tmp_path / "ours.py"]

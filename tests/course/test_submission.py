@@ -16,16 +16,16 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from common.protocol import GetView, View
-from labs.cluster import NotInTime, ServerStopped, stuck
+from labs.cluster import NotInTime, ServerStopped, hang_report
 from labs.course import inherited_course
 from labs.course.submission import SubmissionCommand, commands, packages
 from labs.processes import cluster_logs
 from labs.processes import process_cluster as process_cluster
+from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient
 from labs.runner.selection import select_one
 from labs.scoring.results import RunResult
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.clocks import Hurried
 from tests.commands import ROOT, lab, python
 
@@ -288,7 +288,7 @@ def test_a_program_is_not_sent_signals_that_ask_for_a_snapshot(start: Callable[.
 
     async def look(cluster: ProcessCluster) -> None:
         assert (await cluster.snapshot("vs")).state == "running"
-        assert "vs: running" in await stuck.describe(cluster)
+        assert "vs: running" in await hang_report.describe(cluster)
         await cluster.sleep(0.2)
         cluster.check()
 

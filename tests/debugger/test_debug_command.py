@@ -6,7 +6,7 @@ from typing import Final
 
 import pytest
 
-from labs.debugger.schedules import Schedule
+from labs.debugger.schedule_files import Schedule
 from tests.commands import lab, planted, refused
 
 TEST: Final = "pbservice::test_old_primary_serves_no_gets"

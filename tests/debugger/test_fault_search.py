@@ -2,8 +2,8 @@
 
 import pytest
 
+from labs.debugger.fault_descriptions import random_faults
 from labs.debugger.fault_search import MAX_RUN_BUDGET_FRACTION, WORK_BUDGET, FaultSearch
-from labs.debugger.random_faults import random_faults
 from labs.scoring.results import Failure
 from labs.simulation.choices import Choice, Choices
 from labs.simulation.one_run import Outcome

@@ -10,7 +10,7 @@ from rich.console import Console
 
 from labs.debugger.session import DebugSession
 from labs.debugger.shell import Shell
-from tests.debugger.test_player import player_of
+from tests.debugger.test_worker_client import player_of
 
 
 @pytest.fixture(scope="module")

@@ -15,12 +15,12 @@ from syrupy.assertion import SnapshotAssertion
 
 from labs.course import inherited_course
 from labs.debugger import shrinking
-from labs.debugger.schedules import VERSION, Schedule, describe, describe_counts, listing
+from labs.debugger.schedule_files import VERSION, Schedule, describe, describe_counts, listing
 from labs.debugger.shrinking import Shrinker
 from labs.runner.selection import select_one
 from labs.simulation.choices import INFINITE_DELAY, Choice
 from labs.simulation.one_run import Outcome
-from labs.support.usage import EXIT_INTERRUPTED, BadUsage
+from labs.support.exit_status import EXIT_INTERRUPTED, BadUsage
 from labs.traces.findings import Finding
 from tests.commands import lab, planted, refused
 

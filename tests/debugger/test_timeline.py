@@ -8,8 +8,8 @@ import pytest
 from syrupy.assertion import SnapshotAssertion
 
 from labs.debugger.divergence import first_divergences, nearest_passing_run, owner
-from labs.debugger.messages import RecordedRun
 from labs.debugger.timeline import Timeline, is_fault, is_operation, message_to
+from labs.debugger.worker_protocol import RecordedRun
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
 from labs.traces.events import HARNESS, Event, Kind

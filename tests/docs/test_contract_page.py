@@ -25,8 +25,8 @@ from common.wire import (
 )
 from labs.course import inherited_course
 from labs.course.submission import commands
+from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient
 from labs.support.paths import packages_folder
 from tests.docs.contract_page import TEXT, Block, Frame, blocks, exchanges
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.checking import build_site
+from labs.dev_commands import build_site
 from tests.browser import browser, page
 from tests.commands import lab
 

@@ -8,7 +8,7 @@ from labs import starter
 from labs.course import editions, read_course
 from labs.handout import handout
 from labs.runner.selection import catalogue, select
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.commands import ROOT, lab, lab_of, python
 
 LABS = ["lab1", "lab2", "lab3"]

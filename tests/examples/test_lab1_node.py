@@ -24,8 +24,8 @@ from common.wire import encode_notification, encode_request
 from labs.cluster import ServerStopped
 from labs.course import inherited_course
 from labs.course.submission import commands
+from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient
 from tests.commands import LIMIT, ROOT, lab
 
 NODE: Final = ROOT / "examples" / "lab1-node"

@@ -7,10 +7,10 @@ import pytest
 
 from labs import starter
 from labs.course import read_course
-from labs.course.version import version
+from labs.course.version_hash import version
 from labs.handout import autograders, handout
 from labs.runner.discovery import graded_items
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.commands import lab
 
 COURSE = read_course("")

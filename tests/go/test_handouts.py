@@ -9,7 +9,7 @@ import yaml
 
 from labs import starter
 from labs.course import read_course
-from labs.go import go_submission, words
+from labs.go import go_submission, hint_translation
 from labs.handout import autograders, handout
 from labs.runner.selection import select
 
@@ -41,9 +41,9 @@ def test_no_handout_has_the_solution_in_go(tmp_path):
 
 def test_no_hint_for_go_has_the_words_of_python():
     hints = [item.grade.hint for item in select(COURSE, ["lab1", "lab2", "lab3"])]
-    assert all(any(python in hint for hint in hints) for python in words.GO_TERMS)
+    assert all(any(python in hint for hint in hints) for python in hint_translation.GO_TERMS)
     of_python = re.compile(r"\b(await|asyncio|coroutine|host\.\w+|CallFailed|dict|tuple|None|exception)\b")
-    assert not [hint for hint in hints if of_python.search(words.translate_hint("go", hint))]
+    assert not [hint for hint in hints if of_python.search(hint_translation.translate_hint("go", hint))]
 
 
 def test_the_language_of_a_course_or_of_existing_code_is_kept(tmp_path):

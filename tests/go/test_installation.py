@@ -8,7 +8,7 @@ import pytest
 
 from labs import starter
 from labs.building import Build, NotBuilt, build_submission
-from labs.building.for_simulation import toolchain
+from labs.building.go_simulation_build import toolchain
 from labs.course import read_course
 from labs.course.submission import check_runnable, commands
 from labs.go import installation

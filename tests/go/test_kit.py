@@ -32,12 +32,12 @@ from common.protocol import (
 from labs import building
 from labs.archives.pack import pack
 from labs.building import BuildFailed, build_submission
-from labs.cluster import stuck
+from labs.cluster import hang_report
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.go import go_build, go_submission
+from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient
 from labs.testing import ServerStopped
 
 pytestmark = pytest.mark.usefixtures("compiler")
@@ -185,7 +185,7 @@ async def test_a_stuck_server_shows_its_goroutines_and_warnings_and_goes_on(toy,
         said = ""
         while not all(each in said for each in ("for a mutex", "for a reply\n", "a waits for b (Paxos.Tell, ")):
             assert cluster.now() < 60, said
-            said = stuck.summary(await stuck.describe(cluster))
+            said = hang_report.summary(await hang_report.describe(cluster))
         place = r"src/paxos/paxos.go:\d+"
         assert re.search(
             rf"Start: it waits for a mutex\n +at {place} in lockAgain: .*\n +called from {place} in Start", said

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from labs.building import BuildFailed, build_submission
-from labs.building.for_simulation import build_for_simulation
+from labs.building.go_simulation_build import build_for_simulation
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.go import go_build, installation

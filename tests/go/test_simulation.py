@@ -14,10 +14,10 @@ import pytest
 from common.protocol import GetView, Ping
 from labs import building, doctor
 from labs.building import BuildFailed, NotBuilt
-from labs.building.for_simulation import build_for_simulation, toolchain
+from labs.building.go_simulation_build import build_for_simulation, toolchain
 from labs.course import read_course
 from labs.course.submission import commands
-from labs.go import installation, overlay
+from labs.go import installation, stdlib_overlay
 from labs.simulation import go_child
 from labs.simulation.choices import LOCK_PREFIX
 from tests import simulating
@@ -301,11 +301,11 @@ def test_the_watchdog_does_not_count_the_time_without_a_processor(run, monkeypat
     async def scenario(cluster):
         await cluster.start("viewserver", "vs")
         pid = cluster._processes["vs"]._child._process.pid
-        with go_child.guard.suspended():
+        with go_child.determinism_guard.suspended():
             psutil.Process(pid).suspend()
             later = psutil.Popen(["sh", "-c", f"sleep 1; kill -CONT {pid}"])
         assert cluster.memory("vs") > 0
-        with go_child.guard.suspended():
+        with go_child.determinism_guard.suspended():
             later.wait()
 
     monkeypatch.setattr(go_child, "MAX_BUSY_CPU_SECONDS", 0.3)
@@ -373,18 +373,21 @@ last: goto last
 @pytest.mark.parametrize(
     ("edit", "why"),
     [
-        (overlay.StdlibPatch("runtime/proc.go", "no such line", ""), "its runtime/proc.go has changed"),
-        (overlay.StdlibPatch("runtime/gone.go", "", ""), "its runtime/gone.go cannot be read"),
-        (overlay.StdlibPatch("go/ast/walk.go", r"\Z", "var _ = gone"), "does not compile with our changes"),
-        (overlay.StdlibPatch("go/ast/walk.go", r"\Z", "func init() { panic(1) }"), "a small test program does not run"),
+        (stdlib_overlay.StdlibPatch("runtime/proc.go", "no such line", ""), "its runtime/proc.go has changed"),
+        (stdlib_overlay.StdlibPatch("runtime/gone.go", "", ""), "its runtime/gone.go cannot be read"),
+        (stdlib_overlay.StdlibPatch("go/ast/walk.go", r"\Z", "var _ = gone"), "does not compile with our changes"),
         (
-            overlay.StdlibPatch("hash/fnv/fnv.go", r"Sum64\(\) uint64 +\{", r"\g<0> return 7;"),
+            stdlib_overlay.StdlibPatch("go/ast/walk.go", r"\Z", "func init() { panic(1) }"),
+            "a small test program does not run",
+        ),
+        (
+            stdlib_overlay.StdlibPatch("hash/fnv/fnv.go", r"Sum64\(\) uint64 +\{", r"\g<0> return 7;"),
             "the seed does not decide",
         ),
     ],
 )
 def test_a_go_that_does_not_fit_is_refused(monkeypatch, builds, edit, why):
-    monkeypatch.setattr(overlay, "PATCHES", (*overlay.PATCHES, edit))
+    monkeypatch.setattr(stdlib_overlay, "PATCHES", (*stdlib_overlay.PATCHES, edit))
     with pytest.raises(NotBuilt, match=rf"the simulation does not work with go1\..*{why}.*Use --world process"):
         toolchain(builds)
 
@@ -397,7 +400,7 @@ def test_the_doctor_tries_the_simulation_and_shows_progress(monkeypatch, version
     assert finding.found.startswith(f"works with go1.{version}")
     assert lines[0].startswith(f"Preparing go1.{version}")
     assert re.fullmatch(r"  \d+ packages? so far", lines[1])
-    monkeypatch.setattr(overlay, "PATCHES", [overlay.StdlibPatch("runtime/proc.go", "no such line", "")])
+    monkeypatch.setattr(stdlib_overlay, "PATCHES", [stdlib_overlay.StdlibPatch("runtime/proc.go", "no such line", "")])
     (finding,) = doctor._go_simulation(str)
     assert not finding.good
     assert "Use --world process" in finding.follows

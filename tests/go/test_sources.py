@@ -7,8 +7,8 @@ import pytest
 
 from labs.course import read_course
 from labs.go import go_submission
-from labs.go.imports import rewrite
-from labs.support.usage import BadUsage
+from labs.go.import_rewriting import rewrite
+from labs.support.exit_status import BadUsage
 
 COURSE = read_course("")
 LAB2, LAB3 = map(COURSE.used_labs, ("lab2_kvpaxos", "lab3_shardkv"))

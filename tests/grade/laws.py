@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import pytest
 
-from labs.support.usage import EXIT_INTERRUPTED, BadUsage
+from labs.support.exit_status import EXIT_INTERRUPTED, BadUsage
 
 OUT = Path("out")
 

@@ -15,9 +15,9 @@ from msgspec.structs import replace
 
 from labs import cli
 from labs.grade import regrade
-from labs.grade.intake import downloads, finding
-from labs.grade.ledger import grades, scale
-from labs.grade.running import grader, local, submissions
+from labs.grade.intake import downloads, find_submissions
+from labs.grade.ledger import grades, points_scale
+from labs.grade.running import copy_submissions, grader, local
 from labs.grade.running.job import GradingResult
 from labs.scoring.results import Attempt
 from labs.support import paths
@@ -77,11 +77,14 @@ class Office:
         self.stack.enter_context(chdir(self.stack.enter_context(tempfile.TemporaryDirectory())))
         for module, name, value in (
             (grader, "RunningJob", self.run_job),
-            (scale, "catalogue", lambda *_: self.catalogue()),
+            (points_scale, "catalogue", lambda *_: self.catalogue()),
             (regrade, "catalogue", lambda *given: [test for test in self.catalogue() if given[-1] in test.test]),
             (paths, "command", lambda: "lab"),
             (local, "POLL_INTERVAL", 0),
-            *((module, "run_with_limits", in_this_process) for module in (submissions, finding, downloads)),
+            *(
+                (module, "run_with_limits", in_this_process)
+                for module in (copy_submissions, find_submissions, downloads)
+            ),
         ):
             self.stack.enter_context(patch.object(module, name, value))
         self.points_today = [4, 3, 2, 1]

@@ -15,8 +15,8 @@ import pytest
 from msgspec.structs import replace
 
 from labs.course import CourseSettings, inherited_course
-from labs.grade.grading_run import GradeOptions, grade
-from labs.grade.ledger import grades, scale
+from labs.grade.grade_command import GradeOptions, grade
+from labs.grade.ledger import grades, points_scale
 from labs.grade.ledger.facts import Graded, JournalHeader, Selection
 from labs.grade.ledger.journal import Journal
 from labs.grade.regrade import RegradeOptions, regrade
@@ -24,8 +24,8 @@ from labs.grade.running import grader, local, progress
 from labs.grade.running.job import GradingResult
 from labs.runner.selection import catalogue
 from labs.scoring.results import Failure
-from labs.support import space
-from labs.support.usage import BadUsage
+from labs.support import disk_space
+from labs.support.exit_status import BadUsage
 from tests.grade.classes import events, journal, results, right
 
 OUT, PLAN = Path("out"), grader.GradingResources(at_once=1)
@@ -49,7 +49,7 @@ def today(lab1, tmp_path, monkeypatch):
         return Mock(attempts=attempts[:9], poll=Mock(side_effect=[None, result, result]))
 
     monkeypatch.setattr(grader, "RunningJob", run)
-    monkeypatch.setattr(scale, "catalogue", lambda *_: [replace(test) for test in tests])
+    monkeypatch.setattr(points_scale, "catalogue", lambda *_: [replace(test) for test in tests])
     monkeypatch.setattr(local, "POLL_INTERVAL", 0)
     monkeypatch.chdir(tmp_path)
     right(Path("class/ann"))
@@ -238,7 +238,7 @@ def test_a_full_disk_stops_the_grading_and_costs_no_points(monkeypatch):
     right(Path("class/bob"))
     run = OUT / "runs/bob/1"
     monkeypatch.setattr(
-        shutil, "disk_usage", lambda _: Mock(total=2**30, free=0 if run.exists() else space.MIN_FREE_BYTES)
+        shutil, "disk_usage", lambda _: Mock(total=2**30, free=0 if run.exists() else disk_space.MIN_FREE_BYTES)
     )
     with pytest.raises(BadUsage, match="the disk is full"):
         lab_grade()
@@ -301,7 +301,7 @@ def test_work_that_waits_for_its_tests_needs_attention(monkeypatch, capsys):
 )
 def test_a_part_of_a_lab_does_not_have_the_name_of_the_lab(lab1, labs, keyword, name):
     course = dataclasses.replace(inherited_course(), settings=CourseSettings(checkpoints={"week2": ("lab1",)}))
-    assert scale.name(course, JournalHeader(Mock(), lab1, 0.0, Selection(labs, keyword))) == name
+    assert points_scale.name(course, JournalHeader(Mock(), lab1, 0.0, Selection(labs, keyword))) == name
 
 
 @pytest.mark.parametrize(

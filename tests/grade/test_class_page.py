@@ -2,9 +2,9 @@
 
 import pytest
 
-from labs.grade.output import classpage
+from labs.grade.output import class_page
 from tests.browser import browser, page
-from tests.grade.test_export import grade, ran, result
+from tests.grade.test_gradebook_export import grade, ran, result
 
 __all__ = ["browser", "page"]
 
@@ -24,7 +24,7 @@ def test_a_team_is_named_and_its_submission_counts_once(page):
         grade("3", team="<Red>", **failed),
         grade("4", outcome="missing", team="Blue"),
     ]
-    page.set_content(classpage.page(result(*grades), "students"))
+    page.set_content(class_page.page(result(*grades), "students"))
     page.get_by_role("button", name="Team").click()
     assert [row[:2] for row in shown(page, "All students")] == [
         ["2", ""],
@@ -39,5 +39,5 @@ def test_a_team_is_named_and_its_submission_counts_once(page):
 
 @pytest.mark.parametrize(("status", "is_listed"), [("failed", True), ("skipped", False), ("inconclusive", False)])
 def test_an_essential_test_without_a_verdict_is_not_listed_if_it_costs_nothing(status, is_listed):
-    html = classpage.page(result(grade("1", tests=[ran(status, essential=True), ran("skipped")])), "students")
+    html = class_page.page(result(grade("1", tests=[ran(status, essential=True), ran("skipped")])), "students")
     assert ("fail an essential test" in html) == is_listed

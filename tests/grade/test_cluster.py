@@ -19,7 +19,7 @@ from labs.grade.running import dask_cluster
 from labs.grade.running.job import GradingJob, GradingResult
 from labs.sandbox.layers import Layer, LayerName
 from labs.sandbox.limits import Limits
-from labs.sandbox.plan import Sandbox
+from labs.sandbox.policy import Sandbox
 from tests.commands import LIMIT, lab
 from tests.grade.classes import QUICK, journal, results, right, runs_of, started, timeless, until, wrong
 
@@ -92,7 +92,7 @@ def graders_of(pid: int) -> list[int]:
     found = []
     for process in Path("/proc").iterdir():
         try:
-            if process.name.isdigit() and f"labs.child\0{pid}\0".encode() in (process / "cmdline").read_bytes():
+            if process.name.isdigit() and f"labs.child_command\0{pid}\0".encode() in (process / "cmdline").read_bytes():
                 found.append(int(process.name))
         except OSError:
             continue

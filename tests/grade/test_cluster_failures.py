@@ -15,7 +15,7 @@ from labs.grade import running
 from labs.grade.running import dask_cluster, grader
 from labs.grade.running.job import GradingJob, GradingResult
 from labs.handout.new_lab import new_lab
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 
 class Grading:

@@ -7,10 +7,10 @@ import zipfile
 import pytest
 
 from labs.archives import unpacking
-from labs.archives.apart import run_with_limits
+from labs.archives.limited_process import run_with_limits
 from labs.course import inherited_course
-from labs.grade.intake import finding
-from labs.support.usage import BadUsage
+from labs.grade.intake import find_submissions
+from labs.support.exit_status import BadUsage
 
 ROLES = "lab1_pbservice/roles.py"
 UNMATCHED = "unmatched"
@@ -40,7 +40,7 @@ class Course:
         else:
             zipfile.ZipFile(io.BytesIO(zipped(files))).extractall(source)
         (self.folder / "class.csv").write_text(class_list)
-        found = finding.find(inherited_course(), [source], self.folder / "class.csv")
+        found = find_submissions.find(inherited_course(), [source], self.folder / "class.csv")
         self.entries = {entry.name: entry for entry in found}
         for entry in found:
             assert not entry.team or len({(each.source, each.only) for each in found if each.team == entry.team}) == 1

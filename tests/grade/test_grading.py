@@ -12,7 +12,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from labs.grade.grading_run import _make_folder
+from labs.grade.grade_command import _make_folder
 from labs.grade.ledger.journal import locked
 from tests.commands import LIMIT, ROOT, lab, python
 from tests.grade.classes import (

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from labs.course import inherited_course, read_course
-from labs.grade.output import classroom, gradescope
+from labs.grade.output import github_actions, gradescope
 from labs.handout import autograders
 from tests.commands import LIMIT, ROOT
 from tests.grade.test_hidden_tests import HIDDEN
@@ -121,7 +121,7 @@ def test_gradescope_does_not_show_a_test_without_a_verdict_as_failed():
 def test_classroom_50_gets_its_result_in_whole_points(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     partly = msgspec.structs.replace(entry("b", 0), points=1.2)
-    classroom.write(grade(entry("a", 2), partly, UNCLEAR), {"GITHUB_OUTPUT": "output", **RUNNER})
+    github_actions.write(grade(entry("a", 2), partly, UNCLEAR), {"GITHUB_OUTPUT": "output", **RUNNER})
     found = json.loads((tmp_path / "result.json").read_text(), parse_float=str)
     assert datetime.fromisoformat(found.pop("datetime")).tzname() == "UTC"
     assert found == {
@@ -141,7 +141,7 @@ def test_classroom_50_gets_its_result_in_whole_points(tmp_path, monkeypatch):
 @pytest.mark.parametrize(("outcome", "runner"), [("graded", {}), ("broken", RUNNER)])
 def test_there_is_no_result_elsewhere_or_if_the_harness_failed(tmp_path, monkeypatch, outcome, runner):
     monkeypatch.chdir(tmp_path)
-    classroom.write(grade(entry("a", 0), outcome=outcome), {"GITHUB_OUTPUT": "output", **runner})
+    github_actions.write(grade(entry("a", 0), outcome=outcome), {"GITHUB_OUTPUT": "output", **runner})
     assert not (tmp_path / "result.json").exists()
 
 

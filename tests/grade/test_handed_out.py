@@ -13,7 +13,7 @@ import pytest
 
 from labs.course import inherited_course
 from labs.handout import autograders
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.commands import LIMIT, ROOT, lab
 from tests.grade.classes import check_gradescope, right, wrong
 

@@ -9,8 +9,8 @@ import pytest
 
 from labs.archives import unpacking
 from labs.course import inherited_course
-from labs.grade.intake import finding
-from labs.support.usage import BadUsage
+from labs.grade.intake import find_submissions
+from labs.support.exit_status import BadUsage
 
 
 def submission(folder: Path) -> Path:
@@ -22,7 +22,7 @@ def submission(folder: Path) -> Path:
 
 def ids(*sources: Path) -> list[str]:
     """Return the ids of the submissions in these files and folders."""
-    return [entry.id for entry in finding.find(inherited_course(), sources, None)]
+    return [entry.id for entry in find_submissions.find(inherited_course(), sources, None)]
 
 
 def test_a_folder_with_a_lab_is_a_submission(tmp_path: Path) -> None:
@@ -87,13 +87,15 @@ def test_an_empty_folder_is_an_empty_submission(tmp_path: Path) -> None:
 def test_a_single_submission_is_not_searched_for_others(tmp_path: Path) -> None:
     (tmp_path / "docs").mkdir()
     submission(tmp_path / "repository")
-    assert [entry.source for entry in finding.find(inherited_course(), [tmp_path], None, single=True)] == [tmp_path]
+    assert [entry.source for entry in find_submissions.find(inherited_course(), [tmp_path], None, single=True)] == [
+        tmp_path
+    ]
 
 
 def test_submissions_with_the_same_name_get_different_ids(tmp_path: Path) -> None:
     submission(tmp_path / "alice")
     (tmp_path / "alice.zip").touch()
-    found = {entry.id: entry.name for entry in finding.find(inherited_course(), [tmp_path], None)}
+    found = {entry.id: entry.name for entry in find_submissions.find(inherited_course(), [tmp_path], None)}
     assert found == {"alice (folder)": str(tmp_path / "alice"), "alice.zip": str(tmp_path / "alice.zip")}
 
 
@@ -101,7 +103,7 @@ def test_names_that_differ_only_in_case_lead_to_different_folders(tmp_path: Path
     """On some file systems, ALICE and alice are the same folder. Then one of them would get the other's points."""
     for name in ("alice.zip", "ALICE.tar.gz", "Alice.zip", "bob.zip"):
         (tmp_path / name).touch()
-    folders = [entry.folder.lower() for entry in finding.find(inherited_course(), [tmp_path], None)]
+    folders = [entry.folder.lower() for entry in find_submissions.find(inherited_course(), [tmp_path], None)]
     assert "bob" in folders
     assert len({*folders}) == 4
 
@@ -113,7 +115,7 @@ def test_equal_file_names_keep_their_ids_if_another_student_renames_a_file(tmp_p
         for file in files:
             file.parent.mkdir(exist_ok=True)
             file.touch()
-        found = {entry.source: entry.id for entry in finding.find(inherited_course(), files, None)}
+        found = {entry.source: entry.id for entry in find_submissions.find(inherited_course(), files, None)}
         assert (found[files[0]], found[files[2]]) == ("ann/lab1.tar", "fred/lab1.tar")
 
 
@@ -121,7 +123,7 @@ def test_equal_file_names_keep_their_ids_if_another_student_renames_a_file(tmp_p
 def test_a_name_that_looks_like_that_of_another_student_overwrites_nothing(tmp_path: Path, other: str) -> None:
     for name in ("Ann Lee_1_{}", "Bob Ray_2_{}", other):
         (tmp_path / name.format("assignsubmission_file_")).mkdir()
-    ann, bob = finding.find(inherited_course(), [tmp_path], None)
+    ann, bob = find_submissions.find(inherited_course(), [tmp_path], None)
     assert not ann.refused
     assert "several files or folders have a name like Bob Ray_2_" in bob.refused
 
@@ -166,7 +168,7 @@ def test_all_students_in_a_download_are_found(
         archive.extractall(tmp_path / "submissions")
     inner = tmp_path / "submissions" / "submissions"
     for source in (tmp_path / "submissions.zip", inner if inner.is_dir() else inner.parent):
-        found = finding.find(inherited_course(), [source], None)
+        found = find_submissions.find(inherited_course(), [source], None)
         assert {entry.id: entry.name for entry in found} == students
         assert [entry.id for entry in found if entry.late] == (["101"] if files is CANVAS else [])
         theirs = [{item.name for item in unpacking.file_entries(source, entry.only)} for entry in found]
@@ -183,7 +185,7 @@ def test_nobody_can_hand_in_a_file_for_another_student(
     """Students can choose their names, such as "raybob_1040000"."""
     for name in ("raybob_1040000_7000001_lab1.zip", file, "_LATE_106_7000003_lab1.zip"):
         zipfile.ZipFile(tmp_path / name, "w").close()
-    found = finding.find(inherited_course(), [tmp_path], None)
+    found = find_submissions.find(inherited_course(), [tmp_path], None)
     assert {entry.id: entry.only for entry in found} == {
         "1040000": ("raybob_1040000_7000001_lab1.zip/",),
         "106": ("_LATE_106_7000003_lab1.zip/",),
@@ -220,7 +222,7 @@ def test_other_files_are_an_error(tmp_path: Path, name: str, complaint: str) -> 
 
 def test_each_id_gets_its_own_folder_with_a_safe_name() -> None:
     names = ["alice", "alice.", "Alice B.", "../x", "..", "-rf", "a/b", "a_b", "ä", "", "x" * 300, "x" * 301, "con\n"]
-    folders = [finding.StudentEntry(name, name, None).folder for name in names]
+    folders = [find_submissions.StudentEntry(name, name, None).folder for name in names]
     assert len(set(folders)) == len(names)
     assert folders[0] == "alice"
     for folder in folders:
@@ -233,8 +235,8 @@ def test_each_id_gets_its_own_folder_with_a_safe_name() -> None:
 
 def test_no_id_leads_to_the_folder_of_another_student() -> None:
     """Otherwise, the files of one of them would be graded twice."""
-    folder = finding.StudentEntry("Zoë Lee", "Zoë Lee", None).folder
-    assert finding.StudentEntry(folder, folder, None).folder != folder
+    folder = find_submissions.StudentEntry("Zoë Lee", "Zoë Lee", None).folder
+    assert find_submissions.StudentEntry(folder, folder, None).folder != folder
 
 
 # --- the roster ------------------------------------------------------------------------------------------------------
@@ -252,7 +254,7 @@ def roster(tmp_path: Path, *lines: str) -> Path:
 
 def test_a_roster_lists_the_submissions_to_grade(tmp_path: Path) -> None:
     file = roster(tmp_path, "\ufeffID,Name,Section,Path", "s1,Alice,2,alice", "", 's2,"Bob, Jr.",1,bob', "s3,Carol,1,")
-    assert [(entry.id, entry.name, entry.source) for entry in finding.find(inherited_course(), [], file)] == [
+    assert [(entry.id, entry.name, entry.source) for entry in find_submissions.find(inherited_course(), [], file)] == [
         ("s1", "Alice", tmp_path / "alice"),
         ("s2", "Bob, Jr.", tmp_path / "bob"),
         ("s3", "Carol", None),
@@ -263,7 +265,7 @@ def test_a_roster_without_paths_is_matched_with_submissions_by_id(tmp_path: Path
     file = roster(tmp_path, "id,name", "alice,Alice", "zoe,Zoe", "bob,Bob")
     found = {
         entry.id: entry.source
-        for entry in finding.find(inherited_course(), [tmp_path / "alice", tmp_path / "bob"], file)
+        for entry in find_submissions.find(inherited_course(), [tmp_path / "alice", tmp_path / "bob"], file)
     }
     assert found == {"alice": tmp_path / "alice", "bob": tmp_path / "bob", "zoe": None}
 
@@ -284,12 +286,12 @@ def test_a_roster_without_paths_is_matched_with_submissions_by_id(tmp_path: Path
 )
 def test_an_error_in_the_roster_names_the_line(tmp_path: Path, lines: list[str], complaint: str) -> None:
     with pytest.raises(BadUsage, match=complaint):
-        finding.find(inherited_course(), [], roster(tmp_path, *lines))
+        find_submissions.find(inherited_course(), [], roster(tmp_path, *lines))
 
 
 def test_a_submission_without_a_row_does_not_stop_the_others(tmp_path: Path) -> None:
     file = roster(tmp_path, "id", "alice")
-    alice, bob = finding.find(inherited_course(), [tmp_path / "alice", tmp_path / "bob"], file)
+    alice, bob = find_submissions.find(inherited_course(), [tmp_path / "alice", tmp_path / "bob"], file)
     assert (alice.id, alice.source, alice.refused) == ("alice", tmp_path / "alice", "")
     assert bob.id == "bob"
     assert "class.csv has no row for this submission" in bob.refused
@@ -297,7 +299,7 @@ def test_a_submission_without_a_row_does_not_stop_the_others(tmp_path: Path) -> 
 
 def test_a_submission_with_a_path_in_the_roster_belongs_only_to_that_row(tmp_path: Path) -> None:
     file = roster(tmp_path, "id,path", "s1,alice", "alice,")
-    found = finding.find(inherited_course(), [tmp_path / "alice", tmp_path / "bob"], file)
+    found = find_submissions.find(inherited_course(), [tmp_path / "alice", tmp_path / "bob"], file)
     assert [(entry.id, entry.source) for entry in found if not entry.refused] == [
         ("alice", None),
         ("s1", tmp_path / "alice"),
@@ -316,14 +318,14 @@ def test_a_submission_with_a_path_in_the_roster_belongs_only_to_that_row(tmp_pat
 def test_students_keep_the_ids_of_their_earlier_grades(tmp_path: Path, earlier: list[str], expected: list[str]) -> None:
     (tmp_path / "class.csv").write_text("id,login,section\n101,alice,A\n104,eve,A\n")
     late = submission(tmp_path / "104")
-    found = finding.find(inherited_course(), [late], tmp_path / "class.csv", earlier=earlier)
+    found = find_submissions.find(inherited_course(), [late], tmp_path / "class.csv", earlier=earlier)
     assert [(entry.id, entry.source) for entry in found] == list(zip(expected, (None, late), strict=True))
 
 
 def test_a_roster_of_another_class_is_an_error(tmp_path: Path) -> None:
     file = roster(tmp_path, "id", "carol")
     with pytest.raises(BadUsage, match="no row for these submissions: alice, bob"):
-        finding.find(inherited_course(), [tmp_path / "alice", tmp_path / "bob"], file)
+        find_submissions.find(inherited_course(), [tmp_path / "alice", tmp_path / "bob"], file)
 
 
 @pytest.mark.parametrize("other", ["4711.zip", "Ann Lee_4711_assignsubmission_file_"])
@@ -336,7 +338,7 @@ def test_of_two_submissions_for_one_student_neither_is_graded(tmp_path: Path, ot
         (tmp_path / "class" / other).touch()
     else:
         submission(tmp_path / "class" / other)
-    ann, bo = finding.find(inherited_course(), [tmp_path / "class"], file)
+    ann, bo = find_submissions.find(inherited_course(), [tmp_path / "class"], file)
     assert (ann.id, ann.name, ann.source) == ("4711", "Ann Lee", None)
     assert "class/4711" in ann.refused
     assert other in ann.refused
@@ -349,7 +351,7 @@ def test_a_name_that_only_contains_an_id_does_not_harm_that_student(tmp_path: Pa
     file = roster(tmp_path, "Identifier", "Participant 4711", "Participant 4712")
     for name in (own, other):
         submission(tmp_path / "class" / name)
-    found = {entry.id: entry for entry in finding.find(inherited_course(), [tmp_path / "class"], file)}
+    found = {entry.id: entry for entry in find_submissions.find(inherited_course(), [tmp_path / "class"], file)}
     assert (found["4711"].source, found["4711"].refused) == (tmp_path / "class" / own, "")
     assert "has no row for this submission" in found[other].refused
 
@@ -358,7 +360,7 @@ def test_a_student_with_the_id_of_another_as_name_keeps_the_own_row(tmp_path: Pa
     file = roster(tmp_path, "id", "101", "102")
     for name in ("Ann_101_assignsubmission_file_", "101_102_assignsubmission_file_"):
         submission(tmp_path / "class" / name)
-    found = finding.find(inherited_course(), [tmp_path / "class"], file)
+    found = find_submissions.find(inherited_course(), [tmp_path / "class"], file)
     assert [(entry.id, entry.name, entry.refused) for entry in found] == [("101", "Ann", ""), ("102", "101", "")]
 
 
@@ -367,7 +369,7 @@ def test_a_submission_that_is_not_in_the_roster_takes_no_id_away(tmp_path: Path)
     file = roster(tmp_path, "id", "s1")
     submission(tmp_path / "class" / "s1")
     (tmp_path / "class" / "S1.zip").touch()
-    found = finding.find(inherited_course(), [tmp_path / "class"], file)
+    found = find_submissions.find(inherited_course(), [tmp_path / "class"], file)
     assert [(entry.id, bool(entry.refused)) for entry in found] == [("S1.zip", True), ("s1", False)]
 
 
@@ -384,7 +386,7 @@ def test_a_backslash_in_a_download_does_not_change_the_owner(tmp_path: Path, sou
         for name in (ann, eve):
             archive.writestr(name, "")
         archive.extractall(tmp_path / "class")
-    entry = finding.find(inherited_course(), [tmp_path / source], None)[0]
+    entry = find_submissions.find(inherited_course(), [tmp_path / source], None)[0]
     assert (entry.id, entry.refused) == ("7", "")
     assert [item.name for item in unpacking.file_entries(tmp_path / source, entry.only)] == [ann]
 
@@ -393,12 +395,12 @@ def test_a_file_that_was_on_time_does_not_hide_lateness(tmp_path: Path) -> None:
     """Staff may unpack a later download into the same folder."""
     (tmp_path / "eve_102_50002_notes.txt").touch()
     (tmp_path / "eve_LATE_102_50900_lab1.zip").touch()
-    assert [entry.late for entry in finding.find(inherited_course(), [tmp_path], None)] == [True]
+    assert [entry.late for entry in find_submissions.find(inherited_course(), [tmp_path], None)] == [True]
 
 
 def test_a_backslash_does_not_hide_lateness(tmp_path: Path) -> None:
     (tmp_path / r"eve_103_00000_x\_LATE_103_70003_lab1.zip").touch()
-    assert [entry.late for entry in finding.find(inherited_course(), [tmp_path], None)] == [True]
+    assert [entry.late for entry in find_submissions.find(inherited_course(), [tmp_path], None)] == [True]
 
 
 def test_a_link_in_the_middle_of_a_path_does_not_lead_to_the_work_of_others(tmp_path: Path) -> None:
@@ -408,7 +410,7 @@ def test_a_link_in_the_middle_of_a_path_does_not_lead_to_the_work_of_others(tmp_
     (tmp_path / "repos/eve/mine").symlink_to("../alice/mine")
     rows = [f"{name},repos/{name}/mine/lab1_pbservice\n" for name in ("alice", "eve")]
     (tmp_path / "class.csv").write_text("".join(["id,path\n", *rows]))
-    alice, eve = finding.find(inherited_course(), [], tmp_path / "class.csv")
+    alice, eve = find_submissions.find(inherited_course(), [], tmp_path / "class.csv")
     assert (alice.source, alice.refused) == (tmp_path / "repos/alice/mine/lab1_pbservice", "")
     assert (eve.source, eve.refused) == (None, "mine is a symbolic link: hand in the folder itself")
 
@@ -416,7 +418,7 @@ def test_a_link_in_the_middle_of_a_path_does_not_lead_to_the_work_of_others(tmp_
 def test_a_student_who_deletes_the_folder_in_the_roster_stops_nobody_else(tmp_path: Path) -> None:
     submission(tmp_path / "alice/mine")
     (tmp_path / "class.csv").write_text("id,path\nalice,alice/mine\neve,eve/mine\n")
-    assert [entry.refused for entry in finding.find(inherited_course(), [], tmp_path / "class.csv")] == [
+    assert [entry.refused for entry in find_submissions.find(inherited_course(), [], tmp_path / "class.csv")] == [
         "",
         "eve/mine is not there",
     ]
@@ -432,7 +434,7 @@ def test_a_link_to_an_impossible_name_stops_nobody_else(tmp_path: Path) -> None:
     (tmp_path / "eve").symlink_to("x" * 300)
     assert ids(tmp_path) == ids(tmp_path / "alice", tmp_path / "eve") == ["alice", "eve"]
     (tmp_path / "class.csv").write_text("id,path\nalice,alice\neve,eve/mine\n")
-    assert [entry.refused for entry in finding.find(inherited_course(), [], tmp_path / "class.csv")] == [
+    assert [entry.refused for entry in find_submissions.find(inherited_course(), [], tmp_path / "class.csv")] == [
         "",
         "eve/mine is not there",
     ]
@@ -450,7 +452,9 @@ def test_a_name_from_canvas_does_not_make_the_staff_s_link_suspicious(tmp_path: 
     submission(tmp_path / "real" / "alice")
     (tmp_path / "real" / "eve_7_12345_lab1.zip").touch()
     (tmp_path / "class").symlink_to("real")
-    assert [(entry.id, entry.refused) for entry in finding.find(inherited_course(), [tmp_path / "class"], None)] == [
+    assert [
+        (entry.id, entry.refused) for entry in find_submissions.find(inherited_course(), [tmp_path / "class"], None)
+    ] == [
         ("7", ""),
         ("alice", ""),
     ]
@@ -459,22 +463,24 @@ def test_a_name_from_canvas_does_not_make_the_staff_s_link_suspicious(tmp_path: 
 def test_an_unclear_name_neither_hides_lateness_nor_replaces_another_one(tmp_path: Path) -> None:
     for name in ("eve_103_55555_LATE_103_70003", "aaa_101_55555_107_70004", "leeann_101_70001_20231234"):
         (tmp_path / f"{name}_lab1.zip").touch()
-    ann, eve = finding.find(inherited_course(), [tmp_path], None)
+    ann, eve = find_submissions.find(inherited_course(), [tmp_path], None)
     assert ann.refused.startswith("it is not clear whose files aaa_101_55555_107_70004_lab1.zip and leeann_")
     assert (eve.late, eve.refused) == (True, "")
 
 
 def test_a_plain_file_among_several_submissions_does_not_stop_the_others(tmp_path: Path) -> None:
     (tmp_path / "eve").touch()
-    ann, eve = finding.find(inherited_course(), [submission(tmp_path / "ann"), tmp_path / "eve"], None)
+    ann, eve = find_submissions.find(inherited_course(), [submission(tmp_path / "ann"), tmp_path / "eve"], None)
     assert not ann.refused
     assert eve.refused.startswith("expected a folder or an archive")
 
 
 def test_a_repository_is_secret_unless_servers_need_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(finding, "root", lambda: tmp_path / "staff" / "checkout")
+    monkeypatch.setattr(find_submissions, "root", lambda: tmp_path / "staff" / "checkout")
     sources = [submission(tmp_path / place) for place in ("eve/labs/mine", "bob", "staff/example")]
-    assert list(finding.repositories(finding.find(inherited_course(), sources, None))) == [tmp_path / "eve"]
+    assert list(find_submissions.repositories(find_submissions.find(inherited_course(), sources, None))) == [
+        tmp_path / "eve"
+    ]
 
 
 def test_one_submission_cannot_make_the_names_count_as_ids(tmp_path: Path) -> None:
@@ -484,7 +490,7 @@ def test_one_submission_cannot_make_the_names_count_as_ids(tmp_path: Path) -> No
         (tmp_path / "in" / folder).mkdir(parents=True)
     rows = "".join(f"Participant {number},{name}\n" for number, name in {**names, 105: "Eve Adams"}.items())
     (tmp_path / "class.csv").write_text(f"Identifier,Full name\n{rows}")
-    found = finding.find(inherited_course(), [tmp_path / "in"], tmp_path / "class.csv")
+    found = find_submissions.find(inherited_course(), [tmp_path / "in"], tmp_path / "class.csv")
     assert [entry.id for entry in found if entry.source and not entry.refused] == ["101", "102", "103", "104"]
 
 
@@ -496,6 +502,6 @@ def test_a_submission_that_is_named_like_a_group_does_not_stop_the_grading(tmp_p
     (tmp_path / "class.csv").write_text(
         f"id,group,path\n101,Group A,in/ann-v2\n102,Group A,in/bob_lab\n103,Group B,{eve}\n"
     )
-    found = finding.find(inherited_course(), [tmp_path / "in"], tmp_path / "class.csv")
+    found = find_submissions.find(inherited_course(), [tmp_path / "in"], tmp_path / "class.csv")
     expected = ["101", "102", "103"] if has_path else ["101", "102"]
     assert [entry.id for entry in found if entry.source and not entry.refused] == expected

@@ -13,7 +13,7 @@ from labs.grade.intake.platforms import gradescope
 from labs.grade.ledger import deadlines, hand_ins
 from labs.grade.ledger.facts import Deadline
 from labs.grade.running import grader, progress
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, hand_in, write
 
 

@@ -18,24 +18,24 @@ import msgspec
 import pytest
 
 from labs.course import inherited_course
-from labs.course.version import version
-from labs.grade.intake import finding
+from labs.course.version_hash import version
+from labs.grade.intake import find_submissions
+from labs.grade.ledger.compute_grades import GradingStage, Ledger, PlannedRun
 from labs.grade.ledger.facts import GradingSettings, HandedIn, JournalHeader, Work
 from labs.grade.ledger.journal import GradingStarted, Journal, now
-from labs.grade.ledger.rules import GradingStage, Ledger, PlannedRun
-from labs.grade.names import NameResolver
 from labs.grade.output import result_files
 from labs.grade.running.grader import Grader, GradingResources
 from labs.grade.running.job import GradingResult
+from labs.grade.student_lookup import NameResolver
 from labs.runner.in_processes import REQUIRED_PASSES
 from labs.runner.selection import catalogue
 from labs.sandbox.limits import Limits
-from labs.sandbox.plan import Sandbox
+from labs.sandbox.policy import Sandbox
 from labs.scoring.results import Attempt
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.commands import LIMIT, lab
 from tests.grade.classes import QUICK, broken, events, finished_tests, results, right, started, until, wrong
-from tests.grade.test_rules import entry, grade
+from tests.grade.test_compute_grades import entry, grade
 from tests.releases.record import RELEASES, unpack
 
 
@@ -342,7 +342,7 @@ def find_again(out: Path, *sources: Path) -> set[Path]:
     """Find submissions as `lab grade` does. Return the files that a later call would close to the servers."""
     out.mkdir(exist_ok=True)
     Journal(inherited_course(), out).add_sources(
-        finding.real_paths(sources, finding.find(inherited_course(), sources, None))
+        find_submissions.real_paths(sources, find_submissions.find(inherited_course(), sources, None))
     )
     return set(new_grader(out)._handed_in())
 

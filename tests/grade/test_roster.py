@@ -8,9 +8,9 @@ from typing import Final
 import pytest
 
 from labs.course import inherited_course
-from labs.grade.intake import export, finding, matching, roster
+from labs.grade.intake import find_submissions, gradebook_export, matching, roster
 from labs.grade.ledger.grades import FORMAT_VERSION, ClassResult, Grade
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 CANVAS: Final = """\
 Student,ID,SIS User ID,SIS Login ID,Section,Lab 1 (4711),Lab 2 (4712),Current Score
@@ -54,7 +54,7 @@ def result(**points: float) -> ClassResult:
 
 
 def with_points(table, grades):
-    return export.plan(table, grades).content
+    return gradebook_export.plan(table, grades).content
 
 
 def rows(content: bytes, separator: str = ",", encoding: str = "utf-8-sig") -> list[list[str]]:
@@ -102,7 +102,7 @@ def test_submissions_may_be_named_by_any_column(
 ) -> None:
     for name in submissions:
         (tmp_path / "class" / name).mkdir(parents=True)
-    found = finding.find(inherited_course(), [tmp_path / "class"], written(tmp_path / "class.csv", text))
+    found = find_submissions.find(inherited_course(), [tmp_path / "class"], written(tmp_path / "class.csv", text))
     assert [entry.id for entry in found] == (ids or ["Ann Lee", "Bo Müller", "Zoé O'Neil"])
     assert sum(entry.source is not None for entry in found) == len(submissions)
 
@@ -166,7 +166,9 @@ def test_a_spreadsheet_gets_back_its_separator_encoding_and_decimal_comma(tmp_pa
 def test_a_name_in_moodle_does_not_change_the_entries_of_others(tmp_path: Path, name: str) -> None:
     for folder in ("Ann Lee_101_assignsubmission_file_", f"{name}_103_assignsubmission_file_"):
         (tmp_path / "class" / folder).mkdir(parents=True)
-    ann, bo, *_ = finding.find(inherited_course(), [tmp_path / "class"], written(tmp_path / "class.csv", WORKSHEET))
+    ann, bo, *_ = find_submissions.find(
+        inherited_course(), [tmp_path / "class"], written(tmp_path / "class.csv", WORKSHEET)
+    )
     assert (ann.id, ann.only, ann.refused) == ("101", ("Ann Lee_101_assignsubmission_file_/",), "")
     assert (bo.id, bo.source) == ("102", None)
 
@@ -204,13 +206,13 @@ def test_a_cell_that_a_student_has_written_changes_nothing(tmp_path: Path, cell:
 )
 def test_a_student_cannot_get_a_submission_by_putting_its_number_into_her_name(tmp_path: Path, text: str) -> None:
     (tmp_path / "class/Ann Lee_101_assignsubmission_file_").mkdir(parents=True)
-    found = finding.find(inherited_course(), [tmp_path / "class"], written(tmp_path / "class.csv", text))
+    found = find_submissions.find(inherited_course(), [tmp_path / "class"], written(tmp_path / "class.csv", text))
     assert [entry.name for entry in found if entry.source] == ["Ann Lee"]
 
 
 def test_a_column_of_names_may_contain_numbers_instead(tmp_path: Path) -> None:
     (tmp_path / "class/Ann Lee_101_assignsubmission_file_").mkdir(parents=True)
-    found = finding.find(
+    found = find_submissions.find(
         inherited_course(), [tmp_path / "class"], written(tmp_path / "class.csv", "Email,Student\na@x,101\nb@x,102\n")
     )
     assert [entry.id for entry in found if entry.source and not entry.refused] == ["101"]

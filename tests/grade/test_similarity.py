@@ -5,7 +5,7 @@ import re
 import msgspec
 
 from tests.commands import ROOT
-from tests.grade.test_export import grade, result
+from tests.grade.test_gradebook_export import grade, result
 
 
 def test_a_team_is_compared_once_and_other_equal_work_is_compared_too(tmp_path, monkeypatch):

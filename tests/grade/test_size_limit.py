@@ -6,13 +6,13 @@ import openpyxl
 import pytest
 
 from labs.course import read_course
-from labs.grade.intake import roster, staff_table
+from labs.grade.intake import adjustment_table, roster
+from labs.support.exit_status import BadUsage
 from labs.support.size_limit import MAX_BYTES
-from labs.support.usage import BadUsage
 
 READERS = {
     "class.csv": roster.read,
-    "extensions.csv": lambda file: staff_table.read(file, ("extension",)),
+    "extensions.csv": lambda file: adjustment_table.read(file, ("extension",)),
     "course.toml": lambda file: read_course(str(file)),
     "manifest.toml": lambda file: read_course(str(file)),
 }

@@ -7,7 +7,7 @@ from pathlib import Path
 import openpyxl
 import pytest
 
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.grade.office import DUE, GOOD, OUT, column, hand_in, write
 
 

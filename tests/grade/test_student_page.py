@@ -15,11 +15,11 @@ from labs import cli
 from labs.archives import unpacking
 from labs.course import inherited_course
 from labs.grade.ledger.grades import RunSetup
-from labs.grade.output import classroom, gradescope, provenance, result_files, studentpage
+from labs.grade.output import github_actions, gradescope, provenance, result_files, student_page
 from labs.grade.running import job as jobs
-from labs.grade.running import repeating
+from labs.grade.running import replay_commands
 from labs.report import saved_diagrams
-from labs.report.sequence import diagram_of
+from labs.report.sequence_diagram import diagram_of
 from labs.runner import options
 from labs.sandbox.limits import Limits
 from labs.scoring.results import ATTEMPTS_FILE, Failure
@@ -28,7 +28,7 @@ from labs.support import jsonlines
 from tests.commands import lab
 from tests.grade.classes import right
 from tests.grade.office import GOOD, OUT, write
-from tests.grade.test_export import grade, ran
+from tests.grade.test_gradebook_export import grade, ran
 from tests.grade.test_job import FIRST, attempt, job
 
 SETUP = RunSetup("a" * 12, "a" * 12, "Python 3.12.1, Go 1.22.9", sandbox=True)
@@ -72,7 +72,7 @@ def test_the_command_repeats_a_failure_that_needs_the_sandbox(tmp_path):
 )
 def test_the_command_has_the_options_of_the_grading(given, expected):
     test = replace(attempt("test_move", "shardkv", "lab3"), failure=Failure("", 4, "", ""))
-    command = repeating.replay_command(options.TestOptions(course=inherited_course(), **given), test)
+    command = replay_commands.replay_command(options.TestOptions(course=inherited_course(), **given), test)
     parsed = cli.lab.commands["test"].make_context("test", shlex.split(command)[2:]).params
     expected = {**given, **expected, "targets": ("shardkv::test_move",), "seed": 1, "world": "process"}
     assert {name: parsed[name] for name in expected} == expected
@@ -93,19 +93,19 @@ def test_the_first_diagrams_are_drawn_without_the_files_of_the_run(tmp_path):
     many = [attempt(f"test_{number}") for number in range(jobs.MAX_DIAGRAMS + 1)]
     tests = failed(right(tmp_path / "ann"), tmp_path / "run/1", many)
     shutil.rmtree(tmp_path / "run")
-    page = studentpage.page(grade("ann", tests=tests), "")
+    page = student_page.page(grade("ann", tests=tests), "")
     assert page.count('<div class="story"') == jobs.MAX_DIAGRAMS
     assert "&lt;i&gt;lost&lt;/i&gt; in core.py" in page
     tests[0].diagram = saved_diagrams.compress('["another release"]')
-    assert studentpage.page(grade("ann", tests=tests), "").count('<div class="story"') == jobs.MAX_DIAGRAMS - 1
+    assert student_page.page(grade("ann", tests=tests), "").count('<div class="story"') == jobs.MAX_DIAGRAMS - 1
 
 
 def test_a_page_is_drawn_again_only_after_a_change(tmp_path):
-    with patch.object(studentpage, "page", return_value="") as page:
+    with patch.object(student_page, "page", return_value="") as page:
         for points in (1, 1, 2):
             result_files.write_student(tmp_path, grade("ann", points))
         assert page.call_count == 2
-        with patch.object(studentpage, "_code_digest", return_value=b"another release"):
+        with patch.object(student_page, "_code_digest", return_value=b"another release"):
             result_files.write_student(tmp_path, grade("ann", 2))
         assert page.call_count == 3
 
@@ -123,9 +123,9 @@ def test_the_autograders_show_the_same_facts():
     ann = grade("ann", tests=[test], digest="a" * 64, version="0badcafe")
     facts = ("lab7", "files aaaaaaaaaaaa", "0badcafe", SETUP.versions, test.replay, test.search, "Mac")
     for text in (
-        studentpage.page(ann, "", "lab7"),
+        student_page.page(ann, "", "lab7"),
         str(gradescope.results(ann, "lab7")),
-        classroom.summary(ann, "lab7"),
+        github_actions.summary(ann, "lab7"),
     ):
         assert [fact for fact in facts if fact not in text] == []
         assert "Edited" not in text
@@ -141,7 +141,7 @@ def test_a_regrade_of_edited_files_on_another_machine_is_named():
 
 def test_results_of_an_earlier_release_claim_no_versions():
     test = replace(ran("failed"), message="wrong", replay="./lab test one")
-    page = studentpage.page(grade("ann", tests=[test], digest="a" * 64, tested_digest="b" * 64), "")
+    page = student_page.page(grade("ann", tests=[test], digest="a" * 64, tested_digest="b" * 64), "")
     assert "Graded with" not in page
     assert "changed after the hand-in" in page
     assert "Add --sandbox" in page

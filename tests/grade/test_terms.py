@@ -22,7 +22,7 @@ from hypothesis import Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.grade import platforms
 from tests.grade.office import DUE, LONG, NAMES, OUT, Code, Office, read, write
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from labs.grade import receiving
+from labs.grade import record_hand_ins
 from labs.grade.intake.platforms import brightspace
 from tests.grade import platforms
 from tests.grade.office import DUE, GOOD, OUT, WEAK, column, hand_in, write
@@ -245,7 +245,7 @@ def test_an_extension_with_the_wrong_year_needs_attention(office):
 
 def test_nobody_gets_0_before_a_download_from_after_their_due_date(office, monkeypatch):
     def at(day):
-        monkeypatch.setattr(receiving, "now", lambda: datetime(2026, 3, day, 12).timestamp())
+        monkeypatch.setattr(record_hand_ins, "now", lambda: datetime(2026, 3, day, 12).timestamp())
 
     def exported():
         return Path("out/import.csv").read_text().splitlines()[2], column()[1]

@@ -17,11 +17,11 @@ import pytest
 
 from labs import cli, starter
 from labs.course import inherited_course
-from labs.course.version import version
+from labs.course.version_hash import version
 from labs.handout import handout
 from labs.handout.autograders import gradescope
 from labs.handout.guides import for_handout
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.commands import ROOT, lab_of
 
 PACKAGES: Final = {lab.name: lab.package for lab in inherited_course().main_labs}

@@ -11,13 +11,13 @@ import pytest
 
 from labs.course import ENVIRONMENT_VARIABLE, CourseSettings, inherited_course
 from labs.course.manifest import read_toml
-from labs.course.version import version
+from labs.course.version_hash import version
 from labs.grade.running import dask_cluster
 from labs.grade.running.job import GradingJob, GradingResult, read_results
 from labs.handout import given_code, handout
 from labs.handout.new_lab import new_lab
+from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
-from labs.support.usage import BadUsage
 from tests.commands import LIMIT, ROOT, lab_of
 
 SOLUTION, START = "solution/lock_service/server.py", "start/lock_service/server.py"

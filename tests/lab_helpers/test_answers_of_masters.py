@@ -7,8 +7,8 @@ from shardmaster_answers import check_answers
 from shardmaster_helpers import NEWEST, Asked
 
 from common.protocol import Config, Join, Leave, Move
-from labs.cluster.subjects import compared_in
-from labs.scoring.headlines import headline
+from labs.cluster.failure_subjects import compared_in
+from labs.scoring.failure_headlines import headline
 
 
 def asked(request, start, end=None):

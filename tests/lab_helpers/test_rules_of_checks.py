@@ -9,7 +9,7 @@ from paxos_helpers import Peers
 from shardmaster_helpers import Asked, Masters, check_history
 
 from common.protocol import Config, Join, Leave
-from labs.cluster.subjects import subject_of
+from labs.cluster.failure_subjects import subject_of
 from labs.course import editions, inherited_course, read_course
 from labs.runner.selection import select
 from labs.traces.findings import Finding

@@ -10,9 +10,9 @@ from random import Random
 import pytest
 
 from labs.linearizability import check, check_lazily
-from labs.linearizability.files.reading import read
+from labs.linearizability.files.detect_format import read
 from labs.linearizability.keys.search import Budget, search
-from labs.linearizability.phrases import describe
+from labs.linearizability.operation_text import describe
 from labs.traces.history import History, Operation, OperationKind
 from tests.linearizability.fuzz import compare, is_linearizable, random_history
 

@@ -5,9 +5,9 @@ import re
 
 import pytest
 
-from labs.linearizability.files import judging
+from labs.linearizability.files import check_commands
 from labs.linearizability.files.file_result import STRICT_SERIALIZABILITY_NOTE
-from labs.linearizability.files.recording import BadLine
+from labs.linearizability.files.parsed_history import BadLine
 from tests.linearizability.test_formats import as_edn, as_log, judge, verdict
 
 
@@ -114,7 +114,7 @@ def test_the_result_shows_the_steps_of_the_file_and_names_the_model(tmp_path, ca
     found = json.loads(capsys.readouterr().out)
     assert found["notes"] == [STRICT_SERIALIZABILITY_NOTE]
     assert found["witness"][0]["value"] == [[":append", 1, 3], [":r", 1, [3]], [":r", 2, None]]
-    judging.check_files([tmp_path / "0"], judging.LinearizableOptions(html=tmp_path / "page.html"))
+    check_commands.check_files([tmp_path / "0"], check_commands.LinearizableOptions(html=tmp_path / "page.html"))
     page = (tmp_path / "page.html").read_text()
     assert STRICT_SERIALIZABILITY_NOTE in page
     assert 'class="write marked" id="answer"' in page

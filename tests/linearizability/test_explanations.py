@@ -7,12 +7,12 @@ import pytest
 
 from labs.benchmark.checker import list_appends, transactions
 from labs.linearizability import check
-from labs.linearizability.files.picture import page
+from labs.linearizability.files.timeline_page import page
 from labs.linearizability.keys.explain import history_until, without_answer
 from labs.linearizability.micro_operations import MicroOperation, transaction
-from labs.linearizability.transactions import serial_explain, serial_proof
-from labs.linearizability.transactions.serial_excerpts import ValuePart
-from labs.linearizability.transactions.serial_explain import NO_PROOF_TEXT
+from labs.linearizability.transactions import anomalies, counterexample
+from labs.linearizability.transactions.anomalies import NO_PROOF_TEXT
+from labs.linearizability.transactions.subhistories import ValuePart
 from labs.traces.history import Operation
 from tests.linearizability.all_orders import any_order_fits, execute
 from tests.linearizability.test_serializability import small_history
@@ -110,9 +110,9 @@ def test_the_operations_that_are_shown_contradict_each_other(make, effort):
     assert names.keys() >= {"stale read", "fractured read", "value from nowhere", "order broken"}
 
 
-@pytest.mark.parametrize("small", [serial_proof.MAX_PROOF_OPERATIONS, 0])
+@pytest.mark.parametrize("small", [counterexample.MAX_PROOF_OPERATIONS, 0])
 def test_an_explanation_is_true_if_many_answers_are_wrong(small, effort, monkeypatch):
-    monkeypatch.setattr(serial_proof, "MAX_PROOF_OPERATIONS", small)
+    monkeypatch.setattr(counterexample, "MAX_PROOF_OPERATIONS", small)
     refuted = 0
     for seed in range(300 * effort):
         history = small_history(Random(seed))
@@ -151,7 +151,7 @@ def test_a_wrong_total_is_blamed_on_the_read(seed, count):
 
 def test_an_explanation_that_runs_out_of_work_accuses_nobody(monkeypatch):
     for name in ("EXTRA_STEPS", "PROOF_BUDGET_FACTOR", "ANSWER_BUDGET_FACTOR"):
-        monkeypatch.setattr(serial_explain, name, 1)
+        monkeypatch.setattr(anomalies, name, 1)
     with_a_wrong_total(history := bank(Random(1), 300))
     verdict = check(history)
     assert (verdict.ok, verdict.operations) == (False, ())
@@ -198,4 +198,4 @@ def test_looking_at_the_writers_of_repeated_items_counts_as_work(monkeypatch):
         ValuePart, "before", lambda part, reader: looks.append(len(part.writers)) or before(part, reader)
     )
     assert check(history).operations[0] is history[501]
-    assert sum(looks) < 100 * serial_explain.EXTRA_STEPS * 2
+    assert sum(looks) < 100 * anomalies.EXTRA_STEPS * 2

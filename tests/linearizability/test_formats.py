@@ -9,12 +9,12 @@ import pytest
 
 from labs.course import read_course
 from labs.linearizability import check
-from labs.linearizability.files import judging, reading
-from labs.linearizability.files.reading import read
-from labs.linearizability.files.recording import BadLine
-from labs.linearizability.keys.deciding import decide
+from labs.linearizability.files import check_commands, detect_format
+from labs.linearizability.files.detect_format import read
+from labs.linearizability.files.parsed_history import BadLine
+from labs.linearizability.keys.check_keys import decide
 from labs.linearizability.keys.explain import explain
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from labs.traces.history import History, Operation
 
 
@@ -267,10 +267,12 @@ def judge(folder, *texts, json=False):
     files = [folder / str(number) for number in range(len(texts))]
     for file, text in zip(files, texts, strict=True):
         file.write_text(text)
-    return judging.check_files(files, judging.LinearizableOptions(json))
+    return check_commands.check_files(files, check_commands.LinearizableOptions(json))
 
 
-@pytest.mark.parametrize(("module", "limit"), [(judging, "MAX_FILE_BYTES"), (reading, "MAX_SLOW_FORMAT_BYTES")])
+@pytest.mark.parametrize(
+    ("module", "limit"), [(check_commands, "MAX_FILE_BYTES"), (detect_format, "MAX_SLOW_FORMAT_BYTES")]
+)
 def test_a_large_file_is_refused(tmp_path, monkeypatch, module, limit):
     monkeypatch.setattr(module, limit, 10)
     with pytest.raises(BadUsage, match="too large"):
@@ -323,4 +325,4 @@ def test_saved_transactions_are_read_back(tmp_path):
     history.begin_transaction("b", 3.0)
     history.write(tmp_path / "history.jsonl")
     assert read((tmp_path / "history.jsonl").read_bytes()) == history.operations
-    assert judging.recheck_run(read_course(""), str(tmp_path), False, None) == 0
+    assert check_commands.recheck_run(read_course(""), str(tmp_path), False, None) == 0

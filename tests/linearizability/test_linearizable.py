@@ -14,8 +14,8 @@ import pytest
 from click.testing import CliRunner, Result
 
 from labs.cli import lab
-from labs.linearizability.files import judging
-from labs.support.usage import BadUsage
+from labs.linearizability.files import check_commands
+from labs.support.exit_status import BadUsage
 from tests import commands
 
 PUT = '{"client": "1", "op": "put", "key": "k", "value": "a", "call": 1, "return": 2}'
@@ -229,8 +229,8 @@ def test_a_long_search_is_announced(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     def decide(*_: object) -> None:
         assert said.wait(60.0), "there was no message about the long search"
 
-    monkeypatch.setattr(judging, "SLOW_NOTICE_SECONDS", 0.0)
-    monkeypatch.setattr(judging, "say", lambda _: said.set())
+    monkeypatch.setattr(check_commands, "SLOW_NOTICE_SECONDS", 0.0)
+    monkeypatch.setattr(check_commands, "say", lambda _: said.set())
     monkeypatch.setattr("labs.linearizability.decide", decide)
     assert status(judge(tmp_path, PUT)) == 0
 

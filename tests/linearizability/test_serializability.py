@@ -7,8 +7,8 @@ import pytest
 
 from labs.benchmark.checker import transactions
 from labs.linearizability import check, legal_prefix
-from labs.linearizability.files.picture import page
-from labs.linearizability.transactions.serial_excerpts import Excerpt, WriteIndex
+from labs.linearizability.files.timeline_page import page
+from labs.linearizability.transactions.subhistories import Excerpt, WriteIndex
 from labs.traces.history import History, Operation
 from tests.linearizability.all_orders import any_order_fits, execute
 

@@ -7,7 +7,7 @@ from labs.course import inherited_course
 from labs.live.layouts import load_layout, requests_of
 from labs.live.message_commands import read_request
 from labs.live.up import commands_of
-from labs.prompt.grammar import BadCommand, find
+from labs.repl.grammar import BadCommand, find
 
 
 @pytest.mark.parametrize("suite", [each.name for each in inherited_course().main_suites])

@@ -18,7 +18,7 @@ from labs.course import inherited_course
 from labs.live.data_folder import DESCRIPTION_FILE, DataFolder
 from labs.live.layouts import load_layout
 from labs.store import NoAnswer, Store
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.commands import LIMIT, lab
 from tests.live.sessions import PATIENT, UP
 

@@ -11,11 +11,11 @@ from labs.cluster.faults import UNRELIABLE, Faults
 from labs.course import inherited_course
 from labs.live.cluster_state import ClusterObservations, ClusterPicture, Observed, State, build_picture, describe_faults
 from labs.live.layouts import Launch, load_layout
-from labs.live.leaders import LeaderDetector
+from labs.live.leader_detection import LeaderDetector
 from labs.traces.events import Event
 from labs.traces.history import History
 from labs.traces.state_table import Cell
-from labs.traces.tables import Grid
+from labs.traces.state_table_builder import Grid
 
 
 def look(

@@ -6,7 +6,7 @@ import pytest
 
 from labs.course import inherited_course
 from labs.course.mistakes import load_all, load_kinds
-from labs.mistakes.measuring import expected_tests
+from labs.mistakes.detection_rates import expected_tests
 
 MISTAKES: Final = load_all(inherited_course())
 """All planted mistakes, by lab."""

@@ -17,15 +17,15 @@ from rich.console import Console
 
 from labs.course import inherited_course
 from labs.course.mistakes import Edit, Mistake
-from labs.mistakes import planting
-from labs.mistakes.document import document
-from labs.mistakes.matrix import matrix
+from labs.mistakes import mistakes_command
+from labs.mistakes.detection_matrix import matrix
+from labs.mistakes.detection_rates import DetectionCount, MeasuredCase, make_cases
+from labs.mistakes.markdown_report import document
 from labs.mistakes.matrix_table import tables as tables_of
-from labs.mistakes.measuring import DetectionCount, MeasuredCase, make_cases
 from labs.mistakes.trial import TrialRun
 from labs.runner.discovery import graded_items
 from labs.runner.selection import select_one
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.commands import LIMIT, ROOT, refused
 from tests.marked import is_alive
 
@@ -201,7 +201,7 @@ def test_a_broken_table_is_reported_before_anything_is_measured(tmp_path: Path, 
     there = tables(tmp_path, "GOOD")
     (there / table).write_text("KINDS = MISTAKES = {")
     with pytest.raises(BadUsage, match=r"the table .* cannot be read: SyntaxError"):
-        planting.run(planting.MistakesOptions(inherited_course(), folder=there))
+        mistakes_command.run(mistakes_command.MistakesOptions(inherited_course(), folder=there))
 
 
 @pytest.mark.slow

@@ -7,8 +7,8 @@ import pytest
 
 from labs.mistakes.mutation_testing import ACCEPTED, MutantsOptions, accepted, run
 from labs.mistakes.mutations import mutants
+from labs.support.exit_status import BadUsage
 from labs.support.paths import root
-from labs.support.usage import BadUsage
 from tests.commands import lab
 
 SOURCE: Final = b'''\

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
+from labs.processes.forkserver_client import ForkServerClient, ForkServerPool
 from labs.processes.leftovers import Leftovers, kill_leftovers
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient, ForkServerPool
 
 HERE = Path(__file__).parent
 sys.path.insert(0, str(HERE))  # the tests import the messages of the toy lab

@@ -12,8 +12,8 @@ sys.path.insert(0, str(HERE))
 
 from toy_lab.messages import Leave  # noqa: E402
 
+from labs.processes.forkserver_client import ForkServerPool  # noqa: E402
 from labs.processes.process_cluster import ProcessCluster  # noqa: E402
-from labs.processes.servers import ForkServerPool  # noqa: E402
 
 
 async def scenario(cluster: ProcessCluster, deed: str) -> None:

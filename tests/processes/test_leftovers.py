@@ -14,8 +14,8 @@ from pathlib import Path
 import psutil
 import pytest
 
+from labs.processes.forkserver_client import ForkServerClient, PackageNotImported
 from labs.processes.leftovers import Leftovers, belonging, jail_prefix, kill_leftovers
-from labs.processes.servers import ForkServerClient, PackageNotImported
 from tests.marked import is_alive
 
 SOON = 60.0
@@ -172,7 +172,7 @@ def test_a_fork_server_does_not_outlive_a_harness_that_dies_while_it_imports(tmp
     (package / "roles.py").write_text(f"open({str(tmp_path / 'begun')!r}, 'w').close()\nwhile True: pass")
     run = uuid.uuid4().hex
     script = (
-        "import asyncio, sys; from pathlib import Path; from labs.processes.servers import ForkServerClient;"
+        "import asyncio, sys; from pathlib import Path; from labs.processes.forkserver_client import ForkServerClient;"
         "asyncio.run(ForkServerClient('endless_lab', sys.argv[1], [Path(sys.argv[2])], import_limit=3600).open())"
     )
     root = str(Path(__file__).parents[2])

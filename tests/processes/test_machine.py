@@ -15,15 +15,15 @@ from unittest.mock import Mock
 import pytest
 
 from common import platforms
-from labs.processes import busyness, tcp_table
-from labs.processes.busyness import MAX_DISK_IO_BYTES, MAX_DISK_READ_BYTES, MAX_LAG, Counters, DiskIO, LoadMonitor
-from labs.processes.measuring import CpuTimeMeter, SchedulerTimes, scheduler_times_of
-from labs.processes.quota import cores
+from labs.processes import load_monitor, tcp_table
+from labs.processes.available_resources import cores
+from labs.processes.load_monitor import MAX_DISK_IO_BYTES, MAX_DISK_READ_BYTES, MAX_LAG, Counters, DiskIO, LoadMonitor
+from labs.processes.resource_usage import CpuTimeMeter, SchedulerTimes, scheduler_times_of
 from tests.commands import ROOT
 
 WATCHING = """
 import threading
-from labs.processes.busyness import LoadMonitor
+from labs.processes.load_monitor import LoadMonitor
 
 measures = threading.Event()
 watch = LoadMonitor(used=lambda: measures.set() or 0.0)
@@ -67,7 +67,7 @@ def test_a_busy_disk_is_reported() -> None:
 def test_a_process_that_was_killed_for_lack_of_memory_is_reported(monkeypatch: pytest.MonkeyPatch, after: int) -> None:
     """The servers then often read from the disk, because their files were dropped from memory."""
     counters = {"/proc/vmstat": b"pgfault 99\noom_kill 7\nnuma_hit 5\n"}
-    monkeypatch.setattr(busyness, "_read", lambda path: counters.get(path, b""))
+    monkeypatch.setattr(load_monitor, "_read", lambda path: counters.get(path, b""))
     seen = LoadMonitor(traffic=lambda: DiskIO(2 * MAX_DISK_IO_BYTES, 0))
     seen.start()
     counters["/proc/vmstat"] = b"pgfault 99\noom_kill %d\nnuma_hit 5\n" % after
@@ -78,10 +78,10 @@ def test_a_process_that_was_killed_for_lack_of_memory_is_reported(monkeypatch: p
 @pytest.mark.parametrize("pressure", [b"yes", b"no"])
 def test_a_lack_of_memory_for_tcp_is_reported(monkeypatch: pytest.MonkeyPatch, pressure: bytes) -> None:
     table = b"protocol size sockets memory press\nTCPv6 2640 0 9 no 192\nTCP       2496 1 9 %s 192 yes\n" % pressure
-    monkeypatch.setattr(busyness, "_read", lambda path: table if path == "/proc/net/protocols" else b"")
+    monkeypatch.setattr(load_monitor, "_read", lambda path: table if path == "/proc/net/protocols" else b"")
     seen = LoadMonitor()
     seen.start()
-    time.sleep(2 * busyness.SAMPLE_INTERVAL)
+    time.sleep(2 * load_monitor.SAMPLE_INTERVAL)
     seen.stop()
     assert ("memory for TCP" in seen.complaint()) == (pressure == b"yes")
 
@@ -94,7 +94,7 @@ def test_a_lack_of_memory_for_tcp_is_no_excuse_if_the_own_connections_hold_it(
 ) -> None:
     full = tcp_table.Socket(b"", 1, "01", 0, 0, waiting=mebibytes * 2**20)
     tables = [[full]]  # a server frees the memory again before the test is over
-    monkeypatch.setattr(busyness, "has_tcp_memory", lambda: False)
+    monkeypatch.setattr(load_monitor, "has_tcp_memory", lambda: False)
     monkeypatch.setattr(tcp_table, "read", lambda: tables.pop() if tables else [])
     seen = LoadMonitor(has_own_network=has_own_network)
     for _ in range(2):
@@ -124,7 +124,7 @@ def test_a_long_delay_is_reported() -> None:
 def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, delays, own, is_excused):
     monkeypatch.setattr(platforms, "LINUX", is_linux)
     seen = LoadMonitor()
-    for took in (busyness.SAMPLE_INTERVAL + delay for delay in delays):
+    for took in (load_monitor.SAMPLE_INTERVAL + delay for delay in delays):
         seen._add_tick(took, harness_time=0.0, server_time=own * took * cores())
     assert seen.complaint().startswith("on average, the harness had to wait") == (is_excused and is_linux)
 
@@ -141,8 +141,8 @@ def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, 
 )
 def test_a_server_that_starves_is_reported_even_if_the_harness_does_not(running, waiting, delay, own, is_excused):
     seen = LoadMonitor(scheduler_times=lambda: [SchedulerTimes(9.0, 0.0), SchedulerTimes(running, waiting)])
-    took = busyness.SAMPLE_INTERVAL + delay
-    for _ in range(busyness.MEAN_LAG_SAMPLES):
+    took = load_monitor.SAMPLE_INTERVAL + delay
+    for _ in range(load_monitor.MEAN_LAG_SAMPLES):
         seen._add_tick(took, harness_time=0.0, server_time=own * took * cores())
     seen._stopped.set()  # so that the real delays of this machine are not measured
     seen._watch()
@@ -194,10 +194,10 @@ def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.Mon
 
 @pytest.mark.parametrize("answer", [{"side_effect": FileNotFoundError}, {"return_value": b"another format"}])
 def test_missing_counters_are_zero(answer, monkeypatch):
-    monkeypatch.setattr(busyness, "_read", Mock(**answer))
-    _, *counters = busyness.read_counters()
+    monkeypatch.setattr(load_monitor, "_read", Mock(**answer))
+    _, *counters = load_monitor.read_counters()
     assert counters == [0, 0, 0, 0]
-    assert busyness.memory_kills() == 0
+    assert load_monitor.memory_kills() == 0
 
 
 def test_delays_caused_by_the_servers_themselves_are_no_excuse() -> None:
@@ -250,8 +250,8 @@ def test_a_test_waits_until_ports_are_free(monkeypatch: pytest.MonkeyPatch, call
         original(*arguments)
 
     monkeypatch.setattr(socket.socket, call, failing)
-    assert not busyness.has_free_ports()
-    assert busyness.wait_for_ports()
+    assert not load_monitor.has_free_ports()
+    assert load_monitor.wait_for_ports()
     assert not errors
 
 
@@ -261,7 +261,7 @@ def test_a_few_free_ports_are_not_enough(monkeypatch: pytest.MonkeyPatch) -> Non
     first, last = map(int, Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split())
     closed = [tcp_table.Socket(bytes(4), port, "06", 0, 0) for port in range(first + 875, last + 1)]
     monkeypatch.setattr(tcp_table, "read", lambda: closed)
-    assert not busyness.has_free_ports()
+    assert not load_monitor.has_free_ports()
 
 
 def test_servers_cannot_make_the_disk_seem_busy_with_small_reads() -> None:

@@ -9,11 +9,11 @@ import pytest
 from toy_lab.messages import Add, Crash, Echo, Lend, Numbers, Send, Spin
 
 from common.snapshot import CodeLine, Snapshot, Task
-from labs.cluster import stuck
+from labs.cluster import hang_report
 from labs.course.submission import SubmissionCommand
-from labs.processes import snapshots
+from labs.processes import stack_snapshots
+from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient
 
 pytestmark = [pytest.mark.slow, pytest.mark.anyio]
 
@@ -24,8 +24,8 @@ SOON = 60.0
 @pytest.fixture(autouse=True)
 def _patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give servers on a slow machine enough time to write their snapshots."""
-    monkeypatch.setattr(snapshots, "SNAPSHOT_TIMEOUT", SOON)
-    monkeypatch.setattr(snapshots, "TRACEBACK_TIMEOUT", SOON)
+    monkeypatch.setattr(stack_snapshots, "SNAPSHOT_TIMEOUT", SOON)
+    monkeypatch.setattr(stack_snapshots, "TRACEBACK_TIMEOUT", SOON)
 
 
 async def until_waiting(cluster: ProcessCluster, *names: str) -> None:
@@ -33,7 +33,7 @@ async def until_waiting(cluster: ProcessCluster, *names: str) -> None:
     for name in names:
 
         async def waits(name: str = name) -> bool:
-            return any(call.seconds > stuck.SLOW_CALL_SECONDS for call in (await cluster.snapshot(name)).calls)
+            return any(call.seconds > hang_report.SLOW_CALL_SECONDS for call in (await cluster.snapshot(name)).calls)
 
         await cluster.until(waits, SOON, f"{name} to wait")
 
@@ -48,8 +48,8 @@ async def test_a_cycle_of_waiting_servers_is_reported(cluster: ProcessCluster, t
     for link in ("ab", "ba"):
         cluster.release(*link)
     await until_waiting(cluster, "a", "b")
-    said = await stuck.describe(cluster)
-    summary = stuck.summary(said)
+    said = await hang_report.describe(cluster)
+    summary = hang_report.summary(said)
     assert "a waits for b (Lend, " in summary
     assert "b waits for a (Lend, " in summary
     assert "a cycle" in summary
@@ -63,13 +63,13 @@ async def test_a_cycle_of_waiting_servers_is_reported(cluster: ProcessCluster, t
 async def test_the_report_shows_where_a_busy_server_is(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(snapshots, "SNAPSHOT_TIMEOUT", 0.3)
+    monkeypatch.setattr(stack_snapshots, "SNAPSHOT_TIMEOUT", 0.3)
     await cluster.start("adder", "a")
     spinning = cluster.spawn(cluster.call("a", Spin(), timeout=None))
     await cluster.until(lambda: "spinning" in cluster.log("a"), SOON, "a to spin")
-    said = await stuck.describe(cluster)
-    assert "a is busy and does not react\n    at " in stuck.summary(said)
-    assert "in handle_spin" in stuck.summary(said)
+    said = await hang_report.describe(cluster)
+    assert "a is busy and does not react\n    at " in hang_report.summary(said)
+    assert "in handle_spin" in hang_report.summary(said)
     assert cluster.running("a")
     spinning.cancel()
 
@@ -77,7 +77,7 @@ async def test_the_report_shows_where_a_busy_server_is(
 async def test_the_traceback_of_a_busy_server_is_read_when_it_is_complete(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(snapshots, "SNAPSHOT_TIMEOUT", 0.0)
+    monkeypatch.setattr(stack_snapshots, "SNAPSHOT_TIMEOUT", 0.0)
     pieces = (
         *("Current thread 0x1 (most recent call first):\n", '  File "mine.py", line 7 in work\n', '  File "<frozen '),
         'runpy>", line 198 in _run_module_as_main\n',
@@ -109,7 +109,7 @@ async def test_the_report_contains_no_line_of_a_file_that_only_a_server_has_name
     secret = tmp_path / "secret.py"
     secret.write_text("the solution\n")
     await cluster.start("adder", "a")
-    monkeypatch.setattr(snapshots, "SNAPSHOT_TIMEOUT", 0.0)
+    monkeypatch.setattr(stack_snapshots, "SNAPSHOT_TIMEOUT", 0.0)
     monkeypatch.setattr(ProcessCluster, "_is_trusted", False)
     trace = f'Thread 0x1 (most recent call first):\n  File "{secret}", line 1 in _run_module_as_main\n'
 
@@ -121,8 +121,8 @@ async def test_the_report_contains_no_line_of_a_file_that_only_a_server_has_name
     busy = await cluster.snapshot("a")
     waiting = Snapshot(tasks=[Task("Add", [CodeLine("tcp.py", 1, "_wait"), CodeLine(str(secret), 1, "handle")])])
     for snapshot in (busy, waiting):
-        said = stuck.report(cluster, {"a": snapshot}, {}, now=1.0)
-        assert "/secret.py:1 in " in stuck.summary(said)
+        said = hang_report.report(cluster, {"a": snapshot}, {}, now=1.0)
+        assert "/secret.py:1 in " in hang_report.summary(said)
         assert "the solution" not in said
 
 
@@ -132,7 +132,7 @@ async def test_a_snapshot_that_cannot_be_read_is_ignored(
     """A submission can write anything into its snapshot, for example a list that is nested too deeply."""
     await cluster.start("adder", "a")
     file = cluster.net / "a" / ".snapshot"
-    monkeypatch.setattr(snapshots, "TRACEBACK_TIMEOUT", 0.0)
+    monkeypatch.setattr(stack_snapshots, "TRACEBACK_TIMEOUT", 0.0)
     for text in ("", "{}" * 2, '{"x":' + "[" * 100_000):
         monkeypatch.setattr(cluster._running("a"), "signal", lambda *_, text=text: file.write_text(text))
         assert (await cluster.snapshot("a")).state == "busy"
@@ -142,7 +142,7 @@ async def test_a_server_continues_after_a_snapshot(cluster: ProcessCluster) -> N
     await cluster.start("adder", "a")
     await cluster.call("a", Add(1))
     for _ in range(3):
-        await stuck.describe(cluster)
+        await hang_report.describe(cluster)
     assert await cluster.call("a", Numbers()) == [1]
 
 
@@ -154,7 +154,7 @@ async def test_the_report_contains_the_state_of_servers_and_links(cluster: Proce
     cluster.pause("b")
     cluster.partition(["a"], ["c"])
     await until_waiting(cluster, "a")
-    summary = stuck.summary(await stuck.describe(cluster))
+    summary = hang_report.summary(await hang_report.describe(cluster))
     assert "a waits for b (Add, " in summary
     assert "which is paused" in summary
     assert "killed: gone" in summary
@@ -167,7 +167,7 @@ async def test_a_server_that_has_ended_is_reported_as_killed(cluster: ProcessClu
     await cluster.start("adder", "a")
     with pytest.raises(AssertionError):
         await cluster.call("a", Crash())
-    assert "killed: a" in stuck.summary(await stuck.describe(cluster))
+    assert "killed: a" in hang_report.summary(await hang_report.describe(cluster))
 
 
 async def test_only_the_state_of_a_program_in_another_language_is_reported(run: str, tmp_path: Path) -> None:
@@ -230,4 +230,4 @@ async def test_a_server_cannot_make_the_report_long(cluster: ProcessCluster) -> 
     await cluster.start("adder", "a")
     with (cluster.logs / "a.log").open("a") as log:
         log.write("x" * 1_000_000)
-    assert len(await stuck.describe(cluster)) <= stuck.MAX_REPORT_LENGTH
+    assert len(await hang_report.describe(cluster)) <= hang_report.MAX_REPORT_LENGTH

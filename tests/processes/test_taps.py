@@ -26,8 +26,8 @@ from common.wire import (
 from labs.cluster import Held
 from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
 from labs.processes import taps
+from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerClient
 from labs.processes.taps import FOLDER, Tap
 from labs.support.text import params_text
 

@@ -17,15 +17,15 @@ from labs.cluster import Cluster
 from labs.cluster.grading import GradingInfo, Inconclusive
 from labs.course import inherited_course
 from labs.course.manifest import Suite
-from labs.processes import busyness, process_cluster, snapshots
-from labs.processes.busyness import LoadMonitor
-from labs.processes.crowding import LoadThrottle
+from labs.processes import load_monitor, process_cluster, stack_snapshots
 from labs.processes.launcher import Launcher
+from labs.processes.load_monitor import LoadMonitor
+from labs.processes.load_throttle import LoadThrottle
 from labs.runner import in_processes, options, process_run
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.one_test import Runner
 from labs.sandbox.confined_launcher import ConfinedLauncher
-from labs.support.runfolders import RunLock
+from labs.support.run_folders import RunLock
 from labs.traces.events import FILE, Event, Header, read
 from labs.traces.history import History
 
@@ -67,7 +67,7 @@ def bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Bench:
     bench = Bench(tmp_path, [])
     monkeypatch.setattr(in_processes, "RETRY_DELAY", 0.0)
     monkeypatch.setattr(LoadThrottle, "wait", lambda _: None)
-    monkeypatch.setattr(snapshots, "SNAPSHOT_TIMEOUT", 60.0)
+    monkeypatch.setattr(stack_snapshots, "SNAPSHOT_TIMEOUT", 60.0)
     monkeypatch.setattr(
         LoadMonitor, "complaint", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
     )
@@ -455,7 +455,7 @@ def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path)
 def test_in_the_sandbox_a_repetition_waits_for_memory_for_tcp(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     """The closed connections of an earlier submission can hold this memory for minutes."""
     answers = [False, False, True]
-    monkeypatch.setattr(busyness, "has_tcp_memory", lambda: answers.pop(0) if answers else True)
+    monkeypatch.setattr(load_monitor, "has_tcp_memory", lambda: answers.pop(0) if answers else True)
     monkeypatch.setattr(LoadMonitor, "_watch", lambda _: None)
 
     async def needs_memory(cluster: Cluster) -> None:

@@ -13,13 +13,13 @@ from common.storage import FileDisk
 from labs import doctor, make_venv
 from labs.archives import unpacking
 from labs.course import inherited_course, read_course
-from labs.course.version import version
+from labs.course.version_hash import version
 from labs.handout.new_lab import new_lab
 from labs.processes.process_cluster import _hard_link
-from labs.runner.watching import syntax_errors
-from labs.support import files, runfolders
-from labs.support.usage import BadUsage
-from labs.traces import printing
+from labs.runner.watch_mode import syntax_errors
+from labs.support import files, run_folders
+from labs.support.exit_status import BadUsage
+from labs.traces import trace_command
 from tests.commands import ROOT, lab_of
 from tests.live.test_data import open_folder
 
@@ -111,13 +111,13 @@ def test_a_copied_socket_file_changes_only_with_its_address(tmp_path, no_links):
 
 
 def test_the_latest_run_is_found_without_a_link(tmp_path, monkeypatch, no_links):
-    monkeypatch.setattr(runfolders, "runs_folder", lambda: tmp_path)
+    monkeypatch.setattr(run_folders, "runs_folder", lambda: tmp_path)
     old, new = tmp_path / "20260101-090000-ffff", tmp_path / "20260101-100000-aaaa"
     for folder in (old, new):
-        runfolders.Run("id", folder, prunable=True).make_folder()
+        run_folders.Run("id", folder, prunable=True).make_folder()
         files.copy(ROOT / "LICENSE", folder / "paxos/trace.jsonl")
-    assert runfolders.find_run("latest") == runfolders.find_run(f"{tmp_path}/latest") == new
-    assert printing._files(f"{tmp_path}/latest/paxos") == [new / "paxos/trace.jsonl"]
+    assert run_folders.find_run("latest") == run_folders.find_run(f"{tmp_path}/latest") == new
+    assert trace_command._files(f"{tmp_path}/latest/paxos") == [new / "paxos/trace.jsonl"]
 
 
 def test_a_data_folder_without_links_is_refused_unchanged(tmp_path, no_links):

@@ -99,8 +99,8 @@ def test_only_the_start_of_a_process_reads_the_course_from_the_environment() -> 
         "forkserver",
         "worker",
         "dask_cluster",
-        "measuring",
-        "fairness",
+        "detection_rates",
+        "freedoms_command",
         "mutation_testing",
         "mutant_trials",
     }

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from labs.__main__ import is_interruption
-from labs.processes.interruption import hide_errors_of_abandoned_generators
+from labs.processes.shutdown_signals import hide_errors_of_abandoned_generators
 from tests.commands import LAB, LIMIT
 
 ON_IMPORT = """

@@ -16,12 +16,12 @@ import pytest
 from common import platforms
 from labs import doctor
 from labs.archives import unpacking
-from labs.archives.apart import MachineFailed, run_with_limits
+from labs.archives.limited_process import MachineFailed, run_with_limits
 from labs.cluster.verdicts import HARNESS_FAILED_PREFIX
 from labs.course import inherited_course
 from labs.processes import leftovers
 from labs.sandbox import layers
-from labs.support.usage import EXIT_BAD_USAGE, EXIT_INCONCLUSIVE, EXIT_PASSED
+from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_INCONCLUSIVE, EXIT_PASSED
 from tests.commands import ROOT, lab
 
 IMITATION = os.pathsep.join(map(str, (Path(__file__).with_name("imitation"), ROOT)))
@@ -141,7 +141,7 @@ def test_the_limit_for_files_rises_even_if_unlimited_is_refused(monkeypatch):
 def test_a_process_that_psutil_cannot_read_is_skipped(monkeypatch, error):
     monkeypatch.setattr(psutil.Process, "environ", Mock(side_effect=error))
     monkeypatch.setattr(psutil.Process, "cmdline", Mock(side_effect=error))
-    monkeypatch.setattr(leftovers, "system", Mock(children=lambda _: [os.getpid()]))
+    monkeypatch.setattr(leftovers, "process_control", Mock(children=lambda _: [os.getpid()]))
     assert not list(leftovers.belonging("no-run"))
     leftovers.kill_servers(os.getpid())
-    leftovers.system.kill.assert_not_called()
+    leftovers.process_control.kill.assert_not_called()

@@ -22,7 +22,7 @@ import pytest
 
 from common.snapshot import failed_tasks
 from labs.runner import display
-from labs.simulation import uniform
+from labs.simulation import deterministic_asyncio
 
 
 @pytest.fixture
@@ -70,7 +70,7 @@ def test_task_log_destroy_pending_decides_whether_an_abandoned_task_is_reported(
 def test_condition_waiters_are_woken_by_notify(loop):
     condition = asyncio.Condition()
     start(loop, condition.acquire())
-    task = start(loop, uniform.wait(condition))
+    task = start(loop, deterministic_asyncio.wait(condition))
     assert not task.done()
     start(loop, condition.acquire())
     condition.notify()

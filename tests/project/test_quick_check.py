@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from labs import checking, cli
+from labs import cli, dev_commands
 from tests import commands
 from tests.commands import ROOT, python
 
@@ -28,7 +28,7 @@ def test_each_command_has_one_quick_test(tmp_path):
 
 @pytest.mark.parametrize(("flags", "quick"), [([], True), (["--full"], False)])
 def test_only_the_quick_check_leaves_tests_out(flags, quick, monkeypatch):
-    monkeypatch.setattr(checking, "run", checking.steps)
+    monkeypatch.setattr(dev_commands, "run", dev_commands.steps)
     steps = cli.lab.main(["check", *flags], standalone_mode=False)
     assert ("--quick" in steps["tests"]) == quick
 
@@ -55,10 +55,10 @@ def test_the_check_fails_if_a_folder_has_no_selected_test(dropped, tmp_path, mon
     modules = [".".join(file.with_suffix("").parts) for file in files if str(file.parent) != dropped]
     cases = "".join(f'<testcase classname="{module}" name="test_it"/>' for module in modules)
     (tmp_path / "tests.xml").write_text(f"<testsuites><testsuite>{cases}</testsuite></testsuites>")
-    monkeypatch.setattr(checking, "JUNIT_FILE", str(tmp_path / "tests.xml"))
+    monkeypatch.setattr(dev_commands, "JUNIT_FILE", str(tmp_path / "tests.xml"))
     monkeypatch.setenv("COLUMNS", "120")
-    monkeypatch.setattr(checking, "_install", lambda *_: None)
-    monkeypatch.setattr(checking, "_start", lambda *_: nullcontext(Mock(wait=lambda: 0)))
+    monkeypatch.setattr(dev_commands, "_install", lambda *_: None)
+    monkeypatch.setattr(dev_commands, "_start", lambda *_: nullcontext(Mock(wait=lambda: 0)))
     monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)  # the check removes it, and this puts it back
-    assert checking.run(workers=1, seeds=1, quick=True) == (1 if dropped else 0)
+    assert dev_commands.run(workers=1, seeds=1, quick=True) == (1 if dropped else 0)
     assert re.findall(r"no test in (\S+)\.", capsys.readouterr().out) == dropped.split()

@@ -9,16 +9,16 @@ import pytest
 from playwright.sync_api import Browser, Page
 from syrupy.assertion import SnapshotAssertion
 
-from labs.report.browser import wait_for_redraw, wait_until
-from labs.report.gathering import ReportedRun, ReportedTest, gather
+from labs.report.collect_results import ReportedRun, ReportedTest, gather
+from labs.report.headless_browser import wait_for_redraw, wait_until
 from labs.report.page import page as page_of
-from labs.report.showing import write
+from labs.report.show_command import write
 from labs.scoring.results import Failure
-from labs.story.telling import Story
-from labs.traces import events, tables
+from labs.story.build_story import Story
+from labs.traces import events, state_table_builder
 from labs.traces.events import Event, Header
+from labs.traces.field_names import named_run
 from labs.traces.kinds import KINDS, KindInfo
-from labs.traces.naming import named_run
 from tests.traces.made_up import made_up
 
 pytestmark = pytest.mark.slow
@@ -274,7 +274,7 @@ def test_a_new_fault_needs_only_its_rows_in_the_table(opened: Open, monkeypatch:
 def test_events_can_be_added_in_small_groups(opened: Open) -> None:
     header, found = made_up(COUNT)
     page = opened(header, found)
-    history = tables.build_table_history(header, named_run(found))
+    history = state_table_builder.build_table_history(header, named_run(found))
     assert history
     table = history.for_page()
     assert table

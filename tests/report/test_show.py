@@ -11,7 +11,7 @@ from typing import Final
 import pytest
 
 from labs.course import inherited_course, mistakes
-from labs.report.gathering import gather
+from labs.report.collect_results import gather
 from labs.runner.selection import select_one
 from labs.traces import events
 from labs.traces.events import Event, UnreadableTrace

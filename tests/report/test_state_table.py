@@ -9,10 +9,10 @@ import msgspec
 import pytest
 from playwright.sync_api import Page
 
-from labs.report.browser import wait_for_redraw
-from labs.report.columns import columns
-from labs.report.gathering import gather
-from labs.report.showing import write
+from labs.report.collect_results import gather
+from labs.report.columnar_trace import columns
+from labs.report.headless_browser import wait_for_redraw
+from labs.report.show_command import write
 from labs.traces import events
 from labs.traces.events import HARNESS, Event, Header
 

@@ -8,7 +8,7 @@ from labs.handout.new_lab import new_lab
 from labs.runner.course_tests import load_course
 from labs.runner.discovery import current_id, read_tests
 from labs.runner.selection import catalogue
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.commands import lab
 
 HEAD = 'import pytest\nfrom labs.cluster.grading import graded\nSUITE: str = "queue"  # a comment\n'

@@ -11,7 +11,7 @@ from labs.course.submission import reference_labs
 from labs.grade.running.job import GradingJob, RunningJob
 from labs.runner.options import lab_names
 from labs.sandbox.limits import Limits
-from labs.sandbox.plan import Sandbox
+from labs.sandbox.policy import Sandbox
 from labs.scoring.results import Attempt
 from tests.commands import lab
 

@@ -16,8 +16,8 @@ import pytest
 
 from labs import cli
 from labs.course import inherited_course
-from labs.processes import quota
-from labs.runner import options, suites_run
+from labs.processes import available_resources
+from labs.runner import options, run_suites
 from tests import commands
 from tests.commands import ROOT, refused
 
@@ -163,10 +163,10 @@ def test_a_run_has_a_folder_with_logs_and_history(lab: Lab, tmp_path: Path) -> N
 def test_the_number_of_worker_processes(
     world: Any, asked: int | None, tests: int, shared: tuple[int, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(quota, "cores", lambda: 8)
-    monkeypatch.setattr(quota, "memory", lambda: math.inf)
+    monkeypatch.setattr(available_resources, "cores", lambda: 8)
+    monkeypatch.setattr(available_resources, "memory", lambda: math.inf)
     assert (
-        suites_run._workers(options.TestOptions(course=inherited_course(), world=world, workers=asked), tests) == shared
+        run_suites._workers(options.TestOptions(course=inherited_course(), world=world, workers=asked), tests) == shared
     )
 
 

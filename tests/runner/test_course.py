@@ -10,7 +10,7 @@ from labs.course import ENVIRONMENT_VARIABLE, inherited_course
 from labs.grade.ledger.journal import Journal
 from labs.runner.course_tests import course_tests
 from labs.runner.discovery import graded_items
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.commands import ROOT, lab, python
 
 MESSAGES = "from common.wire import Request\nclass Draw(Request[int]):\n    customer: str\n"

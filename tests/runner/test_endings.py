@@ -16,8 +16,8 @@ from uuid import uuid4
 import psutil
 import pytest
 
-from labs.processes.interruption import run
-from labs.support.usage import EXIT_FAILED, EXIT_INCONCLUSIVE, interruptible, signal_handler
+from labs.processes.shutdown_signals import run
+from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, interruptible, signal_handler
 from tests.commands import LIMIT
 from tests.marked import MARK, marked
 
@@ -200,7 +200,7 @@ def test_an_interruption_while_the_loop_starts(monkeypatch: pytest.MonkeyPatch, 
         signal.raise_signal(number)
         return asyncio.new_event_loop()
 
-    monkeypatch.setattr("labs.processes.interruption.new_event_loop", interrupted_start)
+    monkeypatch.setattr("labs.processes.shutdown_signals.new_event_loop", interrupted_start)
     with interruptible(), pytest.raises(KeyboardInterrupt):
         run(asyncio.sleep(LONG))
 

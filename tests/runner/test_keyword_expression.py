@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from labs.runner.keyword_expression import MAX_DEPTH, InvalidExpression, evaluate
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 TESTS = {"", "a", "b", "c", "ab", "ac", "bc", "abc"}
 """One test for each row of a truth table. A word is true for the tests that contain it."""

@@ -4,12 +4,12 @@ import pytest
 
 from labs.course import editions, inherited_course, read_course
 from labs.course.mistakes import load_all
-from labs.grade.ledger import scale
+from labs.grade.ledger import points_scale
 from labs.grade.ledger.facts import JournalHeader, Selection
-from labs.mistakes.planting import choose
+from labs.mistakes.mistakes_command import choose
 from labs.runner.course_tests import course_tests
 from labs.runner.selection import are_whole_labs, catalogue, named_by_keyword, select, select_one
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from tests.commands import ROOT, lab
 
 COURSE = inherited_course()
@@ -135,7 +135,7 @@ def test_a_file_with_the_name_of_a_suite_is_ignored(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(("target", "name"), [("raft::A", "raft::A"), ("lab1::B5", "lab1::B5"), ("raft", "raft")])
 def test_a_part_of_a_lab_does_not_get_the_column_of_the_lab(target, name):
-    assert scale.name(COURSE, JournalHeader(None, catalogue(COURSE, [target]), 0, Selection((target,)))) == name
+    assert points_scale.name(COURSE, JournalHeader(None, catalogue(COURSE, [target]), 0, Selection((target,)))) == name
 
 
 @pytest.mark.slow

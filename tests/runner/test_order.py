@@ -3,7 +3,7 @@
 from itertools import product
 
 from labs.course import read_course
-from labs.mistakes.ordering import best_first
+from labs.mistakes.prioritize_tests import best_first
 from labs.runner import order
 from labs.runner.order import long_first
 from labs.runner.selection import select

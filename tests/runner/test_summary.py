@@ -7,7 +7,7 @@ from rich.console import Console
 
 from common.mistakes import NO_PROMPT
 from labs.runner import failure_text, summary
-from labs.scoring.headlines import headline, unimplemented_headline
+from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.results import Attempt, Failure, failures_in_order, summarise
 from labs.scoring.server_errors import find_unimplemented, with_server_error
 from labs.traces.findings import Finding

@@ -20,8 +20,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final, NamedTuple, NoReturn
 
-from labs.processes import system
-from labs.sandbox import kernel, seccomp, system_calls
+from labs.processes import process_control
+from labs.sandbox import linux_api, seccomp, syscall_allowlist
 
 NEW_NAMESPACES: Final = 0x7E020000
 """All flags of `clone` that create a namespace."""
@@ -102,10 +102,10 @@ def enter(place: Place, scratch: Path, folder: Path, command: list[str]) -> NoRe
     _mount(place, scratch, folder)
     os.chdir(here)
     _refuse(place)
-    for capability in range(kernel.LAST_CAPABILITY + 1):
+    for capability in range(linux_api.LAST_CAPABILITY + 1):
         if capability not in place.capabilities:
             with contextlib.suppress(OSError):  # this kernel does not know the capability
-                kernel.prctl(kernel.PR_CAPBSET_DROP, capability)
+                linux_api.prctl(linux_api.PR_CAPBSET_DROP, capability)
     if place.user:
         os.setgroups([])
         os.setresgid(place.user, place.user, place.user)
@@ -115,7 +115,7 @@ def enter(place: Place, scratch: Path, folder: Path, command: list[str]) -> NoRe
 
 def _mount(place: Place, scratch: Path, folder: Path) -> None:
     """Change the root to an overlay of this machine's files, with the /proc and /dev of a container."""
-    kernel.mount("none", "/", "none", kernel.MS_REC | kernel.MS_PRIVATE)
+    linux_api.mount("none", "/", "none", linux_api.MS_REC | linux_api.MS_PRIVATE)
     _mount_new("tmpfs", scratch, "mode=755")
     upper, work, root = (scratch / name for name in ("upper", "work", "root"))
     for each in (upper, work, root):
@@ -135,7 +135,7 @@ def _mount(place: Place, scratch: Path, folder: Path) -> None:
     for closed in {path for path in (*Path(sys.base_prefix).parents, *ROOT.parents) if path != Path("/")}:
         (root / closed.relative_to("/")).chmod(0o755)  # in a container image, every user can read Python
     os.chdir(root)
-    kernel.syscall(PIVOT_ROOT[platform.machine()], b".", b".")
+    linux_api.syscall(PIVOT_ROOT[platform.machine()], b".", b".")
     subprocess.run(["umount", "--lazy", "."], check=True)
 
 
@@ -144,7 +144,7 @@ def _show_limits(place: Place, root: Path) -> None:
     groups = root / "sys/fs/cgroup"
     if place.cores:
         (groups / "cpu").mkdir(parents=True)
-        kernel.mount(str(_own_group()), str(groups / "cpu"), "none", kernel.MS_BIND)
+        linux_api.mount(str(_own_group()), str(groups / "cpu"), "none", linux_api.MS_BIND)
     if place.memory:
         (groups / "memory").mkdir(parents=True)
         (groups / "memory/memory.limit_in_bytes").write_text(str(place.memory))
@@ -157,15 +157,15 @@ def _mount_new(kind: str, where: Path, options: str) -> None:
 def _bind(path: Path, root: Path, *, read_only: bool = False) -> None:
     """Make a file or folder of this machine visible at the same path under the new root."""
     where = str(root / path.relative_to("/"))
-    kernel.mount(str(path), where, "none", kernel.MS_BIND)
+    linux_api.mount(str(path), where, "none", linux_api.MS_BIND)
     if read_only:
-        kernel.mount("none", where, "none", kernel.MS_BIND | kernel.MS_REMOUNT | kernel.MS_RDONLY)
+        linux_api.mount("none", where, "none", linux_api.MS_BIND | linux_api.MS_REMOUNT | linux_api.MS_RDONLY)
 
 
 def _hide_parts_of_proc(root: Path) -> None:
     """Hide parts of /proc as Docker does. Then processes in new namespaces cannot mount their own /proc, either."""
     for path in filter(os.path.exists, MASKED):
-        kernel.mount("/dev/null", f"{root}{path}", "none", kernel.MS_BIND)
+        linux_api.mount("/dev/null", f"{root}{path}", "none", linux_api.MS_BIND)
     for path in filter(os.path.exists, READ_ONLY):
         _bind(Path(path), root, read_only=True)
 
@@ -177,7 +177,7 @@ def _refuse(place: Place) -> None:
     steps = seccomp.prologue()
     if not place.namespaces:
         refused |= dict.fromkeys(NAMESPACE_CALLS[machine], errno.EPERM)
-        clone = system_calls.number_of("clone")
+        clone = syscall_allowlist.number_of("clone")
         steps.append(seccomp.for_syscall(clone, *seccomp.refuse_flags(0, NEW_NAMESPACES), seccomp.ALLOW))
     if SYS_PTRACE not in place.capabilities and not place.namespaces:  # only Docker refuses these calls
         refused |= dict.fromkeys(TRACE_CALLS[machine], errno.EPERM)
@@ -226,7 +226,7 @@ def _wait(process: int, group: Path, memory: int) -> int:
         if memory:
             most = max(most, _held(group))
             if most > memory:
-                system.kill(process)
+                process_control.kill(process)
         time.sleep(LOOK_EVERY)
     if memory:
         print(f"{most / 2**20:.0f} MiB of memory were used at most", file=sys.stderr)
@@ -237,13 +237,13 @@ def main() -> int:
     """Run a command in an imitated container or machine, and return its exit status."""
     name, folder, *command = sys.argv[1:]
     place = PLACES[name]
-    kernel.unshare(kernel.CLONE_NEWPID)
+    linux_api.unshare(linux_api.CLONE_NEWPID)
     with tempfile.TemporaryDirectory() as scratch, _shared(place.cores) as group:
         first = os.fork()
         if first == 0:  # process 1 of the container, which only waits for its own child
-            system.die_with_parent(0)
+            process_control.die_with_parent(0)
             (group / "cgroup.procs").write_text("0")
-            kernel.unshare(kernel.CLONE_NEWNS | kernel.CLONE_NEWIPC)
+            linux_api.unshare(linux_api.CLONE_NEWNS | linux_api.CLONE_NEWIPC)
             child = os.fork()
             if child == 0:
                 enter(place, Path(scratch), Path(folder), command)

@@ -28,27 +28,27 @@ import pytest
 
 from labs import doctor
 from labs.course import inherited_course, read_course
-from labs.processes import files, measuring, system
+from labs.processes import process_control, resource_usage, untrusted_files
 from labs.sandbox import (
     confined_forkserver,
-    consumption,
-    foreign,
-    kernel,
+    foreign_socket,
     landlock,
     layers,
+    linux_api,
     namespaces,
     permissions,
-    plan,
+    policy,
     probing,
+    resource_monitor,
     seccomp,
-    system_calls,
+    syscall_allowlist,
 )
-from labs.sandbox.consumption import Usage, find_limit_violation
 from labs.sandbox.limits import Limits, format_size, parse_size
-from labs.sandbox.plan import Sandbox, _without, allowed_environment
+from labs.sandbox.policy import Sandbox, _without, allowed_environment
+from labs.sandbox.resource_monitor import Usage, find_limit_violation
+from labs.support.exit_status import BadUsage
 from labs.support.files import remove_tree
 from labs.support.text import printable
-from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab
 from tests.grade.classes import until
 
@@ -91,7 +91,7 @@ def restricted(deed: Callable[[], object], readable: list[Path], writable: list[
     """Call a function in a child process under Landlock. Return "done", or the name of the error."""
 
     def confined() -> None:
-        kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)
+        linux_api.prctl(linux_api.PR_SET_NO_NEW_PRIVS, 1)
         landlock.restrict(map(str, readable), map(str, writable), ["/dev/null"])
         deed()
 
@@ -145,7 +145,7 @@ def filtered(deed: Callable[[], object]) -> str:
     """Call a function in a child process under the filter of system calls. Return "done", or the name of the error."""
 
     def confined() -> None:
-        kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)
+        linux_api.prctl(linux_api.PR_SET_NO_NEW_PRIVS, 1)
         seccomp.install()
         deed()
 
@@ -160,7 +160,7 @@ def _start_a_thread() -> None:
 
 def _send_fast() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as client:
-        client.sendto(b"x", kernel.MSG_FASTOPEN, server.getsockname())
+        client.sendto(b"x", linux_api.MSG_FASTOPEN, server.getsockname())
 
 
 @pytest.mark.slow
@@ -172,13 +172,13 @@ def test_the_filter_forbids_ways_around_the_network(offered: Offered) -> None:
     assert filtered(lambda: socket.socket(socket.AF_NETLINK, socket.SOCK_RAW)) == "EACCES"
     assert filtered(lambda: socket.socket(socket.AF_INET6)) == "EAFNOSUPPORT"
     assert filtered(_send_fast) == "ENOTSUP"
-    assert filtered(lambda: kernel.unshare(kernel.CLONE_NEWUSER)) == "ENOSYS"
+    assert filtered(lambda: linux_api.unshare(linux_api.CLONE_NEWUSER)) == "ENOSYS"
     assert filtered(lambda: socket.socket(proto=MULTIPATH_TCP)) == "EPROTONOSUPPORT"
     assert filtered(lambda: socket.socketpair(type=socket.SOCK_DGRAM)) == "EACCES"
     assert filtered(lambda: socket.socketpair(socket.AF_TIPC)) == "EACCES"
     assert filtered(lambda: socket.socket().setsockopt(socket.IPPROTO_TCP, TCP_FASTOPEN_CONNECT, 1)) == "ENOPROTOOPT"
-    assert filtered(lambda: kernel.syscall(kernel.SYS_pidfd_getfd, 0, 0, 0)) == "ENOSYS"
-    assert filtered(lambda: kernel.syscall(425, 1, None)) == "ENOSYS"  # io_uring_setup
+    assert filtered(lambda: linux_api.syscall(linux_api.SYS_pidfd_getfd, 0, 0, 0)) == "ENOSYS"
+    assert filtered(lambda: linux_api.syscall(425, 1, None)) == "ENOSYS"  # io_uring_setup
     assert filtered(lambda: subprocess.run(["true"], check=True)) == "EPERM"
     assert filtered(os.fork) == "EPERM"
     assert filtered(lambda: fcntl.fcntl(0, fcntl.F_SETLEASE, fcntl.F_UNLCK)) == "EPERM"
@@ -187,17 +187,17 @@ def test_the_filter_forbids_ways_around_the_network(offered: Offered) -> None:
 def test_a_server_cannot_lower_its_limit_for_core_files(offered: Offered) -> None:
     """With the limit 0, each crash of a server would start the machine's crash reporter."""
     needs(offered, "calls")
-    number, zero = system_calls.number_of("setrlimit"), bytes(16)
-    assert filtered(lambda: kernel.syscall(number, resource.RLIMIT_CORE, zero)) == "EPERM"
+    number, zero = syscall_allowlist.number_of("setrlimit"), bytes(16)
+    assert filtered(lambda: linux_api.syscall(number, resource.RLIMIT_CORE, zero)) == "EPERM"
     assert filtered(lambda: resource.prlimit(0, resource.RLIMIT_CORE, (0, 0))) == "EPERM"
 
 
 def test_a_thread_cannot_wait_for_another_one_as_in_vfork(offered: Offered) -> None:
     """The kernel would refuse these flags, too, but with another error. So no thread is started."""
     needs(offered, "calls")
-    clone, vfork = system_calls.number_of("clone"), 0x4000
-    assert filtered(lambda: kernel.syscall(clone, seccomp.THREAD_CLONE_FLAGS, 0, 0, 0, 0)) == "EINVAL"
-    assert filtered(lambda: kernel.syscall(clone, seccomp.THREAD_CLONE_FLAGS | vfork, 0, 0, 0, 0)) == "EPERM"
+    clone, vfork = syscall_allowlist.number_of("clone"), 0x4000
+    assert filtered(lambda: linux_api.syscall(clone, seccomp.THREAD_CLONE_FLAGS, 0, 0, 0, 0)) == "EINVAL"
+    assert filtered(lambda: linux_api.syscall(clone, seccomp.THREAD_CLONE_FLAGS | vfork, 0, 0, 0, 0)) == "EPERM"
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="this depends on how Linux delivers signals")
@@ -214,7 +214,7 @@ def test_a_pause_stops_the_other_threads_if_the_first_one_waits_in_the_kernel(tm
     with psutil.Popen([sys.executable, "-c", code], cwd=tmp_path, start_new_session=True) as server:
         try:
             until(lambda: any(os.getpgid(each.pid) == each.pid for each in server.children()), "the child to begin")
-            system.pause(server.pid)
+            process_control.pause(server.pid)
             (other,) = {thread.id for thread in server.threads()} - {server.pid}
             until(lambda: psutil.Process(other).status() == psutil.STATUS_STOPPED, "the other thread to stop")
         finally:
@@ -318,7 +318,7 @@ def test_a_server_cannot_keep_its_closed_connections_for_longer(offered: Offered
 
 def test_servers_get_no_huge_pages(offered: Offered) -> None:
     needs(offered, "calls")
-    assert filtered(lambda: mmap.mmap(-1, 2**21, mmap.MAP_PRIVATE | kernel.MAP_HUGETLB).close()) == "EPERM"
+    assert filtered(lambda: mmap.mmap(-1, 2**21, mmap.MAP_PRIVATE | linux_api.MAP_HUGETLB).close()) == "EPERM"
 
 
 def test_bytes_in_pipes_cannot_keep_more_memory_in_use(offered: Offered) -> None:
@@ -386,8 +386,8 @@ def test_root_without_capabilities_has_no_special_rights() -> None:
 
     def outcome(deed: Callable[[], object]) -> str:
         def confined() -> None:
-            kernel.forbid_new_capabilities()
-            kernel.drop_capabilities()
+            linux_api.forbid_new_capabilities()
+            linux_api.drop_capabilities()
             deed()
 
         return in_a_child(confined)
@@ -435,7 +435,7 @@ def test_the_server_that_uses_most_is_stopped() -> None:
 def test_memory_and_disk_use_is_measured(tmp_path: Path) -> None:
     if sys.platform != "linux":
         pytest.skip("/proc is Linux only")
-    before = consumption.measure_usage([os.getpid()], tmp_path, Limits())
+    before = resource_monitor.measure_usage([os.getpid()], tmp_path, Limits())
     eaten = mmap.mmap(-1, 50_000_000, mmap.MAP_PRIVATE)  # new pages: `bytes` may reuse those of an earlier test
     eaten.write(b"x" * len(eaten))
     (tmp_path / "file").write_bytes(eaten[:1_000_000])
@@ -443,7 +443,7 @@ def test_memory_and_disk_use_is_measured(tmp_path: Path) -> None:
         (tmp_path / "nameless").unlink()
         nameless.write(eaten[:2_000_000])
         nameless.flush()
-        after = consumption.measure_usage([os.getpid(), os.getpid()], tmp_path, Limits())
+        after = resource_monitor.measure_usage([os.getpid(), os.getpid()], tmp_path, Limits())
     assert before.processes >= 1
     assert after.processes >= 2
     assert after.memory - 2 * before.memory > 80_000_000  # because the same process was passed twice
@@ -452,16 +452,16 @@ def test_memory_and_disk_use_is_measured(tmp_path: Path) -> None:
 
 BELOW = """
 import os, sys
-from labs.sandbox import kernel, namespaces
+from labs.sandbox import linux_api, namespaces
 
 shown, root, linux = sys.argv[1:]
 if linux == "old":
-    kernel.SYS_mount_setattr = -1
+    linux_api.SYS_mount_setattr = -1
 if namespaces.fork_into_namespaces():
     sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
 namespaces.map_current_user()
-kernel.mount("none", "/", "none", kernel.MS_REC | kernel.MS_PRIVATE)
-kernel.mount("tmpfs", f"{shown}/a mount", "tmpfs", 0)
+linux_api.mount("none", "/", "none", linux_api.MS_REC | linux_api.MS_PRIVATE)
+linux_api.mount("tmpfs", f"{shown}/a mount", "tmpfs", 0)
 namespaces.enter_root(root, [shown], [])
 print([os.access(folder, os.W_OK) for folder in (shown, f"{shown}/a mount", "/")])
 """
@@ -484,7 +484,7 @@ def test_files_that_always_move_are_noticed(tmp_path: Path, monkeypatch: pytest.
     for name in ("a", "b"):
         (tmp_path / name).mkdir()
     (tmp_path / "a" / "file").write_bytes(bytes(100_000))
-    assert 100_000 < consumption.size_of(tmp_path, sys.maxsize) < 130_000
+    assert 100_000 < resource_monitor.size_of(tmp_path, sys.maxsize) < 130_000
     scan = os.scandir
 
     def move_and_scan(folder: str) -> "os._ScandirIterator[str]":
@@ -495,7 +495,7 @@ def test_files_that_always_move_are_noticed(tmp_path: Path, monkeypatch: pytest.
 
     monkeypatch.setattr(os, "scandir", move_and_scan)
     with pytest.raises(OSError, match="moves its files"):
-        consumption.size_of(tmp_path, sys.maxsize)
+        resource_monitor.size_of(tmp_path, sys.maxsize)
 
 
 def test_a_file_cannot_hide_by_changing_its_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -509,7 +509,7 @@ def test_a_file_cannot_hide_by_changing_its_name(tmp_path: Path, monkeypatch: py
     scan = os.scandir
     monkeypatch.setattr(os, "scandir", list_and_rename)
     with pytest.raises(OSError, match="it moves its files"):
-        consumption.size_of(tmp_path, sys.maxsize)
+        resource_monitor.size_of(tmp_path, sys.maxsize)
 
 
 @pytest.mark.parametrize(("then", "hidden"), [({"RssAnon": 1, "Threads": 1, "Uid": 0}, True), ({"Threads": 1}, False)])
@@ -518,8 +518,8 @@ def test_a_process_cannot_hide_by_getting_a_new_first_thread(
 ) -> None:
     """A process that is dying is also without its first thread for a moment, but does not get a new one."""
     statuses = itertools.chain([{"Threads": 2}], itertools.repeat(then))
-    monkeypatch.setattr(consumption, "status_of", lambda _: next(statuses))
-    assert bool(consumption.measure_usage([os.getpid()], tmp_path, Limits()).hidden) == hidden
+    monkeypatch.setattr(resource_monitor, "status_of", lambda _: next(statuses))
+    assert bool(resource_monitor.measure_usage([os.getpid()], tmp_path, Limits()).hidden) == hidden
 
 
 def test_space_behind_the_end_of_a_log_is_measured(tmp_path: Path) -> None:
@@ -528,7 +528,7 @@ def test_space_behind_the_end_of_a_log_is_measured(tmp_path: Path) -> None:
     with (tmp_path / "log").open("wb") as log:
         keep_size = 1
         ctypes.CDLL(None).fallocate(log.fileno(), keep_size, ctypes.c_long(0), ctypes.c_long(1_000_000))
-        assert consumption.disk_usage_of(tmp_path / "log") >= 1_000_000
+        assert resource_monitor.disk_usage_of(tmp_path / "log") >= 1_000_000
 
 
 def test_strange_names_do_not_prevent_the_measurement(tmp_path: Path) -> None:
@@ -543,7 +543,7 @@ def test_strange_names_do_not_prevent_the_measurement(tmp_path: Path) -> None:
             file.flush()
             kept = mmap.mmap(file.fileno(), 1)
             (tmp_path / "one\x0ctwo").unlink()
-            assert consumption.measure_usage([os.getpid()], tmp_path, Limits()).memory > 0
+            assert resource_monitor.measure_usage([os.getpid()], tmp_path, Limits()).memory > 0
             kept.close()
 
     assert in_a_child(choose_names) == "done"
@@ -558,7 +558,7 @@ def test_no_server_can_hide_files_in_a_folder_that_is_nested_too_deeply(tmp_path
             os.chdir("d" * 200)
     finally:
         os.chdir(here)
-    assert "File name too long" in consumption.measure_usage([], tmp_path, Limits()).hidden
+    assert "File name too long" in resource_monitor.measure_usage([], tmp_path, Limits()).hidden
     remove_tree(tmp_path)
     assert not tmp_path.exists()
 
@@ -571,7 +571,7 @@ def test_no_server_can_hide_files_in_a_folder_that_it_closes(mode: int) -> None:
         folder = Path(tempfile.mkdtemp())
         (folder / "closed" / "inner").mkdir(parents=True)
         (folder / "closed").chmod(mode)
-        found = consumption.measure_usage([], folder, Limits()).hidden
+        found = resource_monitor.measure_usage([], folder, Limits()).hidden
         remove_tree(folder)
         assert "Permission denied" in found
         assert not folder.exists()
@@ -609,7 +609,10 @@ def test_the_harness_keeps_no_file_of_a_server(offered: Offered) -> None:
     needs(offered, "links")
     with tempfile.TemporaryFile() as file:
         before = os.listdir("/proc/self/fd")
-        with foreign.ForeignSocket(os.getpid(), file.fileno()) as duplicate, pytest.raises(OSError, match="socket"):
+        with (
+            foreign_socket.ForeignSocket(os.getpid(), file.fileno()) as duplicate,
+            pytest.raises(OSError, match="socket"),
+        ):
             duplicate.options()
         assert os.listdir("/proc/self/fd") == before
 
@@ -619,16 +622,16 @@ def test_processor_time_is_measured_and_servers_get_a_low_priority() -> None:
     busy = subprocess.Popen([sys.executable, "-c", "while True: pass"], start_new_session=True)
     beside = subprocess.Popen(["sleep", "60"])  # unlike `busy`, this process is in the session of the test
     try:
-        watched = measuring.CpuTimeMeter()
+        watched = resource_usage.CpuTimeMeter()
         deadline = time.monotonic() + 30
         watched.add([busy.pid, beside.pid])
         while watched.seconds() < 0.2 and time.monotonic() < deadline:
             time.sleep(0.05)
         assert 0.2 <= watched.seconds() < 30
         ours = _autogroup(os.getpid())
-        consumption.lower_priority([busy.pid, beside.pid])
-        assert os.getpriority(os.PRIO_PROCESS, busy.pid) == consumption.LOWEST_PRIORITY
-        assert _autogroup(busy.pid).endswith(f"nice {consumption.LOWEST_PRIORITY}")
+        resource_monitor.lower_priority([busy.pid, beside.pid])
+        assert os.getpriority(os.PRIO_PROCESS, busy.pid) == resource_monitor.LOWEST_PRIORITY
+        assert _autogroup(busy.pid).endswith(f"nice {resource_monitor.LOWEST_PRIORITY}")
         assert _autogroup(os.getpid()) == ours, "our own session must keep its priority"
     finally:
         for process in (busy, beside):
@@ -640,7 +643,7 @@ def _autogroup(process: int) -> str:
     """Return the priority of a process's session, or the expected value if the kernel has no such priorities."""
     with contextlib.suppress(OSError):
         return Path(f"/proc/{process}/autogroup").read_text().strip()
-    return f"nice {consumption.LOWEST_PRIORITY}"
+    return f"nice {resource_monitor.LOWEST_PRIORITY}"
 
 
 # --- files -----------------------------------------------------------------------------------------------------------
@@ -651,19 +654,19 @@ def test_only_plain_files_are_read(tmp_path: Path) -> None:
     plain.write_text("0123456789")
     link.symlink_to(plain)
     os.mkfifo(pipe)
-    assert files.read(plain, 4) == b"0123"
+    assert untrusted_files.read(plain, 4) == b"0123"
     for path in (link, pipe, tmp_path):
         with pytest.raises(ValueError, match="is not a regular file"):
-            files.read(path, 4)
+            untrusted_files.read(path, 4)
     with pytest.raises(FileNotFoundError):
-        files.read(tmp_path / "missing", 4)
+        untrusted_files.read(tmp_path / "missing", 4)
 
 
 def test_writing_a_file_replaces_a_link_instead_of_following_it(tmp_path: Path) -> None:
     precious, link = tmp_path / "precious", tmp_path / "link"
     precious.write_text("results")
     link.symlink_to(precious)
-    files.write(link, "new")
+    untrusted_files.write(link, "new")
     assert (link.read_text(), link.is_symlink()) == ("new", False)
     assert precious.read_text() == "results"
 
@@ -684,8 +687,8 @@ def test_submissions_cannot_be_graded_in_a_folder_that_every_server_may_read(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """In Docker, people also keep their own files in /usr/src or /usr/local."""
-    assert not any(Path("/usr/src").is_relative_to(path) for path in plan.readable_paths())
-    monkeypatch.setattr(plan, "readable_paths", lambda _: iter([tmp_path / "usr"]))
+    assert not any(Path("/usr/src").is_relative_to(path) for path in policy.readable_paths())
+    monkeypatch.setattr(policy, "readable_paths", lambda _: iter([tmp_path / "usr"]))
     sandbox = Sandbox([layers.Layer("landlock", True, "")], Limits())
     sandbox.check_secret(tmp_path / "out")
     with pytest.raises(BadUsage, match=r"Every submission can read .*usr, so it could also read .*out"):
@@ -698,9 +701,11 @@ def test_a_link_does_not_open_a_private_folder(tmp_path: Path, monkeypatch: pyte
     for folder in (usr / "src", usr / "lib", private):
         folder.mkdir(parents=True)
     (usr / "tmp").symlink_to(private)
-    monkeypatch.setattr(plan, "SYSTEM_FOLDERS", [usr])
-    monkeypatch.setattr(plan, "HIDDEN_SYSTEM_FOLDERS", [f"{tmp_path}{folder}" for folder in plan.HIDDEN_SYSTEM_FOLDERS])
-    assert [path for path in plan.readable_paths() if path.is_relative_to(tmp_path)] == [usr / "lib"]
+    monkeypatch.setattr(policy, "SYSTEM_FOLDERS", [usr])
+    monkeypatch.setattr(
+        policy, "HIDDEN_SYSTEM_FOLDERS", [f"{tmp_path}{folder}" for folder in policy.HIDDEN_SYSTEM_FOLDERS]
+    )
+    assert [path for path in policy.readable_paths() if path.is_relative_to(tmp_path)] == [usr / "lib"]
 
 
 @pytest.mark.skipif(sys.platform != "linux" or not shutil.which("javac"), reason="needs Linux and Java")
@@ -722,7 +727,7 @@ def test_other_environments_of_conda_are_hidden(tmp_path: Path, monkeypatch: pyt
         (tmp_path / name).mkdir(parents=True)
     monkeypatch.setattr(sys, "base_prefix", str(tmp_path))
     monkeypatch.setattr(sys, "prefix", str(tmp_path / "envs/ours"))
-    found = {path for path in plan.readable_paths() if path.is_relative_to(tmp_path)}
+    found = {path for path in policy.readable_paths() if path.is_relative_to(tmp_path)}
     assert found == {tmp_path / "lib", tmp_path / "envs/ours"}
 
 
@@ -737,8 +742,8 @@ def test_a_submission_that_has_become_a_link_is_not_followed(
     for folder in (target, target / "lab"):
         folder.chmod(0o777)
     (tmp_path / "eve").symlink_to(target)
-    monkeypatch.setattr(plan, "readable_paths", lambda _: iter([target]))
-    monkeypatch.setattr(plan, "packages_folder", lambda: target / "lab")
+    monkeypatch.setattr(policy, "readable_paths", lambda _: iter([target]))
+    monkeypatch.setattr(policy, "packages_folder", lambda: target / "lab")
     changed: list[int] = []
     for name in ("chmod", "fchmod"):  # the real ones would close this machine's /tmp
         monkeypatch.setattr(os, name, lambda file, *_, **__: changed.append(os.stat(file).st_ino))
@@ -759,7 +764,7 @@ def test_without_landlock_servers_cannot_change_code_that_root_runs(
         file.parent.mkdir(parents=True)
         file.touch()
     subprocess.run(["chmod", "-R", "777", tmp_path], check=True)
-    monkeypatch.setattr(plan, "packages_folder", lambda: tmp_path)
+    monkeypatch.setattr(policy, "packages_folder", lambda: tmp_path)
     monkeypatch.setattr(sys, "prefix", str(tmp_path / ".venv"))
     monkeypatch.setattr(permissions, "deny_access", lambda _: None)  # it would close this machine's /tmp
     monkeypatch.setattr(atexit, "register", lambda *_: None)
@@ -775,8 +780,8 @@ def test_servers_do_not_inherit_secrets_from_the_environment(monkeypatch) -> Non
 def test_no_text_of_a_server_keeps_the_harness_busy() -> None:
     """The search for paths once took five minutes for this text, and hours for a longer one."""
     text = "/" * 2000 + "-cell-" * 2000
-    assert plan.original_paths(text) == text
-    assert plan.original_paths('File "/tmp/lab-1-cell-x/code-0/mine/roles.py"') == 'File "mine/roles.py"'
+    assert policy.original_paths(text) == text
+    assert policy.original_paths('File "/tmp/lab-1-cell-x/code-0/mine/roles.py"') == 'File "mine/roles.py"'
 
 
 def test_control_characters_are_made_visible() -> None:
@@ -815,13 +820,13 @@ def test_a_layer_that_kills_the_process_counts_as_missing(monkeypatch: pytest.Mo
 def test_a_server_is_measured_again_when_it_has_worked_or_ended(monkeypatch: pytest.MonkeyPatch) -> None:
     worked = 1.0
     monkeypatch.setattr(time, "clock_gettime", lambda _: worked)
-    monkeypatch.setattr(consumption, "MAX_MEASUREMENT_AGE", 1000.0)
-    meter = consumption.UsageMeter()
+    monkeypatch.setattr(resource_monitor, "MAX_MEASUREMENT_AGE", 1000.0)
+    meter = resource_monitor.UsageMeter()
     assert [meter.is_due([7]), meter.is_due([7])] == [True, False]
-    worked += 2 * consumption.REMEASURE_CPU_SECONDS
+    worked += 2 * resource_monitor.REMEASURE_CPU_SECONDS
     assert [meter.is_due([7]), meter.is_due([7])] == [True, False]
     assert [meter.is_due([]), meter.is_due([])] == [True, False]
-    monkeypatch.setattr(consumption, "MAX_MEASUREMENT_AGE", 0.0)
+    monkeypatch.setattr(resource_monitor, "MAX_MEASUREMENT_AGE", 0.0)
     assert meter.is_due([])
 
 
@@ -872,13 +877,13 @@ def test_permissions_are_restored_but_not_through_a_link(tmp_path: Path, monkeyp
 
 def test_a_socket_cannot_hide_in_a_mapping() -> None:
     with socket.socket() as hidden, mmap.mmap(hidden.fileno(), mmap.PAGESIZE, prot=mmap.PROT_READ):
-        assert "it mapped a socket" in consumption.hidden_files([os.getpid()])
+        assert "it mapped a socket" in resource_monitor.hidden_files([os.getpid()])
 
 
 def test_a_lab_is_hidden_even_among_the_programs_of_the_system(tmp_path, monkeypatch):
     (tmp_path / "bin").mkdir()
     course = read_course(str(shutil.copytree(ROOT / "examples/counter", tmp_path / "lab")))
-    monkeypatch.setattr(plan, "SYSTEM_FOLDERS", [tmp_path])
-    assert [path for path in plan.readable_paths(plan._of_other_labs(course)) if path.is_relative_to(tmp_path)] == [
+    monkeypatch.setattr(policy, "SYSTEM_FOLDERS", [tmp_path])
+    assert [path for path in policy.readable_paths(policy._of_other_labs(course)) if path.is_relative_to(tmp_path)] == [
         tmp_path / "bin"
     ]

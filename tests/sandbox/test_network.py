@@ -30,18 +30,18 @@ from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.cluster.traps import MAX_HELD_MESSAGES
 from labs.course import inherited_course
-from labs.processes import files, logs
-from labs.processes.files import TamperedFile
+from labs.processes import logs, untrusted_files
+from labs.processes.forkserver_client import FORK_SERVER_TIMEOUT, ForkServerFailed, NotConfined, ServerProcess
 from labs.processes.leftovers import Leftovers, belonging, kill_leftovers
 from labs.processes.process_cluster import ServerSuspected
-from labs.processes.servers import FORK_SERVER_TIMEOUT, ForkServerFailed, NotConfined, ServerProcess
-from labs.sandbox import consumption, foreign, gate, kernel, layers, seccomp
+from labs.processes.untrusted_files import TamperedFile
+from labs.sandbox import connection_broker, foreign_socket, layers, linux_api, resource_monitor, seccomp
 from labs.sandbox.confined_cluster import ConfinedCluster
 from labs.sandbox.confined_forkserver import MAX_MISSED_CHECKS
-from labs.sandbox.confined_starter import ConfinedForkServerClient
-from labs.sandbox.gate import is_pending, listener_inode_at
+from labs.sandbox.confined_forkserver_client import ConfinedForkServerClient
+from labs.sandbox.connection_broker import is_pending, listener_inode_at
 from labs.sandbox.limits import WATCHDOG_TIMEOUT, Limits
-from labs.sandbox.plan import Sandbox
+from labs.sandbox.policy import Sandbox
 from tests.commands import LIMIT
 from tests.sandbox.places import TRACE_CALLS
 
@@ -183,10 +183,10 @@ def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
     ):
         assert claimer.stdout
         claimer.stdout.readline()
-        found = gate._listener(theirs.getsockname()[1])
+        found = connection_broker._listener(theirs.getsockname()[1])
         assert found is not None
-        patch.setattr(gate, "_listener", lambda _: found._replace(user=7))
-        assert gate.owned_listener_inode(claimer.pid, theirs.getsockname()[1]) is None
+        patch.setattr(connection_broker, "_listener", lambda _: found._replace(user=7))
+        assert connection_broker.owned_listener_inode(claimer.pid, theirs.getsockname()[1]) is None
         claimer.communicate(b"\n")
 
 
@@ -216,8 +216,8 @@ async def test_a_blocking_socket_of_a_server_does_not_block_the_harness(
     """A server can keep its socket locked for seconds."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
-    take = WaitsForTheLoop(foreign.duplicate_descriptor)
-    monkeypatch.setattr(foreign, "duplicate_descriptor", take)
+    take = WaitsForTheLoop(foreign_socket.duplicate_descriptor)
+    monkeypatch.setattr(foreign_socket, "duplicate_descriptor", take)
     assert await cluster.call("a", Call("b"), LIMIT) == "b"
     take.check()
 
@@ -232,8 +232,8 @@ async def test_a_server_that_delays_its_measurement_does_not_block_the_harness(
     delay the measurement of its resources by changing its own memory map.
     """
     await cluster.start("rogue", "a")
-    measure = WaitsForTheLoop(consumption.measure_usage)
-    monkeypatch.setattr(consumption, "measure_usage", measure)
+    measure = WaitsForTheLoop(resource_monitor.measure_usage)
+    monkeypatch.setattr(resource_monitor, "measure_usage", measure)
     await cluster.check_resources()
     measure.check()
 
@@ -245,7 +245,7 @@ async def test_a_server_that_delays_the_search_for_hidden_files_is_stopped(
     await cluster.start("rogue", "a")
     over = threading.Event()
     monkeypatch.setattr("labs.sandbox.confined_cluster.HIDDEN_FILE_SCAN_TIMEOUT", 0.0)
-    monkeypatch.setattr(consumption, "hidden_files", lambda *_: over.wait(SOON))
+    monkeypatch.setattr(resource_monitor, "hidden_files", lambda *_: over.wait(SOON))
     with pytest.raises(ServerSuspected, match="it prevented a search for hidden files"):
         await cluster.check_resources()
     over.set()
@@ -409,7 +409,7 @@ async def test_a_server_that_cannot_end_does_not_block_the_fork_server(cluster: 
     await cluster.start("rogue", "a")
     pid = cluster.pid("a")
     try:
-        kernel.syscall(TRACE_CALLS[platform.machine()][0], PTRACE_SEIZE, pid, 0, 0)
+        linux_api.syscall(TRACE_CALLS[platform.machine()][0], PTRACE_SEIZE, pid, 0, 0)
     except PermissionError:
         pytest.skip("this process may not trace others")
     kill = asyncio.create_task(cluster.kill("a"))
@@ -479,7 +479,7 @@ async def test_a_locked_log_does_not_delay_the_check_of_resources(
     monkeypatch.setattr(logs, "MAX_LOG_BYTES", -1)  # every log is too long
     try:
         await cluster.until(waits.is_set, SOON, "the harness to shorten the log")
-        monkeypatch.setattr(consumption, "find_limit_violation", lambda *_: ("a", "it used too much"))
+        monkeypatch.setattr(resource_monitor, "find_limit_violation", lambda *_: ("a", "it used too much"))
         with pytest.raises(ServerStopped, match="it used too much"):
             await cluster.until(lambda: False, SOON, "the server to be stopped")
     finally:
@@ -492,7 +492,7 @@ async def test_servers_are_paused_while_a_measurement_hangs(
 ) -> None:
     await cluster.start("rogue", "a")
     over = threading.Event()
-    monkeypatch.setattr(consumption, "size_of_files", lambda *_: int(over.wait()))
+    monkeypatch.setattr(resource_monitor, "size_of_files", lambda *_: int(over.wait()))
     try:
         await cluster.until(lambda: is_paused(cluster, "a"), SOON, "the server to be paused")
     finally:
@@ -594,7 +594,7 @@ def test_a_full_disk_is_not_blamed_on_the_server(tmp_path: Path, monkeypatch: py
     with monkeypatch.context() as patch:
         patch.setattr(os, "rename", full)
         with pytest.raises(OSError, match="No space left"):
-            files.write(tmp_path / "link", "")
+            untrusted_files.write(tmp_path / "link", "")
 
 
 @pytest.mark.slow
@@ -743,7 +743,7 @@ def test_only_a_listener_that_gets_our_connections_counts(
 ) -> None:
     """Otherwise, a submission could listen at 127.0.0.2 and at the port of another one, which would then be stopped."""
     if not asks_kernel:
-        monkeypatch.setattr(gate, "_kernel_answers", lambda: False)
+        monkeypatch.setattr(connection_broker, "_kernel_answers", lambda: False)
     with socket.create_server((host, 0)) as listener:
         inode = os.fstat(listener.fileno()).st_ino
         assert (listener_inode_at(listener.getsockname()[1]) == inode) == counts
@@ -827,6 +827,6 @@ async def test_memory_is_not_reported_as_0_if_the_first_thread_has_ended(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await cluster.start("rogue", "a")
-    monkeypatch.setattr(consumption, "has_main_thread_exited", lambda _: True)
+    monkeypatch.setattr(resource_monitor, "has_main_thread_exited", lambda _: True)
     with pytest.raises(ServerStopped, match="it ended its first thread"):
         cluster.memory("a")

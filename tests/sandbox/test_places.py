@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 import pytest
 
-from labs.processes import quota
+from labs.processes import available_resources
 from labs.sandbox.layers import PROBE_RESULT_ENV_VAR, Layer, ProbeResult
 from tests.building.projects import PROJECTS, TEST, project
 from tests.commands import LAB, ROOT, python
@@ -122,7 +122,7 @@ def check_at_once(place: str, came: Graded) -> None:
     """
     has_both = place == "new machine" and "landlock" not in came.grade("good")["missing_layers"]
     results = json.loads((came.out / "results.json").read_text())
-    assert results["efforts"][0]["at_once"] == (min(2, quota.max_parallel_tests(6)) if has_both else 1)
+    assert results["efforts"][0]["at_once"] == (min(2, available_resources.max_parallel_tests(6)) if has_both else 1)
 
 
 def check_missing_layers_are_named(came: Graded) -> None:

@@ -24,7 +24,7 @@ from labs.processes.leftovers import Leftovers, kill_leftovers
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.layers import Layer
 from labs.sandbox.limits import Limits
-from labs.sandbox.plan import Sandbox
+from labs.sandbox.policy import Sandbox
 from labs.support.paths import python_path
 from tests.commands import LIMIT, python
 from tests.grade.classes import started, until
@@ -41,7 +41,7 @@ import os
 
 from common.protocol import GetView
 from labs.cluster.grading import graded
-from labs.sandbox import consumption
+from labs.sandbox import resource_monitor
 
 SUITE = "viewservice"
 
@@ -49,7 +49,7 @@ SUITE = "viewservice"
 @graded(part="A", points=1, within=20.0)
 async def test_blind(cluster):
     """The harness does not notice what a server uses."""
-    consumption.find_limit_violation = lambda *_: None
+    resource_monitor.find_limit_violation = lambda *_: None
     await cluster.start("viewserver", "vs-1")
 
 

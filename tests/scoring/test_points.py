@@ -6,7 +6,7 @@ import pytest
 
 from labs.cluster.grading import GradingInfo
 from labs.grade.ledger import grades
-from labs.grade.output import classpage, classroom, studentpage
+from labs.grade.output import class_page, github_actions, student_page
 from labs.scoring.points import cap_explanations, max_points, total
 from labs.scoring.results import Attempt, result_with_status
 from tests.commands import lab
@@ -80,17 +80,17 @@ def test_staff_can_give_points_back():
 
 def test_the_pages_show_who_fails_an_essential_test():
     both = [grade_with("one-copy", "failed"), grade_with("three-copies", "passed")]
-    page = classpage.page(grades.ClassResult(1, "lab2", 4, 30, "all", [], both), "students")
+    page = class_page.page(grades.ClassResult(1, "lab2", 4, 30, "all", [], both), "students")
     section = page.partition("Submissions that fail an essential test")[2].partition("<h2>")[0]
     assert "one-copy" in section
     assert "three-copies" not in section
-    assert "5 of 10 points" in studentpage.page(both[0], "index.html")
+    assert "5 of 10 points" in student_page.page(both[0], "index.html")
 
 
 def test_services_that_add_up_the_tests_themselves_get_the_limited_points():
     grade = grade_with("a", "failed")
-    assert sum(test["score"] for test in classroom.results(grade)["tests"]) == 25
-    result = classroom.classroom50(grade, dict.fromkeys(classroom.IDENTITY_VARIABLES.values(), ""))
+    assert sum(test["score"] for test in github_actions.results(grade)["tests"]) == 25
+    result = github_actions.classroom50(grade, dict.fromkeys(github_actions.IDENTITY_VARIABLES.values(), ""))
     assert [(row["score"], row["max-score"]) for row in result["tests"]] == [(5, 10), (20, 20)]
     assert (result["score"], result["max-score"]) == (25, 30)
 

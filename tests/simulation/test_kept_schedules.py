@@ -6,7 +6,7 @@ from typing import Final
 import pytest
 
 from labs.course import inherited_course
-from labs.debugger.schedules import Schedule
+from labs.debugger.schedule_files import Schedule
 from tests.commands import ROOT, planted
 
 FOLDER: Final = ROOT / "tests" / "schedules"

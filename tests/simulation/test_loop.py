@@ -6,7 +6,7 @@ from typing import Any, TypeVar
 
 import pytest
 
-from labs.simulation import guard
+from labs.simulation import determinism_guard
 from labs.simulation.errors import Deadlock, TimeLimit
 from labs.simulation.event_loop import OWNER, TIMER_CLEANUP_THRESHOLD, SimLoop
 
@@ -17,7 +17,7 @@ def run(main: Callable[[SimLoop], Coroutine[Any, Any, T]], limit: float = 1e6) -
     """Run a coroutine on a new loop."""
     loop = SimLoop(limit)
     try:
-        with guard.active(loop, print):
+        with determinism_guard.active(loop, print):
             return loop.run_until_complete(main(loop))
     finally:
         loop.close()

@@ -10,7 +10,7 @@ from plays import play
 from common.host import CallFailed, CallRefused
 from labs.cluster import Cluster
 from labs.cluster.faults import UNRELIABLE, Faults
-from labs.cluster.stuck import describe_cuts
+from labs.cluster.hang_report import describe_cuts
 from labs.simulation.network import LONG_DELAY_RANGE, NORMAL_DELAY_RANGE, Network
 from labs.simulation.sim_cluster import SimCluster
 

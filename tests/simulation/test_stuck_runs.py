@@ -7,7 +7,7 @@ from echo_lab.roles import Echo, Lend, Relay
 from plays import play
 from syrupy.assertion import SnapshotAssertion
 
-from labs.cluster.stuck import summary
+from labs.cluster.hang_report import summary
 from labs.simulation.sim_cluster import SimCluster
 from tests.simulating import run
 

@@ -2,8 +2,8 @@
 
 from common.snapshot import CodeLine, Snapshot, Task
 from labs.cluster import waiting_tasks
-from labs.cluster.stuck import WaitingCall
-from labs.go import stacks
+from labs.cluster.hang_report import WaitingCall
+from labs.go import goroutine_stacks
 
 
 def goroutine(state: str, callee: str, function: str, creator: str) -> str:
@@ -26,24 +26,29 @@ def test_a_proposer_is_shown_but_no_listener_and_no_ticker() -> None:
     text = goroutine("chan receive", "sockets.(*listener).Accept", "Make.func1", "Make")
     text += goroutine("sleep", "time.Sleep", "Make.func2", "Make in goroutine 1")
     text += goroutine("sleep", "time.Sleep", "(*Paxos).propose", "(*Paxos).Start")
-    assert shown(*stacks.goroutines(text)) == "  px-0: a goroutine sleeps\n    at src/paxos/paxos.go:32 in propose"
+    assert (
+        shown(*goroutine_stacks.goroutines(text))
+        == "  px-0: a goroutine sleeps\n    at src/paxos/paxos.go:32 in propose"
+    )
 
 
 def test_a_ticker_that_waits_for_a_mutex_is_shown() -> None:
-    text = shown(*stacks.goroutines(goroutine("semacquire", "sync.(*Mutex).Lock", "Make.func2", "Make")))
+    text = shown(*goroutine_stacks.goroutines(goroutine("semacquire", "sync.(*Mutex).Lock", "Make.func2", "Make")))
     assert "a goroutine waits for a mutex" in text
     assert "without releasing a lock" in text
 
 
 def test_handlers_that_queue_for_a_mutex_leave_room_for_its_holder() -> None:
-    text = shown(*(handler(line, stacks.LOCKING) for line in range(9)), handler(77, stacks.SLEEPING))
+    text = shown(
+        *(handler(line, goroutine_stacks.LOCKING) for line in range(9)), handler(77, goroutine_stacks.SLEEPING)
+    )
     assert "it sleeps\n    at server.go:77" in text
     assert "without releasing a lock" not in text
 
 
 def test_a_count_says_if_it_is_incomplete() -> None:
-    assert "Get (5 requests)" in shown(*[handler(1, stacks.LOCKING)] * 5)
-    assert "Get (at least 1000 requests)" in shown(*[handler(1, stacks.LOCKING)] * 1500)
+    assert "Get (5 requests)" in shown(*[handler(1, goroutine_stacks.LOCKING)] * 5)
+    assert "Get (at least 1000 requests)" in shown(*[handler(1, goroutine_stacks.LOCKING)] * 1500)
 
 
 def test_a_call_in_go_finds_its_handler() -> None:

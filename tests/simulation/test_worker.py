@@ -11,7 +11,7 @@ import pytest
 
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
-from labs.simulation.workers import SimWorker
+from labs.simulation.worker_pool import SimWorker
 
 HERE = Path(__file__).parent
 

@@ -10,7 +10,7 @@ import pytest
 
 from labs.course import editions, inherited_course, read_course
 from labs.course.freedoms import load_all, write_solution
-from labs.mistakes.fairness import is_allowed
+from labs.mistakes.freedoms_command import is_allowed
 from tests.commands import lab
 
 pytestmark = pytest.mark.slow

@@ -10,7 +10,7 @@ import pytest
 
 from labs.course import editions, inherited_course, read_course
 from labs.course.freedoms import combine, write_solution
-from labs.mistakes.fairness import affected_tests, is_allowed
+from labs.mistakes.freedoms_command import affected_tests, is_allowed
 from labs.testing import Edit
 from tests.commands import lab
 from tests.solutions.each_freedom import (

@@ -6,10 +6,10 @@ import pytest
 
 from labs.course import inherited_course
 from labs.course.mistakes import changed_files, load_all, plant
-from labs.mistakes.measuring import expected_tests
+from labs.mistakes.detection_rates import expected_tests
 from labs.runner.failures import failure_of, header_of_simulation, save_artifacts
 from labs.runner.options import TestOptions as Options
-from labs.simulation.workers import SimWorker
+from labs.simulation.worker_pool import SimWorker
 from labs.traces import events
 from tests.story.subjects import check_story
 

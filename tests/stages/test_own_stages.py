@@ -9,7 +9,7 @@ from labs.course.stages import LabStage, position_of
 from labs.runner.options import TestOptions as Options
 from labs.runner.order import in_learning_order
 from labs.runner.selection import catalogue, select, titles
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 MANIFEST = 'name = "toy"\ntitle = "Toy"\npackage = "toy"\n[[suites]]\nname = "toy"\ntitle = "Toy"\n'
 TEST = '@graded(part="{1}", points=1, within=9)\nasync def test_{0}(cluster):\n "Test {0}."\n'

@@ -5,7 +5,7 @@ import pytest
 from labs.course import ENVIRONMENT_VARIABLE
 from labs.runner.options import TestOptions as Options
 from labs.runner.selection import select
-from labs.simulation.workers import SimWorker
+from labs.simulation.worker_pool import SimWorker
 from tests.stages.solutions import course_of, write_solution
 
 STAGES = [(lab.name, number) for lab in course_of().main_labs for number in range(1, len(lab.stages) + 1)]

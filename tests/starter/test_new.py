@@ -4,8 +4,8 @@ import pytest
 
 from labs.course import read_course
 from labs.starter import new
+from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
-from labs.support.usage import BadUsage
 
 COURSE = read_course("")
 

@@ -9,8 +9,8 @@ import pytest
 
 from labs.archives import unpacking
 from labs.course import inherited_course
-from labs.course.version import version
-from labs.grade.intake import finding
+from labs.course.version_hash import version
+from labs.grade.intake import find_submissions
 from labs.handout import handout
 from labs.starter.update import BACKUP_FOLDER, apply, write_checksums
 from tests.commands import lab_of
@@ -129,7 +129,7 @@ def test_a_whole_repository_is_graded_by_the_students_own_code(repository: Path,
     handout(inherited_course(), tmp_path / "later", ["lab2"])
     assert lab_of(repository, "update", tmp_path / "later").returncode == 0
     source = repository if form == "folder" else Path(shutil.make_archive(str(tmp_path / "x"), form, repository))
-    (entry,) = finding.find(inherited_course(), [source], None)
+    (entry,) = find_submissions.find(inherited_course(), [source], None)
     unpacking.unpack_submission(inherited_course(), entry.source or source, tmp_path / "taken")
     assert {file.name for file in (tmp_path / "taken").iterdir()} == {"lab1_pbservice", "lab3_shardkv", "transactions"}
     assert (tmp_path / "taken" / OWN.removeprefix("mine/")).read_text() == "my code"

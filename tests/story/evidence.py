@@ -5,9 +5,9 @@ import re
 
 import pytest
 
+from labs.traces.event_text import content, format_value
 from labs.traces.events import HARNESS
-from labs.traces.naming import named_run
-from labs.traces.wording import content, format_value
+from labs.traces.field_names import named_run
 
 QUOTED = r'"(?:[^"\\]|\\.)*"'
 TIME = r"(\d+\.\d{4}) s"

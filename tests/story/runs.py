@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from labs.story import telling
+from labs.story import build_story
 from labs.story.lines import rows_of
 from labs.traces.events import Event, Header
 from tests.story.evidence import check_lines
@@ -46,7 +46,7 @@ class Run:
         """End the run with this failure, and return its story."""
         verdict = Event(t, "verdict", text=message, body={"status": "failed", **verdict_fields})
         events = [*sorted(self.events, key=lambda event: event.t), verdict]
-        story = telling.story_of(header, events)
+        story = build_story.story_of(header, events)
         check_lines(story, events)
         self.heading = story.heading
         return "\n".join(rows_of(story.lines, 500))

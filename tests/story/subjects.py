@@ -5,14 +5,14 @@ import re
 import msgspec
 
 from labs.course import inherited_course
-from labs.story import telling
+from labs.story import build_story
 from labs.traces import events
 from tests.story.evidence import check_lines
 from tests.story.reasons import check_reasons
 
 
 def check_story(header, trace):
-    story = telling.story_of(header, trace, inherited_course())
+    story = build_story.story_of(header, trace, inherited_course())
     verdict = msgspec.convert(trace[-1].body, events.RunVerdict)
     subject, text = verdict.subject, "\n".join(line.text for line in story.lines)
     check_lines(story, trace)

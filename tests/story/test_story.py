@@ -7,12 +7,12 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from labs.story import telling
+from labs.story import build_story
 from labs.story.shortening import shortened
+from labs.traces.event_text import NamedMessage, is_lower_layer
 from labs.traces.events import HARNESS, Event, Header
-from labs.traces.naming import named_run
-from labs.traces.shapes import Shape
-from labs.traces.wording import NamedMessage, is_lower_layer
+from labs.traces.field_names import named_run
+from labs.traces.message_shapes import Shape
 from tests.story.runs import HEADER, REAL, STALE, Run, lost_write
 
 
@@ -341,7 +341,7 @@ def test_a_trace_that_lacks_events_can_be_told(missing, symptom):
     run.message(1.5, "pb-1", "pb-2", "Forward", ["a", "new", 2])
     run.events[-1].t = 2.6
     events = [event for at, event in enumerate(sorted(run.events, key=lambda each: each.t)) if at not in missing]
-    story = telling.story_of(
+    story = build_story.story_of(
         HEADER, [*events, Event(3.1, "verdict", text=STALE, body={"status": "failed", "symptom": symptom})]
     )
     assert [line.kind for line in story.lines[-1:]] in ([], ["failure"])

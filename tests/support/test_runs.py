@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 from threading import Thread
 
-from labs.support.runfolders import MARKER_FILE, MAX_KEPT_RUNS, MAX_TOTAL_BYTES, Run, RunLock, prune
+from labs.support.run_folders import MARKER_FILE, MAX_KEPT_RUNS, MAX_TOTAL_BYTES, Run, RunLock, prune
 
 A_WHILE = 0.2
 """Seconds for which a test waits to see that nothing happens."""

@@ -33,5 +33,5 @@ def test_a_missing_value_is_an_error() -> None:
 @pytest.mark.slow
 def test_the_template_engine_is_only_imported_when_a_page_is_created() -> None:
     """`lab test` has to start quickly, although it imports the modules that create pages."""
-    code = "import sys, labs.report.page, labs.grade.output.classpage; print('jinja2' in sys.modules)"
+    code = "import sys, labs.report.page, labs.grade.output.class_page; print('jinja2' in sys.modules)"
     assert subprocess.check_output([sys.executable, "-c", code], text=True) == "False\n"

@@ -14,7 +14,7 @@ from click.testing import CliRunner
 from syrupy.assertion import SnapshotAssertion
 
 from labs import cli
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 from labs.traces import perfetto, shiviz
 from labs.traces.causality import lane, vector_clocks
 from labs.traces.events import FILE, HARNESS, Event, Header, RunVerdict, write

@@ -7,11 +7,11 @@ import msgspec
 import pytest
 
 from labs.debugger.event_lines import describe_event
-from labs.traces.bodies import MAX_DECODED_BYTES, body_of, is_truncated
 from labs.traces.events import Event, EventData, Header, read, write
+from labs.traces.fault_states import spans
 from labs.traces.filters import EventSelector, TraceFilter
 from labs.traces.kinds import KINDS, Kind, Subkind
-from labs.traces.states import spans
+from labs.traces.message_bodies import MAX_DECODED_BYTES, body_of, is_truncated
 from tests.traces.page import record
 
 HOLD = Event(0.0, "note", text="any words", subkind="hold replies", data=EventData(link=("a", "b")))

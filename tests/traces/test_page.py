@@ -9,8 +9,8 @@ import pytest
 from click.testing import CliRunner
 
 from labs.cli import lab
-from labs.traces.bodies import MAX_BODY_LENGTH
 from labs.traces.events import Event, Header, Kind, RunVerdict
+from labs.traces.message_bodies import MAX_BODY_LENGTH
 from labs.traces.recorder import HEAD_LIMIT, TAIL_LIMIT
 from tests.traces.page import TEXT, record
 

@@ -10,8 +10,8 @@ import msgspec
 import pytest
 
 from common.wire import encode
-from labs.traces.bodies import MAX_BODY_LENGTH, MAX_DECODED_BYTES, body_of, to_json_value
 from labs.traces.events import Event, Header, UnreadableTrace, append, read
+from labs.traces.message_bodies import MAX_BODY_LENGTH, MAX_DECODED_BYTES, body_of, to_json_value
 from labs.traces.recorder import Recorder, SizeLimit
 
 HEADER = Header(world="process", package="lab1_pbservice", test="test_x", seed=7)

@@ -19,8 +19,8 @@ from common.host import CallFailed, CallRefused
 from common.main import new_event_loop
 from labs.cluster import Cluster, ServerStopped
 from labs.cluster.faults import Faults
+from labs.processes.forkserver_client import ForkServerPool
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import ForkServerPool
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.events import FILE, HARNESS, Event, Header, read
 from labs.traces.recorder import Recorder

@@ -1,11 +1,11 @@
 """Read downloads and class lists, and decide which work belongs to which student.
 
 * `platforms`: One module for each gradebook platform, with all that is particular to it.
-* `finding`: Finds the submissions, also in the `downloads` of platforms. Each becomes an `entry`.
-* `roster`: Reads a class list, with `spreadsheet` for its file and `headings` for the names of its columns.
-* `staff_table`: Reads a table of extensions or corrections in the same way. `dates` reads the times in all tables.
+* `find_submissions`: Finds the submissions, also in the `downloads` of platforms. Each becomes an `student_entry`.
+* `roster`: Reads a class list, with `spreadsheet` for its file and `column_headings` for the names of its columns.
+* `adjustment_table`: Reads a table of extensions or corrections in the same way. `dates` reads the times in all tables.
 * `matching`: Combines the class list with the submissions. `owners` finds the students of one submission,
   with the help of `name_comparison`.
-* `export`: Writes the points back into the class list. `columns` chooses their column, and `typed_grades` protects
-  the numbers that staff have entered there.
+* `gradebook_export`: Writes the points back into the class list. `points_column` chooses their column, and
+  `manual_grades` protects the numbers that staff have entered there.
 """

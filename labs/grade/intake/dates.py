@@ -23,7 +23,7 @@ _MONTHS: Final = (
     "november novembre noviembre novembro",
     "december dezember decembre diciembre dezembro dicembre",
 )
-"""The names of each month in the languages of `headings`, without accents. A name may be abbreviated."""
+"""The names of each month in the languages of `column_headings`, without accents. A name may be abbreviated."""
 _MIN_MONTH_LETTERS: Final = 3
 """An abbreviation of a month needs this many letters."""
 _WEEKDAYS: Final = (

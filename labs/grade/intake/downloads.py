@@ -10,12 +10,12 @@ from os.path import isdir
 from pathlib import Path
 
 from labs.archives import unpacking
-from labs.archives.apart import SubmissionRefused, run_with_limits
-from labs.grade.intake.entry import StudentEntry, Upload
+from labs.archives.limited_process import SubmissionRefused, run_with_limits
 from labs.grade.intake.platforms import PLATFORMS
 from labs.grade.intake.platforms.download_format import DownloadPart
 from labs.grade.intake.platforms.record import Platform
-from labs.support.usage import BadUsage
+from labs.grade.intake.student_entry import StudentEntry, Upload
+from labs.support.exit_status import BadUsage
 
 
 @dataclass(frozen=True)

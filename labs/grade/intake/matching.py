@@ -9,11 +9,11 @@ from os.path import abspath, exists, isdir, relpath
 from pathlib import Path
 
 from labs.archives import unpacking
-from labs.grade.intake import columns, dates, roster
-from labs.grade.intake.entry import StudentEntry
+from labs.grade.intake import dates, points_column, roster
 from labs.grade.intake.owners import OwnerIndex, similar_teams
+from labs.grade.intake.student_entry import StudentEntry
+from labs.support.exit_status import BadUsage
 from labs.support.text import printable_filename
-from labs.support.usage import BadUsage
 
 EntriesByLine = dict[int, StudentEntry]
 """An entry for each line of the class list."""
@@ -31,7 +31,7 @@ def match_roster(
 ) -> list[StudentEntry]:
     """Return an entry for each row of a roster, and for each submission without a row. Raises `BadUsage`.
 
-    If the roster has late marks for several assignments, `lab` and `column` choose one, as in `columns.column`.
+    If the roster has late marks for several assignments, `lab` and `column` choose one, as in `points_column.column`.
     A roster without a row for any submission is refused, unless `fits` says that it is the right one for this class.
     """
     table = roster.read(file)
@@ -84,7 +84,7 @@ def _assignment(table: roster.Roster, lab: str, column: str | None) -> str:
     """If a roster has late marks for assignments, return the assignment that is being graded, or "" if unclear."""
     if table.assignments and (lab or column):
         with suppress(BadUsage):  # the grader reports an unclear column
-            return columns.column(table, lab, column).name
+            return points_column.column(table, lab, column).name
     return table.assignments[0] if len(table.assignments) == 1 else ""
 
 

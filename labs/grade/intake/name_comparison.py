@@ -4,7 +4,7 @@ import re
 import unicodedata
 from typing import Final
 
-from labs.grade.intake.entry import StudentEntry
+from labs.grade.intake.student_entry import StudentEntry
 
 MAX_ID_LENGTH: Final = 500
 """Longer cells are not normalised. Students write some cells, and normalising can take quadratic time."""

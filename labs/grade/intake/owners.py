@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from os.path import lexists
 
 from labs.grade.intake import platforms
-from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.name_comparison import letters_of, words_of
 from labs.grade.intake.platforms.matcher import Matcher
 from labs.grade.intake.roster import IdIndex, Roster, Row, loose_id, normalize_name
+from labs.grade.intake.student_entry import StudentEntry
 
 
 class OwnerIndex:

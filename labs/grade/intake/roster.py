@@ -1,4 +1,4 @@
-"""Read a class list: the students, with their ids, names and teams. `export` writes it again with the points."""
+"""Read a class list: the students, with their ids, names and teams. `gradebook_export` writes it again with the points."""
 
 import csv
 import re
@@ -10,8 +10,8 @@ from itertools import chain
 from pathlib import Path
 from typing import Final
 
-from labs.grade.intake import headings, spreadsheet
-from labs.grade.intake.headings import (
+from labs.grade.intake import column_headings, spreadsheet
+from labs.grade.intake.column_headings import (
     EXTENSION_HEADINGS,
     HAND_IN_TIME_HEADINGS,
     ID_HEADINGS,
@@ -26,7 +26,7 @@ from labs.grade.intake.platforms import PLATFORMS
 from labs.grade.intake.platforms.list_format import ListReader, ListWriter
 from labs.grade.intake.spreadsheet import Row, Sheet
 from labs.support import size_limit
-from labs.support.usage import BadUsage
+from labs.support.exit_status import BadUsage
 
 __all__ = ["ID_HEADINGS", "IdIndex", "Roster", "Row", "canonical_id", "loose_id", "normalize_name", "read"]
 
@@ -320,7 +320,7 @@ def loose_id(name: str) -> str:
 def read(file: Path) -> Roster:
     """Read a class list. Its format and the line with the columns are detected. Raises `BadUsage`."""
     try:
-        sheet = spreadsheet.read(size_limit.read(file), headings.drop_title_rows)
+        sheet = spreadsheet.read(size_limit.read(file), column_headings.drop_title_rows)
     except (OSError, ValueError, csv.Error) as error:
         raise BadUsage(f"cannot read the roster {file}: {error}") from None
     if not sheet.rows:

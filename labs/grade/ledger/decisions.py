@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
+from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import Adjustment, Corrected, Deadline, Extension, HandedIn, Work, reason_key
 from labs.grade.ledger.grades import Grade
-from labs.grade.ledger.rules import Ledger
 from labs.scoring.results import Points
 
 

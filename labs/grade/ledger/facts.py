@@ -1,7 +1,7 @@
 """The facts of an output folder: what was handed in, what the tests gave, and what staff decided.
 
-Each fact is one line of the journal. No fact contains a grade, except those that earlier releases wrote. `rules`
-computes the grades.
+Each fact is one line of the journal. No fact contains a grade, except those that earlier releases wrote.
+`compute_grades` computes the grades.
 """
 
 import unicodedata
@@ -333,7 +333,7 @@ class Corrected(msgspec.Struct, tag="corrected", tag_field="event"):
 
 
 class Graded(msgspec.Struct, tag="graded", tag_field="event"):
-    """A whole grade, as earlier releases stored it. `rules` takes it apart into work, results and corrections."""
+    """A whole grade, as earlier releases stored it. `compute_grades` takes it apart into work, results and corrections."""
 
     grade: Grade
     time: float

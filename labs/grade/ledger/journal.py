@@ -15,15 +15,15 @@ from typing import Final
 import msgspec
 
 from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course
-from labs.grade.ledger import rules
+from labs.grade.ledger import compute_grades
+from labs.grade.ledger.export_history import CellHistory, ExportedGrade
 from labs.grade.ledger.facts import Fact, Graded, JournalHeader, Regraded, Rescaled, Tested
-from labs.grade.ledger.gradebook import CellHistory, ExportedGrade
 from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade, GradingStats, TestGrade, is_hidden
-from labs.grade.ledger.places import GradingPaths
+from labs.grade.ledger.grading_paths import GradingPaths
 from labs.runner.discovery import current_id
 from labs.scoring.results import Attempt
-from labs.support import jsonlines, paths, space
-from labs.support.usage import BadUsage
+from labs.support import disk_space, jsonlines, paths
+from labs.support.exit_status import BadUsage
 
 JOURNAL_FILE: Final = "journal.jsonl"
 
@@ -109,7 +109,7 @@ class Journal:
         """`hidden` is the new place of the folder's hidden tests, if staff have named one."""
         self.course = course
         self._file = folder / JOURNAL_FILE
-        self.ledger = rules.Ledger()
+        self.ledger = compute_grades.Ledger()
         self.column: str | None = None
         self.limits = LimitsChosen(None, None)
         self.sources: set[Path] = set()
@@ -158,7 +158,7 @@ class Journal:
     @property
     def grades(self) -> dict[str, Grade]:
         """The grades that follow from the facts. They are computed anew on each access."""
-        return rules.grades(self.ledger)
+        return compute_grades.grades(self.ledger)
 
     @property
     def cells(self) -> dict[str, CellHistory]:
@@ -290,18 +290,18 @@ def _unrecorded_exports(events: list[JournalEvent]) -> dict[str, CellHistory]:
 
 def _published_grades(events: list[JournalEvent]) -> Iterator[Grade]:
     """Yield the grades at the end of each command, oldest first."""
-    ledger = rules.Ledger()
+    ledger = compute_grades.Ledger()
     has_marks = False
     for event in [*events, ChangesListed()]:
         if isinstance(event, ChangesListed):
             has_marks = True
-            yield from (grade for grade in rules.grades(ledger).values() if not grade.is_pending)
+            yield from (grade for grade in compute_grades.grades(ledger).values() if not grade.is_pending)
         elif isinstance(event, Fact):
             ledger.note(event)
             # The releases without `other_labs` did not mark the end of a command, so any fact may have been its last.
             if not has_marks and any(work.other_labs is None for work in ledger.works.values()):
                 affected = ledger.of(_results_in(event)) if isinstance(event, Tested | Graded) else ledger
-                for name, grade in rules.grades(affected).items():
+                for name, grade in compute_grades.grades(affected).items():
                     yield ledger.students[name].released or grade
                     yield grade
 
@@ -384,7 +384,7 @@ def locked(folder: Path) -> Iterator[None]:
         try:
             yield
         except OSError as error:
-            if error.errno not in space.DISK_FULL_ERRNOS:
+            if error.errno not in disk_space.DISK_FULL_ERRNOS:
                 raise
             raise BadUsage(
                 f"the disk is full, so the grading in {folder} has stopped. This costs nobody points. "

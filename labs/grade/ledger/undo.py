@@ -9,11 +9,11 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from labs.grade.ledger import changes, deadlines, decisions, rules
+from labs.grade.ledger import compute_grades, deadlines, decisions, grade_changes
+from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.facts import Adjustment, DatesChanged, Extension, Fact, Tested, by_team, reason_key
 from labs.grade.ledger.grades import Grade, points
-from labs.grade.ledger.rules import Ledger
 from labs.scoring.results import round_points
 
 RESTORED_POINTS_REASON: Final = "points from before the regrade"
@@ -46,8 +46,8 @@ class _CommandTester:
 
     def differing(self, old: dict[str, Grade]) -> list[str]:
         """Return the members who do not have their earlier grade."""
-        grades = {name: rules.grade(self.ledger, name) for name in self.ledger.students if name in old}
-        return [name for name, grade in grades.items() if not (grade and changes.is_same(old[name], grade))]
+        grades = {name: compute_grades.grade(self.ledger, name) for name in self.ledger.students if name in old}
+        return [name for name, grade in grades.items() if not (grade and grade_changes.is_same(old[name], grade))]
 
 
 def undo(before: Ledger, after: Ledger, old: dict[str, Grade], new: dict[str, Grade]) -> UndoPlan:
@@ -92,7 +92,7 @@ def _take_back(tester: _CommandTester, before: Ledger, earlier: dict[str, Grade]
 
 def _give_back_points(tester: _CommandTester, old: Grade) -> None:
     """If the same files now get fewer points from the tests, add a correction that restores the old total."""
-    current = rules.grade(tester.ledger, old.id)
+    current = compute_grades.grade(tester.ledger, old.id)
     if current and current.digest == old.digest and points(current.tests) < points(old.tests):
         corrections = [*current.corrections, current.penalty]
         other_points = sum(each.points for each in corrections if each and each.reason != RESTORED_POINTS_REASON)

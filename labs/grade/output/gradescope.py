@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from labs.grade.ledger.grades import Grade, TestGrade
-from labs.grade.output import look, provenance
+from labs.grade.output import formatting, provenance
 from labs.scoring.results import Status
 
 STATUSES: Final[dict[Status, str]] = {"passed": "passed", "failed": "failed", "error": "failed"}
@@ -56,7 +56,7 @@ def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
         if test.status in STATUSES:
             entry |= {"status": STATUSES[test.status], "score": test.points, "max_score": test.max_points}
         else:  # Gradescope shows every score below the maximum as a failure, so the name carries the points
-            _, description = look.STATUS_LABELS[test.status]
+            _, description = formatting.STATUS_LABELS[test.status]
             entry["name"] += f" ({description}: {test.points:g} of {test.max_points} points)"
         yield entry
 

@@ -8,16 +8,16 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.grade.intake import roster
-from labs.grade.intake.export import ExportPlan, plan
-from labs.grade.ledger import deadlines, rules, scale
-from labs.grade.ledger.commands import CommandBuilder
-from labs.grade.ledger.gradebook import CellHistory
+from labs.grade.intake.gradebook_export import ExportPlan, plan
+from labs.grade.ledger import compute_grades, deadlines, points_scale
+from labs.grade.ledger.export_history import CellHistory
 from labs.grade.ledger.grades import FORMAT_VERSION, ClassResult, Grade, GradingStats
 from labs.grade.ledger.journal import Journal, now
-from labs.grade.ledger.questions import grades_with_questions
+from labs.grade.ledger.staff_questions import grades_with_questions
+from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output import provenance, result_files, summary
+from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_PASSED
 from labs.support.text import printable_line, truncate_middle
-from labs.support.usage import EXIT_INCONCLUSIVE, EXIT_PASSED
 
 
 class Publication(NamedTuple):
@@ -34,7 +34,7 @@ class Publication(NamedTuple):
 
 def prepare(
     journal: Journal,
-    ledger: rules.Ledger,
+    ledger: compute_grades.Ledger,
     class_list: Path,
     column: str | None = None,
     cells: Mapping[str, CellHistory] | None = None,
@@ -62,12 +62,12 @@ def write_class(journal: Journal, out: Path) -> Publication:
     return publication
 
 
-def _class_result(journal: Journal, ledger: rules.Ledger) -> ClassResult:
+def _class_result(journal: Journal, ledger: compute_grades.Ledger) -> ClassResult:
     header = ledger.header
     assert header, "a folder gets its scale before anything is graded"
     return ClassResult(
         version=FORMAT_VERSION,
-        lab=scale.name(journal.course, header),
+        lab=points_scale.name(journal.course, header),
         tests=len(header.catalogue),
         max_points=ledger.maximum,
         policy=header.settings.policy,
@@ -125,12 +125,12 @@ def publish(
     return EXIT_INCONCLUSIVE if waiting or overdue or has_doubts or needs_attention else EXIT_PASSED
 
 
-def _overdue(ledger: rules.Ledger) -> list[str]:
+def _overdue(ledger: compute_grades.Ledger) -> list[str]:
     """Return the students whose work is still awaited, although their due date has passed by now."""
     return [
         name
         for name, student in ledger.students.items()
-        if rules.is_awaited(ledger, student)
+        if compute_grades.is_awaited(ledger, student)
         and not student.dropped
         and deadlines.days_late(deadlines.from_timestamp(now()), ledger.deadline, student.extension)
     ]

@@ -10,9 +10,9 @@ from xml.etree import ElementTree
 
 import msgspec
 
-from labs.grade.intake import export, spreadsheet
+from labs.grade.intake import gradebook_export, spreadsheet
 from labs.grade.ledger.grades import ClassResult, Grade, TestGrade
-from labs.grade.output import classpage, gradescope, studentpage
+from labs.grade.output import class_page, gradescope, student_page
 from labs.scoring.points import percent
 
 RESULTS_FILE: Final = "results.json"
@@ -40,13 +40,13 @@ def write_roster(out: Path, file: Path) -> None:
     _write(out / ROSTER_FILE, file.read_bytes())
 
 
-def write_class(out: Path, result: ClassResult, plan: export.ExportPlan | None = None) -> None:
+def write_class(out: Path, result: ClassResult, plan: gradebook_export.ExportPlan | None = None) -> None:
     """Write the files about the whole class. `plan` is the export, if there is a class list."""
     _write(out / RESULTS_FILE, _json(result))
     _write(out / GRADES_FILE, grade_book(result).encode())
     _write(out / TESTS_FILE, points_by_test(result).encode())
     _write(out / JUNIT_FILE, junit(result))
-    _write(out / CLASS_PAGE, classpage.page(result, STUDENTS_FOLDER).encode())
+    _write(out / CLASS_PAGE, class_page.page(result, STUDENTS_FOLDER).encode())
     if plan is None:
         return
     _write(out / IMPORT_FILE, plan.content)
@@ -61,9 +61,9 @@ def write_class(out: Path, result: ClassResult, plan: export.ExportPlan | None =
 def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None, lab: str = "") -> None:
     """Write the files about one submission. `lab` names the graded lab."""
     file, shown = out / STUDENTS_FOLDER / f"{grade.folder}.html", grade.for_student()
-    stamp = studentpage.cache_stamp(shown, lab)
+    stamp = student_page.cache_stamp(shown, lab)
     if not (file.is_file() and file.read_bytes().endswith(stamp)):
-        _write(file, studentpage.page(shown, f"../{CLASS_PAGE}", lab).encode() + stamp)
+        _write(file, student_page.page(shown, f"../{CLASS_PAGE}", lab).encode() + stamp)
     write_gradescope(out, grade, gradescope_file, lab)
 
 

@@ -7,14 +7,14 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.course import Course
-from labs.course.version import version
-from labs.grade.intake.export import ExportPlan
-from labs.grade.ledger import changes, deadlines, questions, rules, slips
-from labs.grade.ledger.commands import CommandBuilder
+from labs.course.version_hash import version
+from labs.grade.intake.gradebook_export import ExportPlan
+from labs.grade.ledger import compute_grades, deadlines, grade_changes, sanity_checks, staff_questions
+from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.grades import ClassResult, Grade, GradingStats
-from labs.grade.ledger.rules import Ledger
 from labs.grade.ledger.student import Student
+from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.ledger.undo import undo
 from labs.grade.output import result_files
 from labs.sandbox import layers
@@ -95,14 +95,14 @@ def times_of(ledger: Ledger, student: Student) -> str:
     """Return a student's extension, the time of the hand-in and the days late, or "" if there is no due date."""
     if not ledger.deadline.due:
         return ""
-    timing = rules.timing(ledger, student)
+    timing = compute_grades.timing(ledger, student)
     parts = []
     if timing.extension:
         has_effect = timing.own_due != ledger.deadline.due
         warning = "" if has_effect else ", which is not after the due date"
         parts.append(f"extension {timing.extension_text}{warning}")
     if student.work.digest:
-        days = rules.arrival(ledger, student, student.number).days_late
+        days = compute_grades.arrival(ledger, student, student.number).days_late
         parts.append(f"handed in {timing.handed_in_text}")
         if timing.handed_in:
             parts.append(f"{pluralize(days, 'day')} late" if days else "in time")
@@ -124,9 +124,9 @@ def show_decisions(
 
     for line in _about_deadline(before, after):
         say(line)
-    old = changes.earlier_grades(before)
-    changed = changes.changes(old, new)
-    doubts = list(slips.sanity_warnings(before, after, changed))
+    old = grade_changes.earlier_grades(before)
+    changed = grade_changes.changes(old, new)
+    doubts = list(sanity_checks.sanity_warnings(before, after, changed))
     for doubt in doubts:
         say(f"Please check: {doubt.text}", "yellow")
         if commands and doubt.answer:
@@ -164,7 +164,7 @@ def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
     teams = by_team(present, lambda student: student.work)
     count = 0
     for members in teams:
-        if any(rules.timing(after, member).is_assumed for member in members):
+        if any(compute_grades.timing(after, member).is_assumed for member in members):
             count += 1
     if count:
         verb, subject = ("has", "it is") if count == 1 else ("have", "they are")
@@ -183,7 +183,7 @@ def _show_questions(
         elif commands or student.dropped:
             open_questions = []
         else:
-            open_questions = list(questions.hand_in_questions(ledger, student))
+            open_questions = list(staff_questions.hand_in_questions(ledger, student))
         for question in open_questions:
             has_questions = True
             say(f"Please decide: {name}: {question.text}", "yellow")
@@ -193,7 +193,7 @@ def _show_questions(
     return has_questions
 
 
-def _from_to(change: changes.GradeChange) -> str:
+def _from_to(change: grade_changes.GradeChange) -> str:
     old, new = change.old, change.new
     before = "no grade" if old.is_pending else f"{old.points:g}"
     if old.max_points != new.max_points and not old.is_pending:

@@ -1,9 +1,9 @@
 """Run the tests whose results are missing.
 
-* `submissions`: Unpacks the work, and decides whose it is. `shelf` keeps the files of all hand-ins.
+* `copy_submissions`: Unpacks the work, and decides whose it is. `submission_store` keeps the files of all hand-ins.
 * `grader`: Starts the jobs, and shows their `progress`.
 * `job`: Grades one submission: it starts `lab test` as a process, watches it, and reads its results.
-* `repeating`: The commands with which a student repeats a failed test.
-* `local`: Runs jobs on this machine. `budget` decides how many at once.
+* `replay_commands`: The commands with which a student repeats a failed test.
+* `local`: Runs jobs on this machine. `concurrency` decides how many at once.
 * `dask_cluster`: Runs jobs on other machines.
 """

@@ -25,18 +25,18 @@ import msgspec
 from distributed import Client, Future, get_worker
 
 from labs.archives import unpacking
-from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, helpers, inherited_course, read_course
+from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, helper_imports, inherited_course, read_course
 from labs.course.manifest import MANIFEST_FILE
-from labs.course.version import version
+from labs.course.version_hash import version
 from labs.grade.ledger.facts import Work
 from labs.grade.ledger.grades import is_hidden
-from labs.grade.running.budget import Parallelism
+from labs.grade.running.concurrency import Parallelism
 from labs.grade.running.job import GradingJob, GradingResult, RunningJob, harness_error_result
 from labs.sandbox.limits import Limits
-from labs.sandbox.plan import Sandbox
+from labs.sandbox.policy import Sandbox
+from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files
 from labs.support.paths import HARNESS_FOLDER
-from labs.support.usage import BadUsage
 
 CONNECT_TIMEOUT: Final = 30.0
 """Seconds to wait for the scheduler."""
@@ -208,7 +208,7 @@ def identity(course: Course) -> str:
     for lab in course.labs:
         files.append(lab.folder / MANIFEST_FILE)
         if lab.extra:  # `version` covers only what students get
-            files += helpers.needed_by(glob_files(lab.tests, ["*.py"]).values(), course.helper_folders)
+            files += helper_imports.needed_by(glob_files(lab.tests, ["*.py"]).values(), course.helper_folders)
     settings = msgspec.structs.replace(course.settings, labs=())
     parts = [version.__wrapped__(course), settings, sorted(file.read_bytes() for file in files)]
     return hashlib.sha256(msgspec.json.encode(parts, order="sorted", enc_hook=lambda _path: None)).hexdigest()

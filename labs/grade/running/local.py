@@ -7,8 +7,8 @@ from typing import Final, Protocol
 
 from labs.grade.ledger.facts import Work
 from labs.grade.running.job import GRACE_PERIOD, GradingJob, GradingResult, RunningJob
-from labs.processes.crowding import is_overloaded
-from labs.processes.quota import cores
+from labs.processes.available_resources import cores
+from labs.processes.load_throttle import is_overloaded
 from labs.scoring.results import Attempt
 
 POLL_INTERVAL: Final = 0.1

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from decimal import MAX_EMAX, MIN_EMIN, Context, Decimal
 from typing import Any, Final
 
-from labs.linearizability.files.recording import MAX_DEPTH, TOO_DEEP_MESSAGE, BadLine
+from labs.linearizability.files.parsed_history import MAX_DEPTH, TOO_DEEP_MESSAGE, BadLine
 from labs.linearizability.values import EdnName, EdnNumber, EdnSet, literal
 
 COMMENT: Final = r";[^\0-\x08\n-\x1f\x85\udc85\u2028\u2029]*"

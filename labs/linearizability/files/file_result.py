@@ -8,10 +8,10 @@ from typing import Any, Final
 import msgspec
 
 from labs.linearizability import Verdict, has_transactions
-from labs.linearizability.files.initial import Guess
-from labs.linearizability.files.recording import RecordedHistory
-from labs.linearizability.phrases import describe
-from labs.linearizability.transactions.serial_steps import reads_of
+from labs.linearizability.files.initial_values import Guess
+from labs.linearizability.files.parsed_history import RecordedHistory
+from labs.linearizability.operation_text import describe
+from labs.linearizability.transactions.read_write_steps import reads_of
 from labs.linearizability.values import is_list, shown, strip_marks, to_json_value
 from labs.support.text import pluralize, printable_line, shown_part
 from labs.traces.history import Operation

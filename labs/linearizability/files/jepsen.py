@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Final, NamedTuple
 
 from labs.linearizability import micro_operations
-from labs.linearizability.files.recording import BadLine, RecordedHistory
+from labs.linearizability.files.parsed_history import BadLine, RecordedHistory
 from labs.linearizability.values import EdnName, encode_value, marked, shown
 from labs.support.text import shown_part
 from labs.traces.history import Operation, OperationKind

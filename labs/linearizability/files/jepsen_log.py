@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from labs.linearizability.files import edn
-from labs.linearizability.files.recording import BadLine
+from labs.linearizability.files.parsed_history import BadLine
 
 EVENT_LINE: Final = re.compile(r"(?:^|jepsen\.(?:util|print)[\s:-]+)(\d+)\s+(:.*)")
 POSSIBLE_EVENT_LINE: Final = re.compile(

@@ -17,9 +17,9 @@ from typing import Any, Final
 
 import msgspec
 
-from labs.linearizability.files import extras, jepsen
-from labs.linearizability.files.recording import MAX_DEPTH, TOO_DEEP_MESSAGE, BadLine, RecordedHistory
-from labs.linearizability.keys.epochs import return_time
+from labs.linearizability.files import jepsen, unknown_fields
+from labs.linearizability.files.parsed_history import MAX_DEPTH, TOO_DEEP_MESSAGE, BadLine, RecordedHistory
+from labs.linearizability.keys.unique_writes import return_time
 from labs.linearizability.values import encode_value
 from labs.traces.history import Operation, OperationKind
 
@@ -135,11 +135,11 @@ def _recording(records: list[tuple[int, Any]], bad: list[tuple[int, str]]) -> Re
         _refuse(bad)
         return jepsen.read((number, jepsen.from_json(fields)) for number, fields in records)
     recording = RecordedHistory()
-    not_times = extras.fields_of_returned_records(objects)
+    not_times = unknown_fields.fields_of_returned_records(objects)
     for number, fields in records:
         try:
             operation = _operation(fields)
-            recording.ignored.update(extras.ignored_fields(fields, not_times))
+            recording.ignored.update(unknown_fields.ignored_fields(fields, not_times))
         except ValueError as error:
             bad.append((number, f"line {number}: {error}"))
         else:
@@ -203,8 +203,8 @@ def _operation(fields: object) -> Operation | None:
         operation.result = "yes" if _result_of_cas(fields) else "no"
     elif result is False:
         return None
-    elif not extras.is_success(result):
-        raise ValueError(f'unknown "result" {_json(result)} of a write. {extras.FAILED_OPERATION_HINT}')
+    elif not unknown_fields.is_success(result):
+        raise ValueError(f'unknown "result" {_json(result)} of a write. {unknown_fields.FAILED_OPERATION_HINT}')
     return operation
 
 

@@ -1,7 +1,7 @@
 """Explain in one sentence why a history is not linearizable.
 
 The sentence names the first wrong answer: without this answer and all later ones, the history would be linearizable. It
-also names a few other operations that prove the mistake. If `epochs` found the mistake, it also returned these
+also names a few other operations that prove the mistake. If `unique_writes` found the mistake, it also returned these
 operations. Otherwise this module looks for as few operations as possible.
 
 To find them, this module *relaxes* other operations: it leaves out a get, or lets a write take effect at any time or
@@ -19,7 +19,9 @@ from typing import Final, NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
-from labs.linearizability.keys.epochs import (
+from labs.linearizability.keys.fast_path import likely_order_fits
+from labs.linearizability.keys.search import Budget, LimitExceeded, SearchProgress, search
+from labs.linearizability.keys.unique_writes import (
     AmbiguousHistory,
     Anomaly,
     Violation,
@@ -27,10 +29,8 @@ from labs.linearizability.keys.epochs import (
     legal_order,
     return_time,
 )
-from labs.linearizability.keys.glance import likely_order_fits
-from labs.linearizability.keys.search import Budget, LimitExceeded, SearchProgress, search
-from labs.linearizability.phrases import answer_of, describe
-from labs.linearizability.ranks import original, ranked
+from labs.linearizability.operation_text import answer_of, describe
+from labs.linearizability.timestamp_ranks import original, ranked
 from labs.linearizability.values import contrast, shown
 from labs.traces.history import Operation
 
@@ -333,7 +333,7 @@ def _describe_answer(answer: Operation, expected: ExpectedValue | None) -> str:
 
 
 def _smallest(answer: Operation, known: list[Operation], judge: BoundedChecker, prover: BoundedChecker) -> Violation:
-    """Find a few operations that the answer contradicts. This is needed if `epochs` could not decide.
+    """Find a few operations that the answer contradicts. This is needed if `unique_writes` could not decide.
 
     Finding these operations uses the steps of `prover`. Naming the kind of mistake uses the steps of `judge`.
     """

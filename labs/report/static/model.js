@@ -99,7 +99,7 @@ export class Trace {
   }
 
   /**
-   * Adds events: an array of them, or the columns that labs/report/columns.py makes.
+   * Adds events: an array of them, or the columns that labs/report/columnar_trace.py makes.
    * `roles` come from the lab's state table: `[index into these events, server, kind, text]`.
    */
   append(events, roles = []) {

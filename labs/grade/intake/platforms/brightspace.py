@@ -14,7 +14,6 @@ from datetime import datetime
 from typing import Final
 
 from labs.grade.intake import dates
-from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.name_comparison import has_name_of
 from labs.grade.intake.platforms.download_format import (
     DownloadFormat,
@@ -32,6 +31,7 @@ from labs.grade.intake.platforms.list_format import (
 from labs.grade.intake.platforms.matcher import Matcher
 from labs.grade.intake.platforms.record import Platform
 from labs.grade.intake.spreadsheet import as_csv
+from labs.grade.intake.student_entry import StudentEntry
 
 _NAME: Final = re.compile(r"(?P<id>\d+-\d+) - (?P<name>.+?) ?- (?P<time>((?!- ).)*\d{4}\S* \d.*?)( - .*)?")
 _END_OF_LINE: Final = "end-of-line indicator"

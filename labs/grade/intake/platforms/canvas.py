@@ -10,7 +10,6 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import Final
 
-from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.name_comparison import has_name_of
 from labs.grade.intake.platforms.download_format import (
     DownloadFormat,
@@ -30,6 +29,7 @@ from labs.grade.intake.platforms.list_format import (
 from labs.grade.intake.platforms.matcher import Matcher
 from labs.grade.intake.platforms.record import Platform
 from labs.grade.intake.spreadsheet import Row, as_csv, parse_number
+from labs.grade.intake.student_entry import StudentEntry
 
 _NAME: Final = re.compile(
     r"(?P<name>.*?)_(?P<late>LATE_)?(?P<id>\d+)_((?P<upload>\d{5,30})_(?P<file>.*)|text\.html|link\.html)", re.ASCII

@@ -18,9 +18,9 @@ from labs.grade.intake.platforms.list_format import (
 )
 from labs.grade.intake.platforms.record import Platform
 from labs.grade.intake.spreadsheet import Row
+from labs.support.exit_status import BadUsage
 from labs.support.paths import how_to_install
 from labs.support.text import printable_filename
-from labs.support.usage import BadUsage
 
 METADATA_FILE: Final = "submission_metadata.yml"
 _LATENESS_HEADING: Final = "lateness (h:m:s)"

@@ -9,7 +9,7 @@ from labs.grade.intake.spreadsheet import Row, Sheet
 
 
 class Headings(NamedTuple):
-    """The headings that a platform adds to the common ones in `intake.headings`. Write them in lower case."""
+    """The headings that a platform adds to the common ones in `intake.column_headings`. Write them in lower case."""
 
     ids: tuple[str, ...] = ()
     """Columns that identify a student better than a username does, the best first."""

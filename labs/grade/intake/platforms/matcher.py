@@ -3,9 +3,9 @@
 from collections import Counter
 from typing import Protocol
 
-from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.platforms.list_format import ClassList
 from labs.grade.intake.spreadsheet import Row
+from labs.grade.intake.student_entry import StudentEntry
 
 
 class StudentLookup(Protocol):

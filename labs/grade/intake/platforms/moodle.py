@@ -12,7 +12,6 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import Final
 
-from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.name_comparison import letters_of, words_of
 from labs.grade.intake.platforms.download_format import (
     DownloadFormat,
@@ -29,7 +28,8 @@ from labs.grade.intake.platforms.list_format import (
 from labs.grade.intake.platforms.matcher import Matcher
 from labs.grade.intake.platforms.record import Platform
 from labs.grade.intake.spreadsheet import Row
-from labs.support.usage import BadUsage
+from labs.grade.intake.student_entry import StudentEntry
+from labs.support.exit_status import BadUsage
 
 _NAME: Final = re.compile(r"(?P<name>.*?)(_(?P<id>\d+))?_assignsubmission_.*", re.ASCII)
 _HANDED_IN: Final = "last modified (submission)"

@@ -1,7 +1,7 @@
 package node
 
 // When a test is stuck, it sends SIGUSR1. The server then writes down its open calls and its goroutines, and goes on.
-// labs/processes/snapshots.py reads them.
+// labs/processes/stack_snapshots.py reads them.
 
 import (
 	"encoding/json"

@@ -1,0 +1,126 @@
+"""Read the time of the last commit in a submission that is, or contains, a git clone.
+
+A repository is not trusted: its settings can make git run programs, or read other folders. So git sees only a copy of
+its references and objects.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from labs.archives import unpacking
+from labs.archives.limited_process import SubmissionRefused
+from labs.course.submission import CONFIG_FILE
+
+_NEEDED_GIT_FILES: Final = re.compile(
+    r"(?P<repository>(.*/)?\.git)/(?P<file>HEAD|packed-refs|refs/heads/.+|objects/(pack|[0-9a-f]{2})/[\w.-]+)"
+)
+"""Matches the files that git needs to find the last commit."""
+_SKIPPED_PATHS: Final = re.compile(
+    r"(^|/)(\.venv|venv|__pycache__|__MACOSX|\.builds|\.git/(hooks|logs|lfs|modules))(/|$)"
+)
+
+
+def last_commit_time(source: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
+    """Return the time of a submission's last commit in ISO format, or "" if it has none. Raises `SubmissionRefused`.
+
+    `unpacking.unpack_submission` explains the arguments. If the submission has several repositories, the latest time
+    counts.
+    """
+    trusted = trusted or source.parent
+    if not only and (clone := _clone_around(source, trusted)):
+        source = clone
+    with (
+        tempfile.TemporaryDirectory(prefix="lab-commit-") as folder,
+        unpacking.open_safely(source, source if only else trusted) as opened,
+    ):
+        copies = _RepositoryCopier(Path(folder))
+        copies.add(opened, only, unpacking.MAX_ARCHIVE_DEPTH)
+        times = [_time(copy) for copy in copies.repositories.values() if (copy / "objects").is_dir()]
+    if copies.has_pointer and not times:
+        raise SubmissionRefused(".git is only a file that names another folder")
+    return max(times, default="")
+
+
+def _clone_around(source: Path, trusted: Path) -> Path | None:
+    """Return the git clone that contains a submission, such as `repos/ann` for `repos/ann/mine`, or None.
+
+    Only folders below `trusted` count, so that a repository of the staff is never taken for the student's.
+    """
+    for folder in Path(os.path.abspath(source)).parents:
+        if trusted in folder.parents and os.path.lexists(folder / ".git"):
+            return folder
+    return None
+
+
+class _RepositoryCopier:
+    """Copies the references and objects of a submission's git repositories into a scratch folder."""
+
+    def __init__(self, folder: Path) -> None:
+        self.repositories: dict[tuple[Path, str], Path] = {}
+        """The folder of each copy. A key is the folder or archive that has the repository, and the path of `.git`."""
+        self.has_pointer = False
+        """Whether some `.git` is a file that points to a repository elsewhere, as in a submodule or a worktree."""
+        self._folder = folder
+        self._archive_count = 0
+        self._bytes = 0
+
+    def add(self, source: Path, only: tuple[str, ...], depth: int) -> None:
+        """Copy the repositories in `source`, which is a folder or an archive.
+
+        If `source` has no code, also search the archives inside it, up to `depth` levels deep.
+        """
+        inner_archives = []
+        has_code = False
+        for item in unpacking.entries(source, only, _SKIPPED_PATHS):
+            if not item.is_regular_file:
+                continue
+            has_code = has_code or item.name.endswith((".py", ".go", CONFIG_FILE))
+            if item.name.rpartition("/")[2] == ".git":
+                self.has_pointer = True
+            elif needed := _NEEDED_GIT_FILES.fullmatch(item.name):
+                new_folder = self._folder / f"repository-{len(self.repositories)}"
+                repository = self.repositories.setdefault((source, needed["repository"]), new_folder)
+                self._copy(item, repository / needed["file"])
+            elif depth and item.name.lower().endswith(unpacking.ARCHIVE_SUFFIXES):
+                inner_archives.append(item.name)
+        if inner_archives and not has_code:
+            for item in unpacking.file_entries(source, only):
+                if item.name in inner_archives:
+                    self._archive_count += 1
+                    archive = self._folder / f"archive-{self._archive_count}"
+                    self._copy(item, archive)
+                    self.add(archive, (), depth - 1)
+
+    def _copy(self, item: unpacking.FileEntry, target: Path) -> None:
+        if content := item.open():
+            with content:
+                data = content.read(unpacking.MAX_UNPACKED_BYTES - self._bytes + 1)
+            self._bytes += len(data)
+            if self._bytes > unpacking.MAX_UNPACKED_BYTES:
+                raise SubmissionRefused(f"it has more than {unpacking.MAX_UNPACKED_BYTES // 2**20} MiB")
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.write_bytes(data)
+
+
+def _time(repository: Path) -> str:
+    """Return the later of the author's and the committer's time of HEAD, or "" if there is no commit."""
+    if not (git := shutil.which("git")):
+        raise SubmissionRefused("git is not installed")
+    (repository / "refs").mkdir(exist_ok=True)
+    command = [git, f"--git-dir={repository}", "cat-file", "commit", "HEAD"]
+    result = subprocess.run(command, capture_output=True, env={"GIT_CONFIG_NOSYSTEM": "1"}, check=False)
+    header = result.stdout.partition(b"\n\n")[0]
+    times = re.findall(rb"(?m)^(?:author|committer) .*> (\d{1,10}) [-+]\d+$", header)
+    if len(times) == 2:
+        return datetime.fromtimestamp(max(map(int, times)), UTC).isoformat(" ")
+    names_a_branch = (repository / "HEAD").is_file() and (repository / "HEAD").read_bytes().startswith(b"ref: ")
+    has_branches = (repository / "packed-refs").exists() or (repository / "refs/heads").exists()
+    if names_a_branch and not has_branches and not (repository / "objects/pack").exists():
+        return ""  # files were added, but never committed
+    raise SubmissionRefused("git does not find it")

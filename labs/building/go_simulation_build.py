@@ -1,0 +1,159 @@
+"""Build a Go submission for the simulation. There are two builds, and both change Go's library (`go.stdlib_overlay`).
+
+The first has no code of the submission. It fills Go's cache, which all submissions share, and makes the helper
+`kit/prepare`. If this build or the helper's check fails, then this version of Go does not fit. The second build makes
+the servers, after the helper has added hooks to the submission's loops and locks.
+"""
+
+import json
+import re
+import subprocess
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, NamedTuple
+
+from labs.building import (
+    LOCALE,
+    Build,
+    BuildFailed,
+    NotBuilt,
+    ProgressCallback,
+    ensure_built,
+    ignore_progress,
+    source_copy,
+)
+from labs.course.submission import SubmissionCommand
+from labs.go import go_submission, installation, stdlib_overlay
+from labs.go.go_build import BUILD_ENVIRONMENT, BUILD_TAGS, OVERLAY_FOLDER, SERVER_COMMAND
+from labs.go.simulated_program import GoProgram, environment
+
+HELPER_TIMEOUT: Final = 60.0
+"""The time limit in seconds for one run of the helper. Its check usually needs a hundredth of a second."""
+
+_HELPER: Final = "./prepare"
+_BUILD_COMMAND: Final = (
+    "go",
+    "build",
+    f"{BUILD_TAGS},faketime",
+    f"-overlay={OVERLAY_FOLDER}/overlay.json",
+    "-ldflags=-s -w",
+)
+"""`-s -w` leaves out the symbols for a debugger, so the linker is quicker. Stacks still have their files and lines."""
+_ENVIRONMENT: Final = {"LC_ALL": LOCALE, **BUILD_ENVIRONMENT, "CGO_ENABLED": "0"}  # C would need a second thread
+_FIRST_BUILD_MESSAGE: Final = "Preparing {} for the simulation. The first time, this can take a minute."
+
+
+class Toolchain(NamedTuple):
+    """The installed Go, ready for the simulation."""
+
+    version: str
+    library: dict[Path, bytes]
+    """The changed files of the standard library, by their absolute paths."""
+    helper: Path
+
+
+def toolchain(
+    builds: Path | None = None, announce: ProgressCallback = ignore_progress, folder: Path | None = None
+) -> Toolchain:
+    """Prepare the Go of the student's `folder`, and check that a seed decides its runs. Raises `NotBuilt`."""
+    try:
+        installed = installation.find(folder)
+    except installation.GoUnavailable as error:
+        raise NotBuilt(f"the simulation needs Go, but {error}") from None
+    name = installed.name
+    try:
+        changed = stdlib_overlay.patched_files(installed.root / "src", installed.minor)
+        library = {installed.root / "src" / file: text for file, text in changed.items()}
+        words = (
+            *_BUILD_COMMAND,
+            "-v",
+            "-o",
+            ".",
+            "./kit/prepare",
+            "./kit/lockstep",
+            "./kit/standins/...",
+            "encoding/json",
+        )
+        copy = _copy(go_submission.kit_for_simulation(), library)
+        command = SubmissionCommand((_HELPER,), Path())
+        build = Build(command, words, _ENVIRONMENT, copy, _FIRST_BUILD_MESSAGE.format(name), installed_go=installed)
+        helper = ensure_built(build, builds, announce) / _HELPER
+        _check(helper)
+    except stdlib_overlay.PatchFailed as error:
+        raise NotBuilt(_does_not_fit(name, str(error))) from None
+    except BuildFailed as error:
+        errors = re.findall(r".*\.go:\d.*", str(error))
+        if not errors:
+            raise NotBuilt(f"cannot prepare {name} for the simulation, because {error}") from None
+        raise NotBuilt(_does_not_fit(name, f"its library does not compile with our changes ({errors[-1]})")) from None
+    return Toolchain(f"{name} {installed.platform}", library, helper)
+
+
+def build_for_simulation(
+    command: SubmissionCommand, builds: Path | None = None, announce: ProgressCallback = ignore_progress
+) -> GoProgram:
+    """Build a submission for the Go kit, once for each version. Raises `BuildFailed` and `NotBuilt`."""
+    usual = Build.of(command, is_trusted=True)
+    files = {name: file.content for name, file in usual.copy.files.items()}
+    tools = toolchain(builds, announce, command.go_chosen_in(is_trusted=True))
+    own = {name: text for name, text in files.items() if name.suffix == ".go" and name.parts[0] != "kit"}
+    files = go_submission.kit_for_simulation() | files
+    replaced = tools.library | _with_hooks(tools.helper, own)
+    copy = _copy(files, replaced)
+    words = (*_BUILD_COMMAND, "-o", SERVER_COMMAND[0], "./kit/main")
+    build = replace(usual, words=words, environment=_ENVIRONMENT, copy=copy, announcement="Building for the simulation")
+    try:
+        folder = ensure_built(build, builds, announce)
+    except (BuildFailed, NotBuilt):
+        # The hooks have moved the columns. A build without them raises the same errors at their true places.
+        ensure_built(replace(build, copy=_copy(files, tools.library)), builds, ignore_progress)
+        raise
+    return GoProgram(str(folder), tools.version, command.parameters())
+
+
+def _does_not_fit(name: str, why: str) -> str:
+    return (
+        f"the simulation does not work with {name}: {why}. Use --world process, which works with every Go, or put an "
+        "older Go first in your PATH."
+    )
+
+
+def _copy(files: dict[Path, bytes], replaced: dict[Path, bytes]) -> source_copy.SourceFiles:
+    """Return the files for a build: `files`, and an overlay that makes Go read new content for the `replaced` paths."""
+    places = {name: OVERLAY_FOLDER / name.relative_to(name.anchor) for name in replaced}
+    listing = json.dumps({"Replace": {str(name): str(place) for name, place in places.items()}})
+    files = files | {places[name]: text for name, text in replaced.items()}
+    files[OVERLAY_FOLDER / "overlay.json"] = listing.encode()
+    return source_copy.SourceFiles({name: source_copy.SourceFile(text) for name, text in files.items()})
+
+
+def _check(helper: Path) -> None:
+    """Raise `PatchFailed` unless equal seeds give the same run, and different seeds give different runs."""
+    try:
+        first = _run(helper, ["check"], seed=1)
+        again = _run(helper, ["check"], seed=1)
+        other = _run(helper, ["check"], seed=2)
+    except (OSError, subprocess.SubprocessError):
+        raise stdlib_overlay.PatchFailed("a small test program does not run") from None
+    if first != again or first == other:
+        raise stdlib_overlay.PatchFailed("the seed does not decide how a small test program runs")
+
+
+def _with_hooks(helper: Path, files: dict[Path, bytes]) -> dict[Path, bytes]:
+    """Return these files with the hooks that the helper adds to their loops and locks. Raises `NotBuilt`."""
+    try:
+        with TemporaryDirectory() as scratch:
+            copies = {name: Path(scratch, f"{number}.go") for number, name in enumerate(files)}
+            for name, copy in copies.items():
+                copy.write_bytes(files[name])
+            _run(helper, [str(copy) for copy in copies.values()], seed=0)
+            return {name: copy.read_bytes() for name, copy in copies.items()}
+    except (OSError, subprocess.SubprocessError) as error:
+        raise NotBuilt(f"cannot prepare the source for the simulation: {error}") from None
+
+
+def _run(helper: Path, arguments: Iterable[str], seed: int) -> bytes:
+    words = [str(helper), *arguments]
+    return subprocess.run(words, env=environment(seed), capture_output=True, timeout=HELPER_TIMEOUT, check=True).stdout

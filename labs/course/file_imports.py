@@ -1,0 +1,43 @@
+"""Import files that are in no package: graded tests, and the files that a manifest names."""
+
+import ast
+import itertools
+import sys
+from functools import cache
+from importlib import import_module
+from pathlib import Path
+from types import ModuleType
+
+from labs.course import assertion_rewriting, helper_imports
+
+_numbers = itertools.count()
+
+
+@cache
+def load_tests(file: Path) -> ModuleType:
+    """Import a file of tests, once. Its assertions show the compared values.
+
+    No other file runs. Pytest would also run each `__init__.py` in the folders above, which a student may have written.
+    """
+    helper_imports.FINDER.allow_beside(file)
+    module = ModuleType(f"graded_{next(_numbers)}_{file.stem}")
+    module.__file__ = str(file)
+    vars(module)[assertion_rewriting.EXPLAIN_NAME] = assertion_rewriting.explain
+    source = file.read_bytes()
+    program = assertion_rewriting.rewrite(ast.parse(source, file)) if b"assert" in source else source
+    code = compile(program, file, "exec")
+    sys.modules[module.__name__] = module
+    exec(code, vars(module))
+    return module
+
+
+@cache
+def load_module(module: Path | str, importable: bool = False) -> ModuleType:
+    """Import a module by its name or file, once. If `importable`, other code can then import the file `x.py` as `x`."""
+    if isinstance(module, str):
+        return import_module(module)
+    loaded = ModuleType(module.stem if importable else f"lab_{next(_numbers)}_{module.stem}")
+    loaded.__file__ = str(module)
+    sys.modules[loaded.__name__] = loaded
+    exec(compile(module.read_bytes(), module, "exec"), vars(loaded))
+    return loaded

@@ -1,0 +1,89 @@
+"""After a test has failed in the simulation: save the simplest run in which it fails, with the faults that it needs.
+
+`lab test` does this for one of the failures. `fault_search` finds the run, and `labs/story` tells what happened in it.
+"""
+
+import shutil
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from labs.debugger.fault_descriptions import random_faults
+from labs.debugger.fault_search import FaultSearch
+from labs.debugger.schedule_files import Schedule, job_of, run
+from labs.runner.failures import failure_of, save_artifacts
+from labs.runner.graded_item import GradedItem
+from labs.runner.options import TestOptions
+from labs.runner.selection import select_one
+from labs.scoring.results import Failure
+from labs.simulation.choices import Choice
+from labs.simulation.errors import Runaway
+from labs.simulation.job import SimJob
+from labs.simulation.one_run import Outcome
+from labs.simulation.worker_pool import SimWorker
+from labs.support.exit_status import BadUsage
+from labs.traces import events
+
+FOLDER: Final = "simplest"
+"""The folder of the simplest run, inside the folder of the failed run."""
+SCHEDULE_FILE: Final = "run.json"
+"""The file with the choices of the simplest run, for `lab replay` and `lab debug`."""
+
+
+def simplify(options: TestOptions, test: str, failure: Failure, progress: Callable[[str], object]) -> Failure | None:
+    """Return the failure of the simplest run that was found, with its files in a new folder.
+
+    `test` is the id of the test. Return None if the failure cannot be repeated, or if its run is too long for a search.
+    Also return None if only the original run has a whole trace. `progress` gets a text for each step.
+    """
+    course = options.course
+    try:
+        item = select_one(course, str(course.locate(test))).playing(failure.episode)
+        job = job_of(course, item, failure.seed, options.submission, options.patience)
+    except BadUsage:
+        return None
+    if failure.finding.error == Runaway.__name__:
+        return None  # each run would take seconds, and the watchdog would end it at another moment
+    with SimWorker() as worker:
+
+        def play(choices: Sequence[Choice] | None, max_steps: int) -> Outcome:
+            return run(worker, replace(job, max_steps=max_steps, failed_twice=False, by_method=True), choices)
+
+        search = FaultSearch(play, failure, progress, is_go=job.go is not None)
+        search.run()
+        simplest = None
+        try:
+            simplest = _save(search, worker, job, item, failure)
+        finally:
+            if simplest is None:  # the report must not find a trace without a verdict, for example after Ctrl-C
+                shutil.rmtree(Path(failure.folder, FOLDER), ignore_errors=True)
+        return simplest
+
+
+def _save(search: FaultSearch, worker: SimWorker, job: SimJob, item: GradedItem, failure: Failure) -> Failure | None:
+    """Repeat the best run of the search with a trace, and save its files."""
+    if search.best is None:
+        return None
+    folder = Path(failure.folder, FOLDER, str(failure.seed))
+    outcome = run(worker, job, search.best.choices, folder.parent)
+    if outcome.digest != search.best.digest or not (folder / events.FILE).exists():
+        return None
+    _, trace = events.read(folder / events.FILE)
+    if events.has_gap(trace) and _has_whole_trace(failure):
+        return None  # without delays, a loop of retries sends more messages, and the gap may hide the cause
+    simplest = failure_of(item, outcome, failure.replay, str(folder))
+    simplest.debug = failure.debug
+    choices = [choice for choice in outcome.choices if choice.time <= outcome.virtual_seconds]
+    save_artifacts(outcome, folder, simplest, random_faults(choices, search.needed, trace))
+    Schedule.of(item, job.patience, simplest.message, outcome).write(folder / SCHEDULE_FILE)
+    return simplest
+
+
+def _has_whole_trace(failure: Failure) -> bool:
+    file = Path(failure.folder, events.FILE)
+    if not file.exists():
+        return False
+    _, trace = events.read(file)
+    return not events.has_gap(trace)

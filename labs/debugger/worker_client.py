@@ -1,0 +1,83 @@
+"""Play a run in a worker process, for `session.py`."""
+
+import selectors
+import time
+from collections.abc import Sequence
+from types import TracebackType
+from typing import TypeVar
+
+import msgspec
+from msgspec.structs import replace
+
+from labs.debugger.session import CommandRefused
+from labs.debugger.worker_protocol import RecordedRun, RequestFailed, RunRequest, RunSnapshot, WorkerReply
+from labs.simulation.choices import Choice
+from labs.simulation.job import SimJob
+from labs.simulation.worker_pool import WALL_CLOCK_TIMEOUT, ChildProcess
+
+A = TypeVar("A", RecordedRun, RunSnapshot)
+
+
+class DebugWorkerClient:
+    """Plays one test with one seed in a worker process. Use it as a context manager, or call `stop`."""
+
+    def __init__(self, job: SimJob) -> None:
+        self._job = job
+        self._child = ChildProcess("labs.debugger.debug_worker")
+        self._decoder = msgspec.json.Decoder(WorkerReply)
+
+    def __enter__(self) -> "DebugWorkerClient":
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self.stop()
+
+    def record(self, instead: Sequence[Choice]) -> RecordedRun:
+        """Record the whole run, with the choices in `instead` replacing the run's own. Raises `CommandRefused`."""
+        return self._ask(RunRequest(self._job, list(instead)), RecordedRun)
+
+    def record_seed(self, seed: int) -> RecordedRun:
+        """Record the run of another seed. Raises `CommandRefused`."""
+        return self._ask(RunRequest(replace(self._job, seeds=[seed], schedule=None)), RecordedRun)
+
+    def record_schedule(self, schedule: Sequence[Choice], outcome_only: bool) -> RecordedRun:
+        """Record the run with this schedule. All other choices have their simplest outcome. Raises `CommandRefused`."""
+        job = replace(self._job, schedule=list(schedule))
+        return self._ask(RunRequest(job, outcome_only=outcome_only), RecordedRun)
+
+    def look(self, instead: Sequence[Choice], time: float) -> RunSnapshot:
+        """Play the run up to the moment `time`, including the events at that moment, and return its state.
+
+        The choices in `instead` replace the run's own. Raises `CommandRefused`.
+        """
+        return self._ask(RunRequest(self._job, list(instead), time), RunSnapshot)
+
+    def stop(self) -> None:
+        """Stop the process."""
+        self._child.stop()
+
+    def _ask(self, order: RunRequest, kind: type[A]) -> A:
+        self._child.send(order)
+        try:
+            answer = self._decoder.decode(self._read_line())
+        except BaseException:  # for example after Ctrl-C: the next order must not get a late answer to this one
+            self._child.stop()
+            raise
+        if isinstance(answer, RequestFailed):
+            raise CommandRefused(answer.why)
+        assert isinstance(answer, kind), f"expected a {kind.__name__}, got {answer}"
+        return answer
+
+    def _read_line(self) -> bytes:
+        deadline = time.monotonic() + WALL_CLOCK_TIMEOUT
+        with selectors.DefaultSelector() as selector:
+            selector.register(self._child, selectors.EVENT_READ)
+            while selector.select(max(0.0, deadline - time.monotonic())):
+                lines = self._child.read()
+                if lines is None:
+                    raise CommandRefused(self._child.last_words())
+                if lines:
+                    return lines[0]
+        raise CommandRefused(f"the run was stopped because it took more than {WALL_CLOCK_TIMEOUT:g} s of real time")

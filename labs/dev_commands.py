@@ -1,0 +1,158 @@
+"""The commands that need a checkout: `lab check` and `lab manual`."""
+
+import os
+import shutil
+import subprocess
+import sys
+import sysconfig
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+from xml.etree import ElementTree
+
+from rich.console import Console
+from rich.text import Text
+
+from labs.course import built_in_labs
+from labs.processes import available_resources
+from labs.report.show_command import open_in_browser
+from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
+from labs.support.paths import display_path, root
+
+JUNIT_FILE: Final = "build/tests.xml"
+"""The result and the duration of each test in the latest check, as JUnit XML."""
+
+
+def steps(workers: int | None, seeds: int, quick: bool) -> dict[str, list[str]]:
+    """Return the command of each step of `lab check`, by the step's name.
+
+    The tests come last, because pytest's summary is the most interesting line of the output.
+    """
+    if workers is None:  # quick tests compute all the time, but tests with real servers also wait
+        workers = round(available_resources.cores()) + (1 if quick else 3)
+    tests = f"pytest -q -rfEs --durations 20 --junit-xml {JUNIT_FILE} -n {workers} --dist worksteal"
+    tests += f" --world both --seeds {seeds} tests"
+    examples = [str(folder) for folder in _graded_folders() if folder.is_relative_to(root() / "examples")]
+    commands = {
+        "lint": ["ruff", "check", "."],
+        "format": ["ruff", "format", "--check", "."],
+        "imports": ["lint-imports", "--no-cache", "--no-logo"],
+        "types": ["mypy"],
+    }
+    # An example with the same package name as a reference solution needs its own run of mypy.
+    for file in sorted([*root().glob("examples/*/mypy.ini"), *root().glob("tests/graded/*/solution/mypy.ini")]):
+        settings = file.relative_to(root())
+        commands[f"types of {settings.parent}"] = ["mypy", "--config-file", str(settings)]
+    commands["tests"] = [*tests.split(), *examples]
+    if quick:
+        commands["tests"].append("--quick")
+    return commands
+
+
+def _graded_folders() -> list[Path]:
+    """Return the folders of graded tests that the check runs. The tutorial has its tests in `tests/examples`."""
+    return [lab.tests for lab in built_in_labs() if lab.optional or lab.tests.is_relative_to(root() / "tests")]
+
+
+def dropped_folders(results: Path) -> list[str]:
+    """Return the folders of which pytest has selected no test, according to its JUnit file.
+
+    A wrong mark or a fault in our plugin can drop hundreds of tests, and pytest still passes. So this function finds
+    the folders without pytest.
+    """
+    folders = {*_graded_folders(), *(file.parent for file in root().glob("tests/*/test_*.py"))}
+    modules = {case.get("classname", "") for case in ElementTree.parse(results).iter("testcase")}
+    selected = {root().joinpath(*module.split(".")).parent for module in modules}
+    return sorted(str(folder.relative_to(root())) for folder in folders - selected)
+
+
+def run(workers: int | None, seeds: int, quick: bool) -> int:
+    """Run all steps, even after one has failed. Return the exit status. Raises `BadUsage` outside of a checkout."""
+    _prepare("check")
+    console = Console(highlight=False)
+    _install(console, "requirements-manual.txt")
+    _install(console, "requirements-dev.txt")
+    failed: list[str] = []
+    # In the background, let pytest compile the test files to bytecode while the first steps run. Otherwise, each of
+    # pytest's workers would compile all of them.
+    with _start(["pytest", "--collect-only", "tests"], subprocess.DEVNULL):
+        for name, words in steps(workers, seeds, quick).items():
+            console.print(Text(f"{name}: {' '.join(words)}", "bold"))
+            started = time.monotonic()
+            with _start(words) as step:
+                status = step.wait()
+            seconds = time.monotonic() - started
+            if status == 0:
+                console.print(Text(f"{name} passed after {seconds:.1f} s\n", "green"))
+            else:
+                console.print(Text(f"{name} failed after {seconds:.1f} s\n", "red"))
+                failed.append(name)
+    if "tests" not in failed and (dropped := dropped_folders(root() / JUNIT_FILE)):
+        console.print(Text(f"pytest selected no test in {', '.join(dropped)}. Check their marks.", "red"))
+        failed.append("selection")
+    if failed:
+        console.print(Text(f"lab check: {', '.join(failed)} failed", "red"))
+        return EXIT_FAILED
+    console.print(Text("lab check: all passed", "green"))
+    return EXIT_PASSED
+
+
+def manual(out: Path | None, opens: bool) -> int:
+    """Build the manual as a site, by default in `build/manual`. Return the exit status. Raises `BadUsage`."""
+    _prepare("manual")
+    console = Console(highlight=False)
+    _install(console, "requirements-manual.txt")
+    site = (out or root() / "build/manual").absolute()
+    if out is None:
+        shutil.rmtree(site, ignore_errors=True)  # Sphinx would leave pages that no longer exist
+    console.print("building the manual")
+    if not build_site(root(), site):
+        console.print(Text("lab manual: failed (see above)", "red"))
+        return EXIT_FAILED
+    print(f"manual  {display_path(site / 'index.html')}")
+    print("It includes the code of a model answer, so do not publish it to students.")
+    if opens and not open_in_browser(site / "index.html"):
+        print("There is no screen here. Open the manual in a browser.")
+    return EXIT_PASSED
+
+
+def build_site(project: Path, site: Path) -> bool:
+    """Run Sphinx on the pages of a project. Return False if it has printed an error, such as a broken link."""
+    with TemporaryDirectory() as cache:  # with an old cache, Sphinx would not check the links of unchanged pages
+        options = ["--quiet", "--fail-on-warning", "--conf-dir", str(root() / "docs/tools"), "--doctree-dir", cache]
+        return _start(["sphinx", *options, str(project), str(site)]).wait() == 0
+
+
+def _prepare(command: str) -> None:
+    """Raise `BadUsage` outside of a checkout. Otherwise, allow child processes to cache their bytecode."""
+    if not (root() / "requirements-dev.txt").is_file():
+        raise BadUsage(f"lab {command} needs a checkout of the project. Run ./lab {command} there.")
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or hundreds of processes would each compile the project
+
+
+def _install(console: Console, requirements: str) -> None:
+    """Install the tools in the file `requirements` into the .venv of ./lab, if that file has changed.
+
+    The .venv keeps a copy of the file as it was at the last installation. Raises `BadUsage`.
+    """
+    is_ours = (root() / ".venv/stamp").is_file() and (root() / ".venv").samefile(sys.prefix)
+    if not is_ours:
+        return  # any other environment belongs to the user
+    wanted, installed = root() / requirements, root() / ".venv" / requirements
+    if installed.is_file() and installed.read_bytes() == wanted.read_bytes():
+        return
+    console.print(f"installing the tools in {requirements}")
+    pip = _start(["pip", "-qq", "--disable-pip-version-check", "install", "--no-compile", "-r", requirements])
+    if pip.wait() != 0:
+        raise BadUsage(f"cannot install the tools in {requirements} (see above)")
+    installed.write_bytes(wanted.read_bytes())
+
+
+def _start(words: Sequence[str], output: int | None = None) -> "subprocess.Popen[bytes]":
+    """Start a tool of this Python's environment in the project's folder."""
+    tool, *arguments = words
+    # import-linter has a script, but no module for `python -m`.
+    program = [str(Path(sysconfig.get_path("scripts"), tool))] if tool == "lint-imports" else ["-m", tool]
+    return subprocess.Popen([sys.executable, *program, *arguments], cwd=root(), stdout=output, stderr=output)

@@ -1,0 +1,82 @@
+"""Protect the numbers that staff have typed into a column of the class list. `ledger.export_history` has the invariant."""
+
+import re
+from collections.abc import Mapping
+
+from labs.grade.intake.points_column import Column, number_in
+from labs.grade.intake.roster import Roster
+from labs.grade.ledger.decisions import option
+from labs.grade.ledger.export_history import CellComparison, CellHistory, ColumnFormat, ExportedGrade
+from labs.grade.ledger.grades import Answer, Grade, Question
+
+
+class ManualGrades:
+    """Decides which numbers one export may replace, and collects the questions about the others."""
+
+    def __init__(self, table: Roster, column: Column, histories: Mapping[str, CellHistory]) -> None:
+        self._column = column
+        self._format = ColumnFormat(column.maximum, _rounding_steps(table, column))
+        self.histories = dict(histories)
+        """The history of each student's cell, with this export."""
+        self.comparisons: dict[str, CellComparison] = {}
+        """For each student whose cell has a number."""
+        self.questions: dict[str, Question] = {}
+
+    def read(self, student: str, listed: float | None, computed: float) -> bool:
+        """Note the number `listed` in a student's cell. Return whether it is an export that differs from `computed`."""
+        if listed is None or student not in self.histories:
+            return False
+        cell = CellComparison(self._column.name, listed, computed)
+        history = self.histories[student] = self.histories[student].after_reading(cell, self._format)
+        return listed != computed and history.origin(listed, self._format) is not None
+
+    def offer(self, grade: Grade, listed: float | None, computed: float) -> bool:
+        """Offer the number `computed` for a cell that has `listed`, after `read`. Return whether the cell takes it."""
+        history = self.histories.get(grade.id, CellHistory())
+        is_taken = True
+        if listed is not None:
+            cell = self.comparisons[grade.id] = CellComparison(self._column.name, listed, computed)
+            is_taken = listed == computed or self._may_replace(grade, cell, history)
+        if is_taken:
+            history = history.after_export(ExportedGrade(grade.points, grade.max_points, computed, grade.has_work))
+        self.histories[grade.id] = history
+        return is_taken
+
+    def _may_replace(self, grade: Grade, cell: CellComparison, history: CellHistory) -> bool:
+        if history.decided and not history.keeps:
+            return True
+        if history.decided:
+            if history.decided != cell:
+                self._ask(grade, cell, f"which you kept when the grade here was {history.decided.computed:g}")
+            return False
+        origin = history.origin(cell.listed, self._format)
+        if origin is None:
+            self._ask(grade, cell, "which seems to have been entered there")
+            return False
+        if cell.listed and not grade.has_work and any(export.has_work for export in history.exports):
+            self._ask(grade, cell, "and the work that was graded earlier is now missing or unusable")
+            return False
+        # Either the gradebook or staff may have rounded 12.5 to 13. So the 13 stays until the grade changes.
+        return self._format.is_exact(cell.listed, origin) or origin.scaled(self._column.maximum) != cell.computed
+
+    def _ask(self, grade: Grade, cell: CellComparison, why: str) -> None:
+        listed, computed = f"{cell.listed:g}", f"{cell.computed:g}"
+        text = f"the gradebook has {listed}, {why}. The grade here is {computed}, but {listed} stays for now"
+        answers = [
+            Answer(f"to keep {listed}", f"{option('student', grade.id)} --gradebook keep"),
+            Answer(f"to export {computed}", f"{option('student', grade.id)} --gradebook replace"),
+        ]
+        self.questions[grade.id] = Question(text, answers[0].options, answers)
+
+
+def _rounding_steps(table: Roster, column: Column) -> tuple[float, ...]:
+    """Return the steps to which the gradebook may have rounded the numbers of a column.
+
+    If it shows any decimals, it does not round to whole numbers. Nor would anybody round a column of 2 points that way.
+    """
+    if column.position is None:
+        return ()
+    cells = [row.cells[column.position] for row in table.student_rows]
+    has_decimals = any(re.search(r"[.,]\d", cell) for cell in cells if number_in(cell, column) is not None)
+    steps = (0.01, 0.1) if has_decimals else (0.01, 0.1, 1)
+    return tuple(step for step in steps if column.maximum is None or 5 * step <= column.maximum)

@@ -1,0 +1,653 @@
+"""Grades are computed from facts. This module has no clock and no IO.
+
+    to_run(ledger, stage)   the runs whose results are missing
+    grades(ledger)          the grade of each student whose results are complete
+
+A `Ledger` is the sum of the facts so far. Commands only add facts, and run what is missing. These invariants hold:
+
+* A grade depends on the scale, the work of the student's team, its results and its time, the due date, and the
+  student's own corrections and extension.
+* Results belong to the files that were handed in. If the files change, the tests run again. Otherwise the results stay.
+* A result that is missing never adds points. A test that did not run gives none, and if it is essential, it limits its
+  suite. A student whose tests are still to run has no grade.
+* If the maximum changes, corrections are scaled with it: 5 points out of 50 become 10 out of 100.
+"""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from copy import copy
+from enum import Enum, auto
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from labs.grade.ledger import arrival_times, deadlines, hand_ins
+from labs.grade.ledger.facts import (
+    Adjustment,
+    Collected,
+    Corrected,
+    DatesChanged,
+    Deadline,
+    Dropped,
+    Extension,
+    Fact,
+    Graded,
+    HandedIn,
+    JournalHeader,
+    Regraded,
+    Rescaled,
+    SetAside,
+    Tested,
+    TimeHints,
+    Withdrawn,
+    Work,
+    WorkResults,
+    by_team,
+)
+from labs.grade.ledger.grades import (
+    RETRY_OUTCOMES,
+    Correction,
+    Grade,
+    HandIn,
+    LatenessDetails,
+    TestGrade,
+    catalogue_points,
+    is_hidden,
+    join_notes,
+    points,
+    rescale,
+    test_grades,
+)
+from labs.grade.ledger.student import Student
+from labs.scoring.points import max_points
+from labs.scoring.results import Attempt, Points, round_points
+
+
+class Ledger:
+    """The sum of the facts so far."""
+
+    def __init__(self, header: JournalHeader | None = None) -> None:
+        self.header = header
+        self.students: dict[str, Student] = {}
+        self.deadline = Deadline()
+        self.first_due = ""
+        """The first due date that the folder has had."""
+        self.confirmed_due = ""
+        """The last due date that staff have named in `lab regrade`."""
+        self.collected = 0.0
+        """When the folder's first work was found, in seconds since 1970."""
+        self.last_collected = 0.0
+        """When we last saw the work of the whole class, in seconds since 1970. 0 if we never have."""
+
+    @property
+    def maximum(self) -> Points:
+        """The points of all tests."""
+        return catalogue_points(self.header.catalogue) if self.header else 0
+
+    @property
+    def works(self) -> dict[str, Work]:
+        """The work of each student."""
+        return {name: student.work for name, student in self.students.items()}
+
+    def after(self, *facts: Fact) -> "Ledger":
+        """Return a copy of this ledger, with these facts added. Without arguments, it is a plain copy."""
+        other = copy(self)
+        other.students = {name: copy(student) for name, student in self.students.items()}
+        for fact in facts:
+            other.note(fact)
+        return other
+
+    def of(self, students: Iterable[str]) -> "Ledger":
+        """Return a ledger with only these students. It shares their `Student` objects with this ledger."""
+        other = copy(self)
+        other.students = {name: self.students[name] for name in students}
+        return other
+
+    def for_regrade(self, header: JournalHeader, wanted: Mapping[str, Collection[str]]) -> "Ledger":
+        """Return a new ledger, without any results, in which only the tests of a regrade have to run.
+
+        `wanted` has the ids of these tests for each student. Other students are left out.
+        """
+        other = Ledger(header)
+        for name, tests in wanted.items():
+            old = self.students[name]
+            unclear = {test.id for test in old.tests if test.status == "inconclusive"}
+            other.students[name] = Student(old.work, wanted=tests, must_prove=set(tests) <= unclear)
+        return other
+
+    def note(self, fact: Fact) -> None:
+        """Add a fact."""
+        match fact:
+            case JournalHeader():
+                self.header = fact
+            case HandedIn():
+                self._hand_in(fact)
+            case SetAside():
+                self._set_aside(fact)
+            case Dropped():
+                for name, student in self.students.items():
+                    student.dropped = name in fact.students
+            case Deadline():
+                self._set_deadline(fact)
+            case DatesChanged():
+                self._date(fact)
+            case Collected():
+                self._collect(fact)
+            case Withdrawn():
+                self.students.pop(fact.id, None)
+            case Tested():
+                self._add_results(fact)
+            case Regraded():
+                self._regrade(fact)
+            case Corrected():
+                self._correct(fact.adjustments, fact.confirms)
+            case Graded():
+                self._take_apart(fact.grade)
+            case Rescaled():
+                self.header = fact.header
+                for old in fact.grades:
+                    self._take_apart(old)
+
+    def history(self, name: str) -> tuple[Work, ...]:
+        """Return the hand-ins of a student. A new student has none."""
+        return self.students[name].history if name in self.students else ()
+
+    def number_of(self, work: Work) -> int:
+        """Return the number of a hand-in among those of its student, or 0 if it is new."""
+        return hand_ins.number_of(work, self.history(work.id))
+
+    def members(self, team: str | None) -> tuple[str, ...]:
+        """Return the students of a team. There are none for "" and None."""
+        if not team:
+            return ()
+        return tuple(name for name, each in self.students.items() if each.work.team == team and not each.dropped)
+
+    def _set_deadline(self, deadline: Deadline) -> None:
+        affected = self.students if deadline != self.deadline else ()
+        with self._saving_old_points(affected):
+            self.deadline = deadline
+        self.first_due = self.first_due or deadline.due
+        for student in self.students.values():
+            student.released = None
+
+    def _add_results(self, fact: Tested) -> None:
+        for name in fact.students:
+            student = self.students[name]
+            student.remember_share(grade(self, name))
+            student.results = _continued(student.results, fact.results)
+            student.released = None
+            student.check_old_choice()
+
+    def _take(self, work: Work, time: float, is_chosen: bool = False) -> Student:
+        student = self.students.setdefault(work.id, Student(work))
+        if work.content != student.work.content:
+            student.last_grade = grade(self, work.id) or student.last_grade
+        student.take(work, time, is_chosen)
+        return student
+
+    def _set_aside(self, fact: SetAside) -> None:
+        for work in fact.works:
+            student = self.students.setdefault(work.id, Student(Work(work.id, work.name, work.folder, "")))
+            student.remember(work, fact.time)
+            student.places = {**student.places, work.source: work}
+        for name, question in fact.questions.items():
+            self.students[name].question = question
+
+    @contextmanager
+    def _saving_old_points(self, names: Iterable[str]) -> Iterator[None]:
+        """If the `with` block changes the points of one of these students, save the old points in `Student.before`."""
+        old_grades = {name: grade(self, name) for name in names}
+        yield
+        for name, old in old_grades.items():
+            new = grade(self, name) if old else None
+            if old and new and new.points != old.points:
+                self.students[name].before = old.points
+
+    def _date(self, fact: DatesChanged) -> None:
+        """Apply the extensions and the times of hand-ins that staff have named."""
+        self.confirmed_due = fact.due or self.confirmed_due
+        teams = {each.team for each in fact.extensions} - {""}
+        # If a team gets a new extension, its former members lose the one that they had from this team.
+        extensions: dict[str, Extension | None] = {
+            name: None for name, each in self.students.items() if each.extension and each.extension.team in teams
+        }
+        extensions |= {each.student: replace(each, members=self.members(each.team)) for each in fact.extensions}
+        times = self._for_whole_teams(fact.times)
+        with self._saving_old_points({*extensions, *times}):
+            for name, extension in extensions.items():
+                self._extend(self.students[name], extension)
+            for name, time in times.items():
+                student = self.students[name]
+                student.times = {**student.times, student.number: time}
+                student.used_times |= {time}
+                student.confirmed |= {student.number}
+
+    def _for_whole_teams(self, named_times: Mapping[str, str]) -> dict[str, str]:
+        """Return these times by student. A time that is named for one member holds for the whole team."""
+        times: dict[str, str] = {}
+        for team in _teams(self.students.values()):
+            names = [member.work.id for member in team]
+            for name in names:
+                if name in named_times:
+                    times |= dict.fromkeys(names, named_times[name])
+        return times
+
+    def _extend(self, student: Student, extension: Extension | None) -> None:
+        earlier = student.extension
+        student.extension = extension
+        student.has_decided_extension = extension is not None
+        is_longer = deadlines.extended_due_date(self.deadline, extension) > deadlines.extended_due_date(
+            self.deadline, earlier
+        )
+        later_hand_ins = student.history[student.number :]
+        if is_longer and student.is_chosen and any(work.is_usable for work in later_hand_ins):
+            student.question = "an earlier hand-in was chosen before this extension"
+
+    def _collect(self, fact: Collected) -> None:
+        if fact.is_whole_class:
+            self.last_collected = fact.time
+        with self._saving_old_points(fact.clues):
+            for name, clues in fact.clues.items():
+                self.students[name].clues = {**self.students[name].clues, **clues}
+        for name, extension in fact.extensions.items():
+            self.students[name].listed_extension = extension
+            self.students[name].has_decided_extension = False
+
+    def _hand_in(self, fact: HandedIn) -> None:
+        self.collected = self.collected or fact.time
+        # Earlier releases recorded neither `other_labs` nor `Collected`. So their `HandedIn` stands for a `Collected`.
+        is_from_earlier_release = any(work.digest and work.other_labs is None for work in fact.works)
+        if is_from_earlier_release and not fact.is_chosen:
+            self.last_collected = fact.time
+        for work in fact.works:
+            self._take(work, fact.time, fact.is_chosen)
+        for team in _teams(self.students.values()):
+            if len(team) > 1:
+                for member in team:
+                    member.remember_share(grade(self, member.work.id))
+                _share_results(team)
+                _share_times(team, fact.time)
+
+    def _regrade(self, fact: Regraded) -> None:
+        old_grades = grades(self)
+        self.header = fact.header or self.header
+        assert self.header, "only a folder with a scale can be graded again"
+        catalogue, policy = self.header.catalogue, self.header.settings.policy
+        for name, old_grade in old_grades.items():
+            student = self.students[name]
+            if name in fact.results:
+                student.shelved = {}
+                assert student.results, "only files can be graded again, and these have a grade"
+                old, new = student.results, fact.results[name]
+                old = replace(old, tests=rescale(old.tests, catalogue, policy))
+                new = replace(new, tests=rescale(new.tests, catalogue, policy, fill=False))
+                student.results = _regraded(old, new, fact.best, old_grade)
+            if name in fact.results or fact.header:
+                student.remember_share(old_grade)
+                student.before = old_grade.points
+                student.released = None
+
+    def _correct(self, adjustments: Collection[Adjustment], confirms: bool) -> None:
+        old_grades = {each.student: grade(self, each.student) for each in adjustments}
+        for adjustment in adjustments:
+            student, old_grade = self.students[adjustment.student], old_grades[adjustment.student]
+            team = adjustment.team if adjustment.team is not None else self._team_in(adjustments, adjustment)
+            if old_grade and old_grade.penalty:
+                student.deliberate |= {adjustment.reason}
+            earlier = student.adjustments.get(adjustment.reason, replace(adjustment, points=0))
+            with_members = replace(adjustment, team=team, members=self.members(team))
+            student.adjustments = {**student.adjustments, adjustment.reason: with_members}
+            if old_grade and (confirms or not _is_repeated(earlier, adjustment)):
+                student.corrected_grades = {**student.corrected_grades, adjustment.reason: old_grade}
+            if adjustment.amount != earlier.amount:
+                student.released = None
+                student.before = old_grade.points if old_grade else None
+
+    def _team_in(self, adjustments: Collection[Adjustment], adjustment: Adjustment) -> str:
+        """Return the student's team if all its members got this correction, or else "".
+
+        Earlier releases did not record the team for which staff made a correction.
+        """
+        team = self.students[adjustment.student].work.team
+        members = self.members(team)
+        all_got_it = all(replace(adjustment, student=name) in adjustments for name in members)
+        return team if len(members) > 1 and all_got_it else ""
+
+    def _take_apart(self, old: Grade) -> None:
+        """Split a grade that an earlier release has stored into work, results and corrections."""
+        assert self.header, "a journal begins with its scale"
+        note = old.note.removesuffix(old.remark).removesuffix("; ")
+        known = self.students.get(old.id)
+        is_regraded = any(test.before is not None for test in old.tests)
+        digest = old.digest
+        if known and is_regraded and known.work.digest and known.work.source == old.source:
+            digest = known.work.digest  # a regrade stored the hash of the copy, which staff may have corrected
+        refused = note if old.outcome == "refused" and not digest else ""
+        unmatched = old.unmatched or "has no row for" in refused  # the first releases have only this text
+        work = Work(
+            old.id, old.name, old.folder, old.source, digest, refused, old.remark, old.late, old.team, unmatched
+        )
+        tests = rescale(old.tests, self.header.catalogue, self.header.settings.policy)
+        results = WorkResults(
+            old.outcome, note, tests, old.seconds, old.began, old.slot, old.version, old.missing_layers
+        )
+        maximum = max_points(tests)
+        adjustments = {each.reason: Adjustment(old.id, each.reason, each.points, maximum) for each in old.corrections}
+        student = self._take(work, 0.0)
+        student.results = replace(results, repeated=True)
+        for reason, adjustment in adjustments.items():
+            if not _is_repeated(student.adjustments.get(reason), adjustment):
+                corrected = replace(old, tests=tests, max_points=maximum, digest=digest)
+                student.corrected_grades = {**student.corrected_grades, reason: corrected}
+        student.adjustments = adjustments
+        student.before = old.before
+        student.released = old
+        student.remember_share(replace(old, digest=digest))
+        student.check_old_choice()
+
+
+def _is_repeated(earlier: Adjustment | None, new: Adjustment) -> bool:
+    """Whether a correction has the same points as before, or the same share of the maximum."""
+    return earlier is not None and (earlier.points == new.points or earlier.amount == new.amount)
+
+
+def _share_results(team: list[Student]) -> None:
+    """Give all members of a team the first results that one of them has, so that a new member needs no run.
+
+    Results of a run that failed through no fault of the work (`RETRY_OUTCOMES`) are not shared.
+    """
+    judged = [member.results for member in team if member.results and member.results.outcome not in RETRY_OUTCOMES]
+    if judged:
+        for member in team:
+            member.results = judged[0]
+
+
+def _share_times(team: list[Student], now: float) -> None:
+    """Give all members what the team knows about the time of the hand-in that counts."""
+    named_times = [member.times[member.number] for member in team if member.number in member.times]
+    clues = [member.clues[member.number] for member in team if member.number in member.clues]
+    first_found_at = min(member.found_at.get(member.number, now) for member in team)
+    for member in team:
+        if clues:
+            member.clues = {member.number: clues[0], **member.clues}  # the member's own clues stay
+        member.found_at = {**member.found_at, member.number: first_found_at}
+        if named_times and named_times[0]:
+            member.times = {**member.times, member.number: named_times[0]}
+
+
+# --- what has to run -------------------------------------------------------------------------------------------------
+
+
+class GradingStage(Enum):
+    """The stages of grading, in their order."""
+
+    PUBLIC = auto()
+    HIDDEN = auto()
+    """Students see the messages of public tests. So these must be over before any server sees a hidden test."""
+    UNCLEAR = auto()
+    """Tests without a verdict run once more, while nothing else runs."""
+
+
+class PlannedRun(NamedTuple):
+    """Tests that have to run on the work of a student or a team."""
+
+    team: list[Work]
+    tests: list[Attempt]
+    spent: float
+    """The seconds that the earlier stages took."""
+    must_prove: bool
+    """Whether the tests had no verdict before, and so must pass several times."""
+
+
+def pending_runs(ledger: Ledger, stage: GradingStage) -> list[PlannedRun]:
+    """Return the runs of a stage whose results are missing. Work that could not be judged is graded from the start."""
+    runs = []
+    for team in _teams(ledger.students.values()):
+        student = team[0]
+        if student.results and student.results.outcome in RETRY_OUTCOMES and stage is GradingStage.PUBLIC:
+            student = Student(student.work, wanted=student.wanted, must_prove=student.must_prove)  # without results
+        tests = _tests_to_run(ledger, student, stage)
+        if tests and student.work.digest:
+            spent = student.results.seconds if student.results else 0.0
+            must_prove = student.must_prove or stage is GradingStage.UNCLEAR
+            runs.append(PlannedRun([member.work for member in team], tests, spent, must_prove))
+    return runs
+
+
+def _tests_to_run(ledger: Ledger, student: Student, stage: GradingStage) -> list[Attempt]:
+    if stage is GradingStage.PUBLIC:
+        return [test for test in pending_tests(ledger, student) if not is_hidden(test.test)]
+    if stage is GradingStage.HIDDEN:
+        return [test for test in pending_tests(ledger, student) if is_hidden(test.test)]
+    results = student.results
+    if results is None or results.repeated or results.outcome in RETRY_OUTCOMES:
+        return []
+    unclear = {test.id for test in results.tests if test.status == "inconclusive"}
+    return [test for test in _chosen(ledger, student) if test.test in unclear]
+
+
+def pending_tests(ledger: Ledger, student: Student) -> list[Attempt]:
+    """Return the tests that still have to run for a student.
+
+    There are none if a run has ended early, as by a timeout. Its unfinished tests then count as not run.
+    """
+    if not student.work.digest or (student.results and student.results.outcome != "graded"):
+        return []
+    known = {test.id for test in student.tests}
+    return [test for test in _chosen(ledger, student) if test.test not in known]
+
+
+def _chosen(ledger: Ledger, student: Student) -> list[Attempt]:
+    tests = ledger.header.catalogue if ledger.header else []
+    return [test for test in tests if student.wanted is None or test.test in student.wanted]
+
+
+def _teams(students: Iterable[Student]) -> list[list[Student]]:
+    """Group the students who share their results, sorted by id."""
+    return by_team(sorted(students, key=lambda each: each.work.id), lambda each: each.work)
+
+
+# --- grades ----------------------------------------------------------------------------------------------------------
+
+
+def grades(ledger: Ledger) -> dict[str, Grade]:
+    """Return the grades by id, sorted. Students whose tests are still to run are left out."""
+    all_grades = {name: grade(ledger, name) for name in sorted(ledger.students)}
+    return {name: each for name, each in all_grades.items() if each}
+
+
+def grade(ledger: Ledger, name: str) -> Grade | None:
+    """Return the grade of one student, or None if tests are still to run."""
+    student, header = ledger.students[name], ledger.header
+    if header is None or pending_tests(ledger, student):
+        return None
+    work = student.work
+    results = final_results(ledger, student)
+    tests = rescale(results.tests, header.catalogue, header.settings.policy)
+    maximum = max_points(tests)
+    corrections = [_scaled(each, maximum) for each in student.adjustments.values() if each.points]
+    days = arrival(ledger, student, student.number).days_late if work.digest else None
+    penalty = deadlines.penalty(days, ledger.deadline, points(tests), maximum)
+    total = points(tests, [*corrections, penalty] if penalty else corrections)
+    before = student.before
+    if student.released and (student.released.points, student.released.max_points) != (total, maximum):
+        before = student.released.points
+    return Grade(
+        id=work.id,
+        name=work.name,
+        folder=work.folder,
+        source=work.source,
+        digest=work.digest,
+        fingerprint=work.fingerprint,
+        tested_digest=results.digest,
+        outcome=results.outcome,
+        note=join_notes(results.note.removesuffix(work.remark).removesuffix("; "), work.doubt, work.remark),
+        remark=work.remark,
+        late=work.late,
+        team=work.team,
+        unmatched=work.unmatched or bool(work.doubt),
+        points=total,
+        corrections=corrections,
+        max_points=maximum,
+        before=before,
+        version=results.version,
+        began=results.began,
+        seconds=results.seconds,
+        slot=results.slot,
+        missing_layers=results.missing_layers,
+        days_late=days,
+        penalty=penalty,
+        timing=timing(ledger, student),
+        is_awaited=is_awaited(ledger, student),
+        dropped=student.dropped,
+        hand_ins=[_described(ledger, student, number + 1, tests) for number in range(len(student.history))],
+        tests=tests,
+    )
+
+
+def _scaled(adjustment: Adjustment, maximum: Points) -> Correction:
+    """Return a correction for a lab with `maximum` points. For example, 5 points out of 50 become 10 out of 100."""
+    if not adjustment.out_of:
+        return Correction(adjustment.points, adjustment.reason)
+    return Correction(round_points(adjustment.points * maximum / adjustment.out_of), adjustment.reason)
+
+
+def arrival(ledger: Ledger, student: Student, number: int) -> arrival_times.Arrival:
+    """Return when a hand-in arrived, and how late that is. The number 0 stands for no hand-in."""
+    if not number:
+        return arrival_times.Arrival()
+    found_at = student.found_at[number]
+    evidence = arrival_times.ArrivalEvidence(
+        work=student.history[number - 1],
+        named=student.times.get(number, ""),
+        clues=student.clues.get(number, TimeHints()),
+        found_at=found_at,
+        came_first=found_at <= ledger.collected,
+    )
+    return arrival_times.arrival(evidence, ledger.deadline, student.extension)
+
+
+def timing(ledger: Ledger, student: Student) -> LatenessDetails:
+    """Return the times from which a student's days late follow."""
+    deadline, arrived = ledger.deadline, arrival(ledger, student, student.number)
+    if not deadline.due:
+        return LatenessDetails(handed_in=arrived.time, source=arrived.source)
+    return LatenessDetails(
+        due=deadline.due_with_zone,
+        extension=deadlines.extension_text(student.extension, deadline),
+        own_due=deadlines.extended_due_date(deadline, student.extension).isoformat(" ", "minutes"),
+        handed_in=arrived.time,
+        source=arrived.source,
+        is_assumed=arrived.is_assumed and bool(student.work.digest),
+    )
+
+
+def is_awaited(ledger: Ledger, student: Student) -> bool:
+    """Whether a student has no work, but still had time when we last saw the work of the whole class.
+
+    The current time does not matter: the work may be on the platform, and staff have not downloaded it yet.
+    """
+    if student.work.digest or student.work.unmatched or not (ledger.deadline.due and ledger.last_collected):
+        return False
+    return not deadlines.days_late(deadlines.from_timestamp(ledger.last_collected), ledger.deadline, student.extension)
+
+
+def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGrade]) -> HandIn:
+    """Describe a hand-in. `tests` are the results of the one that counts."""
+    assert ledger.header
+    work = student.history[number - 1]
+    if work.content != student.work.content:
+        results = student.shelved.get(work.digest)
+        tests = rescale(results.tests, ledger.header.catalogue, ledger.header.settings.policy) if results else []
+    arrived = arrival(ledger, student, number)
+    return HandIn(
+        number=number,
+        label=work.label,
+        time=arrived.time,
+        days_late=arrived.days_late,
+        points=points(tests) if tests else None,
+        counts=number == student.number,
+        note=_note_about(work),
+        source=arrived.source,
+    )
+
+
+def _note_about(work: Work) -> str:
+    if work.refused:
+        return work.refused
+    if work.labs == ():
+        return "nothing of this lab"
+    return "marked as late" if work.late else ""
+
+
+def final_results(ledger: Ledger, student: Student) -> WorkResults:
+    """Return the student's results, with an entry added for each chosen test that did not run, which says why.
+
+    Call this only when no test is left to run.
+    """
+    if student.results:
+        results = student.results
+    elif student.work.refused:
+        results = WorkResults("refused", student.work.refused, [])
+    else:
+        results = WorkResults("missing", "nothing was handed in", [])
+    known = {test.id for test in results.tests}
+    rest = [test for test in _chosen(ledger, student) if test.test not in known]
+    why = "it did not run" if results.outcome == "broken" else results.note  # a broken run's note is for staff
+    return replace(results, tests=[*results.tests, *test_grades(rest, [], {}, why)])
+
+
+# --- combining results -----------------------------------------------------------------------------------------------
+
+
+def _continued(old: WorkResults | None, new: WorkResults) -> WorkResults:
+    """Return the results of an earlier stage together with those of a later one."""
+    if old is None or old.outcome in RETRY_OUTCOMES:
+        return new
+    seconds = round(old.seconds + new.seconds, 3)
+    version = _versions(old, new)
+    if new.repeated:  # if the second run ends early, its unfinished tests keep their first results
+        ran = {test.id: test for test in new.tests if test.ran}
+        tests = [ran.get(test.id, test) for test in old.tests]
+        return replace(old, tests=tests, seconds=seconds, version=version, repeated=True)
+    note = new.note
+    if new.outcome == "graded":
+        parts = f"{old.note}; {new.note}".split("; ")
+        note = join_notes(*dict.fromkeys(parts))  # each part once
+    layers = list(dict.fromkeys(old.missing_layers + new.missing_layers))
+    return WorkResults(
+        new.outcome, note, [*old.tests, *new.tests], seconds, old.began, new.slot, version, layers, digest=new.digest
+    )
+
+
+def _regraded(old: WorkResults, new: WorkResults, best: bool, old_grade: Grade) -> WorkResults:
+    """Return the old results, with the new ones of the tests that ran again. Both must be on the same scale.
+
+    If a regrade ends early, its unfinished tests give no points, as in the first grading. Otherwise a submission that
+    fails a corrected test could keep its old points, for example by wasting time.
+
+    With `best`, each test keeps the better of its two results.
+    """
+    unfinished_tests_count = new.outcome != "graded" and not best
+    new_tests = {test.id: test for test in new.tests if test.ran or unfinished_tests_count}
+    points_before = {test.id: test.points for test in old_grade.tests}
+    tests = []
+    for old_test in old.tests:
+        new_test = new_tests.get(old_test.id)
+        if new_test is None:
+            tests.append(replace(old_test, before=None))
+        else:
+            keeps_old = best and old_test.points > new_test.points
+            tests.append(replace(old_test if keeps_old else new_test, before=points_before.get(old_test.id)))
+    chosen_ids = {test.id for test in new.tests}
+    covers_all_unrun_tests = all(test.ran or test.id in chosen_ids for test in tests)
+    outcome_from = new if new.outcome != "graded" or covers_all_unrun_tests else old
+    version = new.version if all(test.id in chosen_ids for test in tests) else _versions(old, new)
+    return replace(
+        new, outcome=outcome_from.outcome, note=outcome_from.note, tests=tests, version=version, repeated=True
+    )
+
+
+def _versions(old: WorkResults, new: WorkResults) -> str:
+    """Return the versions of both results, each once, separated by spaces."""
+    return " ".join(dict.fromkeys(f"{old.version} {new.version}".split()))

@@ -1,0 +1,197 @@
+"""The scale of an output folder: its tests, their points and their essential marks.
+
+All grades of a folder use one scale, also if the tests have changed since. Only a full `lab regrade` changes it.
+"""
+
+import os
+import shlex
+from collections.abc import Iterable
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from labs.course import ENVIRONMENT_VARIABLE, Course
+from labs.grade.ledger.facts import GradingSettings, JournalHeader, Selection
+from labs.grade.ledger.grades import catalogue_points, is_hidden
+from labs.grade.ledger.journal import now
+from labs.grade.ledger.old_suites import RELEASED_SIZES
+from labs.grade.ledger.suggested_commands import CommandBuilder
+from labs.runner.selection import catalogue
+from labs.scoring.results import Attempt, Points
+from labs.support.exit_status import BadUsage
+from labs.support.paths import display_path, root
+
+
+def selected(course: Course, selection: Selection) -> list[Attempt]:
+    """Return the tests that a selection means today. Raises `BadUsage`."""
+    hidden = hidden_files(course, Path(selection.hidden) if selection.hidden else None)
+    tests = catalogue(course, (*selection.labs, *hidden), selection.keyword, selection.original)
+    if not selection.only:
+        return tests
+    return [test for test in tests if test.suite in selection.only or _name(test) in selection.only]
+
+
+def current_header(course: Course, stored: JournalHeader, hidden: Path | None = None) -> JournalHeader:
+    """Return the header of a folder with today's tests and points, and these hidden tests. Raises `BadUsage`."""
+    selection = stored.selection or _inferred(stored.catalogue)
+    if hidden:
+        selection = replace(selection, hidden=str(hidden.resolve()))
+    tests = selected(course, selection)
+    if not tests:
+        raise BadUsage("none of the graded tests exists any more. Grade the class into another --out")
+    settings = replace(stored.settings, tests=tuple(test.test for test in tests))
+    return JournalHeader(settings, tests, now(), selection, os.environ.get(ENVIRONMENT_VARIABLE, ""))
+
+
+def _inferred(tests: list[Attempt]) -> Selection:
+    """Infer the selection from the tests of a folder, because earlier releases did not record it.
+
+    A suite that has the size of a released one was selected as a whole. Of any other suite, only these tests were.
+    """
+    whole_suites = []
+    for suite, points_by_size in RELEASED_SIZES.items():
+        public = [test for test in tests if test.suite == suite and not is_hidden(test.test)]
+        if len(public) >= max(points_by_size) or points_by_size.get(len(public)) == catalogue_points(public):
+            whole_suites.append(suite)
+    single_tests = [_name(test) for test in tests if test.suite not in whole_suites]
+    hidden_tests = [test.test for test in tests if is_hidden(test.test)]
+    hidden = str(Path(hidden_tests[0]).parent) if hidden_tests else None
+    suites = tuple(dict.fromkeys(test.suite for test in tests))
+    return Selection(suites, keyword=None, hidden=hidden, only=(*whole_suites, *single_tests))
+
+
+def _name(test: Attempt) -> str:
+    return f"{test.suite}::{test.test.rpartition('::')[2]}"
+
+
+def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, commands: CommandBuilder) -> None:
+    """Raise `BadUsage` unless the header that a command has `asked` for has the tests and options of the `stored` one.
+
+    If the selection is the same, but its tests or points have changed since, only print a note.
+    """
+    settings, out = asked.settings, commands.out
+    if _selects_the_same(course, stored, asked):
+        settings = replace(settings, tests=stored.settings.tests)
+    hidden = asked.selection.hidden if asked.selection else None
+    had_hidden_tests = any(is_hidden(test) for test in stored.settings.tests)
+    if stored.settings != settings and hidden and not had_hidden_tests:
+        again = commands.regrade(f"--tests {shlex.quote(display_path(Path(hidden)))}")
+        raise BadUsage(f"{out} was graded without these hidden tests. To add them for the whole class: {again}")
+    if stored.settings != settings:
+        raise BadUsage(
+            f"the submissions in {out} are graded by other tests or options "
+            f"({_differences(stored.settings, settings)}): use the same again, or another --out"
+        )
+    if differ(stored, asked):
+        print(outdated_scale_message(stored, commands))
+
+
+def _selects_the_same(course: Course, stored: JournalHeader, asked: JournalHeader) -> bool:
+    old, new = set(stored.settings.tests), set(asked.settings.tests)
+    if old == new or (stored.selection and stored.selection == asked.selection):
+        return True
+    if stored.selection is None and asked.selection and asked.selection.keyword and old < new:
+        return True  # earlier releases did not record their -k, and it may match more tests today
+    return new == set(current_header(course, stored).settings.tests)
+
+
+def differ(one: JournalHeader, other: JournalHeader) -> bool:
+    """Whether two headers have different scales."""
+    return _scale_of(one) != _scale_of(other)
+
+
+def _scale_of(header: JournalHeader) -> set[tuple[str, Points, bool]]:
+    return {(test.test, test.points, test.essential) for test in header.catalogue}
+
+
+def describe_scale(header: JournalHeader) -> str:
+    """Return the size of a scale in words."""
+    tests = header.catalogue
+    noun = "test" if len(tests) == 1 else "tests"
+    return f"{len(tests)} {noun} with {catalogue_points(tests)} points"
+
+
+def outdated_scale_message(stored: JournalHeader, commands: CommandBuilder) -> str:
+    """Return the message that the tests have changed, but that the folder keeps its old scale."""
+    return (
+        f"The tests or their points have changed, but this folder keeps its {describe_scale(stored)}. "
+        f"To bring the whole class to today's (with --points, no test runs again): {commands.regrade()}"
+    )
+
+
+def name(course: Course, header: JournalHeader) -> str:
+    """Return the names of the graded labs, checkpoints, parts or rules, or else of the graded suites.
+
+    This name decides which column of the class list gets the points. So if only a part of a lab was graded, the name
+    must differ from that of the whole lab.
+    """
+    selection, tests = header.selection or Selection(()), header.catalogue
+    targets = selection.labs
+    if _selects_part_or_rule(targets, tests) or any(target in course.settings.checkpoints for target in targets):
+        return " ".join(targets)
+    partial_labs = _partly_graded_labs(course, selection, tests)
+    names = " ".join(dict.fromkeys(test.suite if test.lab in partial_labs else test.lab for test in tests))
+    return " ".join(targets) if names in partial_labs else names  # a suite may have the name of its lab
+
+
+def _selects_part_or_rule(targets: Iterable[str], tests: list[Attempt]) -> bool:
+    """Whether a target like `suite::X` selects a part or a rule, which means that X is no test's title or name."""
+    titles = {test.title.lower() for test in tests}
+    names = {test.test.rpartition("::")[2].lower() for test in tests}
+    endings = {target.partition("::")[2].lower() for target in targets}
+    return bool(endings - titles - names - {""})
+
+
+def _partly_graded_labs(course: Course, selection: Selection, tests: list[Attempt]) -> set[str]:
+    """Return the labs of these tests that may have been selected only in part."""
+    labs = {test.lab for test in tests}
+    suites = {test.suite for test in tests}
+    partial = set()
+    for test in tests:
+        if any(suite.name not in suites for suite in course.find_suites(test.lab)):
+            partial.add(test.lab)
+    if selection.keyword:
+        return labs
+    names_of_whole_labs = set(course.packages)
+    for lab in course.labs:
+        names_of_whole_labs.update(lab.names)
+    if not names_of_whole_labs.issuperset(selection.labs):
+        partial |= labs - set(selection.labs)
+    return partial
+
+
+def hidden_files(course: Course, folder: Path | None) -> list[str]:
+    """Return the files of tests in this folder. Raises `BadUsage` if they cannot be used as hidden tests."""
+    files = sorted(folder.resolve().glob("test_*.py")) if folder else []
+    if folder and not folder.is_dir():
+        raise BadUsage(f"the hidden tests in {folder} are gone. Name their new place with --tests")
+    if folder and not files:
+        raise BadUsage(f"there are no tests in {folder}: their files are called test_*.py")
+    if any(file.resolve().is_relative_to(root().resolve()) for file in files):  # see `grades.is_hidden`
+        raise BadUsage(
+            f"move {folder} out of {root()}: tests in there are public, and students would see their messages"
+        )
+    if not all(is_hidden(course.id_of_file(file)) for file in files):
+        raise BadUsage(f"{folder} has the public tests of a lab. Leave out --tests, or name a folder with other tests")
+    return [str(file) for file in files]
+
+
+def check_hidden(course: Course, tests: Iterable[Attempt]) -> None:
+    """Raise `BadUsage` if one of these tests is hidden and no longer exists."""
+    wanted = {test.test for test in tests if is_hidden(test.test)}
+    existing = catalogue(course, hidden_files(course, Path(min(wanted)).parent)) if wanted else []
+    if missing := wanted - {test.test for test in existing}:
+        raise BadUsage(f"the hidden test {min(missing)} is gone. A full lab regrade brings the class to today's tests")
+
+
+def _differences(old: GradingSettings, new: GradingSettings) -> str:
+    differences = []
+    for name in old.__struct_fields__:
+        before, after = getattr(old, name), getattr(new, name)
+        if before == after:
+            continue
+        if name == "tests":
+            differences.append(f"{len(before)} tests there, {len(after)} here")
+        else:
+            differences.append(f"--{name} {before} there, {after} here")
+    return "; ".join(differences)

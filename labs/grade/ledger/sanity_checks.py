@@ -1,0 +1,80 @@
+"""Signs that staff have used the due date or the class list of another lab. This module has no clock and no IO.
+
+These signs are about the whole class. `staff_questions` has those about one student.
+"""
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from labs.grade.ledger import deadlines
+from labs.grade.ledger.compute_grades import Ledger
+from labs.grade.ledger.decisions import option
+from labs.grade.ledger.facts import by_team
+from labs.grade.ledger.grade_changes import GradeChange
+
+MAX_COINCIDENTAL_HAND_INS: Final = 2
+"""Up to this many hand-ins can all be late, or all be early, by chance."""
+
+
+class SanityWarning(NamedTuple):
+    """A reason to check a command once more."""
+
+    text: str
+    answer: str = ""
+    """The options of `lab regrade` with which staff confirm that all is right.
+
+    If this is "", the sign is shown only once, by the command that causes it.
+    """
+
+
+def sanity_warnings(before: Ledger, after: Ledger, changed: list[GradeChange]) -> Iterator[SanityWarning]:
+    """Yield the signs of a slip in a command that has turned the ledger `before` into `after`."""
+    awaited = [change.new.id for change in changed if change.new.is_awaited]
+    if awaited and not before.last_collected:
+        yield SanityWarning(
+            f"An earlier release has exported a grade for {', '.join(awaited)}, whose work may still come."
+        )
+    deadline = after.deadline
+    if not deadline.due:
+        return
+    due_has_changed = before.deadline.due != deadline.due
+    if due_has_changed and before.deadline.due and changed and _count_hand_ins(after) > _count_hand_ins(before):
+        yield SanityWarning("This command has both added work and moved the due date. Was it meant for another --out?")
+    is_confirmed = after.confirmed_due == deadline.due
+    if due_has_changed or not is_confirmed:
+        answer = "" if is_confirmed else option("due", deadline.due_with_zone)
+        yield from (SanityWarning(text, answer) for text in _about_due_date(after))
+
+
+def _about_due_date(ledger: Ledger) -> Iterator[str]:
+    """Compare the due date with the times that platforms and class lists give."""
+    deadline = ledger.deadline
+    times = []
+    teams_with_time = 0
+    for members in by_team(ledger.students.values(), lambda student: student.work):
+        student = members[0]
+        team_times = [work.time or student.clues_of(work).listed for work in student.history]
+        times += [deadlines.format_time(time, deadline) for time in team_times if time]
+        if any(team_times):
+            teams_with_time += 1
+    if teams_with_time < 2:
+        return
+    first, last = min(times), max(times)
+    fewest_days_late = deadlines.days_late(first, deadline, None)
+    is_more_than_few = teams_with_time > MAX_COINCIDENTAL_HAND_INS
+    if (fewest_days_late and is_more_than_few) or deadlines.forfeits_all_points(
+        fewest_days_late, deadline, ledger.maximum
+    ):
+        yield f"Every hand-in with a time is late, and the first is from {first}. Is the due date right?"
+    was_collected_after_due_date = deadlines.days_late(deadlines.from_timestamp(ledger.last_collected), deadline, None)
+    if (
+        deadline.due == ledger.first_due
+        and was_collected_after_due_date
+        and is_more_than_few
+        and deadlines.is_early(last, deadline)
+    ):
+        yield f"The last hand-in with a time is from {last}. Do the due date and the class list fit this lab?"
+
+
+def _count_hand_ins(ledger: Ledger) -> int:
+    return sum(len(student.history) for student in ledger.students.values())

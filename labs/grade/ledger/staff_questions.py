@@ -1,0 +1,337 @@
+"""What only staff can decide. This module has no clock and no IO.
+
+A question changes no grade. It stays open until staff answer it with a `lab regrade`, which adds a fact to the journal.
+For each possible answer, the question has the options of that command, ready to be typed.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from datetime import time, timedelta
+
+from msgspec.structs import replace
+
+from labs.grade.ledger import compute_grades, deadlines, decisions, hand_ins
+from labs.grade.ledger.compute_grades import Ledger
+from labs.grade.ledger.decisions import option
+from labs.grade.ledger.double_counting import justified_part, overlap
+from labs.grade.ledger.facts import Adjustment, Deadline, Extension, reason_key
+from labs.grade.ledger.grades import RETRY_OUTCOMES, Answer, Correction, Grade, Question, points
+from labs.grade.ledger.student import Student
+from labs.grade.ledger.undo import RESTORED_POINTS_REASON
+from labs.scoring.results import Points, round_points
+
+
+def grades_with_questions(ledger: Ledger) -> dict[str, Grade]:
+    """Return `compute_grades.grades`, each with its open questions."""
+    grades = compute_grades.grades(ledger)
+    present = {name: grade for name, grade in grades.items() if not grade.dropped}
+    teams: dict[str, list[Student]] = {}
+    for name, grade in present.items():
+        teams.setdefault(grade.team, []).append(ledger.students[name])
+    for name, grade in present.items():
+        student = ledger.students[name]
+        grade.questions = [*hand_in_questions(ledger, student), *_about_reasons(student, grade)]
+        grade.questions += _about_corrections(student, grade)
+        grade.questions += _about_team(student, teams, grade.max_points)
+    for name, question in _about_identical_work(ledger, present):
+        grades[name].questions.append(question)
+    return grades
+
+
+def _ask(text: str, *answers: Answer) -> Question:
+    return Question(text, answers[0].options, list(answers))
+
+
+def _answer(label: str, student: Student, options: str) -> Answer:
+    return Answer(label, f"{option('student', student.work.id)} {options}")
+
+
+# --- hand-ins and their times ----------------------------------------------------------------------------------------
+
+
+def hand_in_questions(ledger: Ledger, student: Student) -> Iterator[Question]:
+    """Yield the questions that need no results, so a dry run can ask them, too."""
+    if student.question:
+        text = f"{student.question}. Hand-in {student.number} counts for now"
+        yield _choice(text, student, _alternatives(ledger, student))
+    if ledger.deadline.due:
+        yield from _about_time(ledger, student)
+        yield from _about_early_time(ledger, student)
+        yield from _about_limit(ledger, student)
+        yield from _about_extension(ledger, student)
+
+
+def _alternatives(ledger: Ledger, student: Student) -> list[int]:
+    """Return the numbers of the student's other hand-ins that could count.
+
+    A hand-in of a former team is left out, unless all of today's partners have it, too.
+    """
+    partners = [ledger.students[name] for name in ledger.members(student.work.team)]
+    numbers = []
+    for number, work in enumerate(student.history, 1):
+        is_known_to_all = all(hand_ins.number_of(work, partner.history) for partner in partners)
+        suits_team = work.team in ("", student.work.team) or is_known_to_all
+        if number != student.number and work.is_usable and suits_team:
+            numbers.append(number)
+    return numbers
+
+
+def _choice(text: str, student: Student, numbers: list[int]) -> Question:
+    """Return a question whose answers are to keep the current hand-in, or to choose one with these `numbers`."""
+    answers = [_answer(f"to keep hand-in {student.number}", student, f"--choose {student.number}")]
+    for number in numbers:
+        work = student.history[number - 1]
+        if work.platform is None:  # an earlier release may not have kept its files
+            text += f". To choose hand-in {number}, first grade {work.source} again"
+        else:
+            answers.append(_answer(f"to let hand-in {number} count", student, f"--choose {number}"))
+    return _ask(text, *answers)
+
+
+def _about_time(ledger: Ledger, student: Student) -> Iterator[Question]:
+    arrival = compute_grades.arrival(ledger, student, student.number)
+    if not (student.work.digest and arrival.doubt):
+        return
+    if arrival.time:
+        times = {"if the first is right": arrival.time, "if the second is right": arrival.likely}
+        meanwhile = "The first counts for now"
+    else:
+        times = _possible_times(arrival.likely, ledger.deadline, student.extension)
+        meanwhile = "It has no penalty until you name its time"
+    answers = [
+        _answer(label, student, option("handed-in", handed_in))
+        for label, handed_in in times.items()
+        if not deadlines.has_wrong_year(handed_in, ledger.deadline)
+    ]
+    yield _ask(f"the hand-in {arrival.doubt}. {meanwhile}", *answers)
+
+
+def _about_early_time(ledger: Ledger, student: Student) -> Iterator[Question]:
+    named = student.times.get(student.number)
+    if named and student.number not in student.confirmed and deadlines.is_early(named, ledger.deadline):
+        answers = [_answer("to remove it", student, "--handed-in none")]
+        if not deadlines.has_wrong_year(named, ledger.deadline):
+            answers.insert(0, _answer("if it is right", student, option("handed-in", named)))
+        yield _ask(f"the time {named} is long before the due date. Is it left over from another lab?", *answers)
+
+
+def _possible_times(likely: str, deadline: Deadline, extension: Extension | None) -> dict[str, str]:
+    """Return a punctual time and a late one, each with its label. One of them is the `likely` time, if there is one."""
+    due = deadlines.extended_due_date(deadline, extension)
+    punctual = due.isoformat(" ", "minutes")
+    next_day = (due + timedelta(days=1)).isoformat(" ", "minutes")
+    if likely and deadlines.days_late(likely, deadline, extension):
+        return {"if it was in time": punctual, "if that is its time": likely}
+    if likely and not deadlines.has_wrong_year(likely, deadline):
+        punctual = likely
+    return {"if it was in time": punctual, "if it was one day late": next_day}
+
+
+def _about_limit(ledger: Ledger, student: Student) -> Iterator[Question]:
+    """Ask if lateness takes all points of the hand-in that counts, although another one would keep some."""
+    deadline = ledger.deadline
+
+    def gives_nothing(days: int | None) -> bool:
+        return deadlines.forfeits_all_points(days, deadline, ledger.maximum)
+
+    if student.is_chosen or not gives_nothing(compute_grades.arrival(ledger, student, student.number).days_late):
+        return
+    text = f"hand-in {student.number} is too late for any points"
+    others = _alternatives(ledger, student)
+    with_points = [
+        number for number in others if not gives_nothing(compute_grades.arrival(ledger, student, number).days_late)
+    ]
+    if with_points:
+        newest = with_points[-1]
+        yield _choice(f"{text}, but hand-in {newest} is not", student, [newest])
+        return
+    for upload in reversed(student.uploads_without_files):
+        if not upload or not gives_nothing(deadlines.days_late(upload, deadline, student.extension)):
+            when = f"from {deadlines.format_time(upload, deadline)}" if upload else "whose time we cannot read"
+            advice = "Its files are not in the download. To grade it, activate it there, and export and grade again"
+            yield _choice(f"{text}, but {student.work.platform} has another one {when}. {advice}", student, [])
+            return
+
+
+def _about_extension(ledger: Ledger, student: Student) -> Iterator[Question]:
+    """Ask about an extension that may be lacking or mistyped, unless the work is in time without it."""
+    if student.work.digest and compute_grades.arrival(ledger, student, student.number).days_late == 0:
+        return
+    if student.extension and student.extension.until:
+        yield from _about_end_of_extension(student, student.extension.until, ledger.deadline)
+    yield from _about_listed_extension(student, ledger.deadline)
+
+
+def _about_end_of_extension(student: Student, until: str, deadline: Deadline) -> Iterator[Question]:
+    end = deadlines.local_time(until, deadline)
+    if end < deadlines.local_time(deadline.due, deadline):
+        text = f"the extension until {until} ends before the due date. Repeat it with the right date, or remove it"
+        yield _ask(text, _answer("to remove it", student, "--extension 0"))
+    elif end.time() == time(0, 0):
+        # A spreadsheet shows a day alone as 00:00, and people say "midnight" for both ends of a day.
+        yield _ask(
+            f"the extension ends at 00:00 on {end.date()}, so it does not include this day",
+            _answer("if that is right", student, option("extension", end.date() - timedelta(days=1))),
+            _answer("to include the day", student, option("extension", end.date())),
+        )
+
+
+def _about_listed_extension(student: Student, deadline: Deadline) -> Iterator[Question]:
+    own, listed = student.extension, student.listed_extension
+    if not listed.text or student.has_decided_extension:
+        return
+    refusal = _answer("to change nothing", student, decisions.extension_option(own))
+    granted = Extension(student.work.id, listed.days, listed.until, "")
+    if not _has_effect(granted):
+        text = (
+            f"we cannot read the extension {listed.text!r} in the class list. Grant it with --extension, or not at all"
+        )
+        yield _ask(text, refusal)
+    elif deadlines.extended_due_date(deadline, granted) > deadlines.extended_due_date(deadline, own):
+        text = (
+            f"the class list shows an extension {deadlines.extension_text(granted, deadline)}, which does not count yet"
+        )
+        yield _ask(text, refusal, _answer("to grant it", student, decisions.extension_option(granted)))
+
+
+# --- corrections and teams -------------------------------------------------------------------------------------------
+
+
+def _about_reasons(student: Student, grade: Grade) -> Iterator[Question]:
+    """Ask about corrections that may count twice: two with the same reason, or one for lateness beside a penalty."""
+
+    def answer(label: str, adjustment: Adjustment) -> Answer:
+        return _answer(label, student, decisions.correction_options(adjustment, grade.max_points))
+
+    first_with_reason: dict[str, Adjustment] = {}
+    for reason, adjustment in student.adjustments.items():
+        if not adjustment.points:
+            continue
+        first = first_with_reason.setdefault(reason_key(reason), adjustment)
+        if first is not adjustment:
+            text = f"the corrections {first.reason!r} and {reason!r} both count"
+            yield _ask(text, answer("to keep the first", first), answer("to keep the second", adjustment))
+        is_for_lateness = adjustment.points < 0 and re.search(r"(?i)\blate\b", reason)
+        if is_for_lateness and grade.penalty and reason not in student.deliberate:
+            text = f"the correction {reason!r} adds to the penalty"
+            yield _ask(text, answer("to keep it", adjustment), answer("to remove it", replace(adjustment, points=0)))
+
+
+def _about_corrections(student: Student, grade: Grade) -> Iterator[Question]:
+    for correction in grade.corrections:
+        if question := _about_undo(student, grade, correction) or _about_overlap(student, grade, correction):
+            yield question
+
+
+def _about_undo(student: Student, grade: Grade, correction: Correction) -> Question | None:
+    """Ask if the undo of a regrade gives back more than is lost. Typing it again is no answer."""
+    if reason_key(correction.reason) != RESTORED_POINTS_REASON:
+        return None
+    lost = justified_part(correction.points, student.best_shares.get(grade.digest, 0.0), grade)
+    if lost == correction.points:
+        return None
+    adjustment = student.adjustments[correction.reason]
+    choices = {"to remove it": replace(adjustment, points=0)}
+    if lost:
+        choices = {"to keep only the difference": replace(adjustment, points=lost, out_of=grade.max_points), **choices}
+    why = f"It gives back more than regrades have taken from this hand-in ({lost:g}). A bonus needs another reason"
+    return _counts_twice(student, grade, correction, why, choices)
+
+
+def _about_overlap(student: Student, grade: Grade, correction: Correction) -> Question | None:
+    """Ask if the points of a correction may since have come in another way, as from a mended test."""
+    then = student.corrected_grades.get(correction.reason)
+    change = overlap(correction.points, then, grade) if then else None
+    if change is None:
+        return None
+    adjustment = student.adjustments[correction.reason]
+    choices = {"to remove it": replace(adjustment, points=0), "if it is for something else": adjustment}
+    if abs(change.points) < abs(correction.points):
+        rest = replace(adjustment, points=round_points(correction.points - change.points), out_of=grade.max_points)
+        choices = {"to keep only the difference": rest, **choices}
+    return _counts_twice(student, grade, correction, f"Since it was made, {change.cause}", choices)
+
+
+def _counts_twice(
+    student: Student, grade: Grade, correction: Correction, why: str, choices: Mapping[str, Adjustment]
+) -> Question:
+    answers = [
+        _answer(label, student, decisions.correction_options(choice, grade.max_points))
+        for label, choice in choices.items()
+    ]
+    return _ask(f"the correction {correction.reason!r} ({correction.points:+g}) may count twice. {why}", *answers)
+
+
+def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: Points) -> Iterator[Question]:
+    """Ask about each correction or extension that was made for a team which this student has since left or joined."""
+
+    def options(decision: Adjustment | Extension) -> str:
+        if isinstance(decision, Adjustment):
+            return decisions.correction_options(decision, maximum)
+        return decisions.extension_option(decision)
+
+    def ask(text: str, decision: Adjustment | Extension) -> Question:
+        removal = options(replace(decision, points=0)) if isinstance(decision, Adjustment) else "--extension 0"
+        answers = [
+            _answer("if this student has it", student, options(decision)),
+            _answer("if not", student, removal),
+        ]
+        if decision.team in teams:
+            for_team = f"{option('team', decision.team)} {options(decision)}"
+            answers.append(Answer("if exactly today's members have it", for_team))
+        return _ask(text, *answers)
+
+    team = teams[student.work.team] if student.work.team else [student]
+    members = {member.work.id for member in team}
+    own = _decisions(student)
+    for label, decision in own.items():
+        is_for_other_team = decision.team and decision.team != student.work.team and set(decision.members) != members
+        if is_for_other_team and _has_effect(decision):
+            yield ask(f"has left team {decision.team} or is graded alone, but still has its {label}", decision)
+    for label, decision in _team_decisions(team).items():
+        is_decided = label in own and (_has_effect(own[label]) or not own[label].team)
+        if not is_decided and decision.team == student.work.team:
+            yield ask(f"has joined team {decision.team}, but does not have its {label}", decision)
+
+
+def _decisions(student: Student) -> dict[str, Adjustment | Extension]:
+    """Return a student's corrections and extension, each with the label by which a question names it."""
+    by_label: dict[str, Adjustment | Extension] = {}
+    # If a reason has several spellings, a correction with points comes last, and so replaces those without.
+    for adjustment in sorted(student.adjustments.values(), key=_has_effect):
+        by_label[f"correction {reason_key(adjustment.reason)!r}"] = adjustment
+    if student.extension:
+        by_label["extension"] = student.extension
+    return by_label
+
+
+def _team_decisions(members: list[Student]) -> dict[str, Adjustment | Extension]:
+    """Like `_decisions`, for all members, but only the decisions that were made for a team and have an effect."""
+    by_label: dict[str, Adjustment | Extension] = {}
+    for member in members:
+        by_label |= {label: each for label, each in _decisions(member).items() if each.team and _has_effect(each)}
+    return by_label
+
+
+def _has_effect(decision: Adjustment | Extension) -> bool:
+    if isinstance(decision, Adjustment):
+        return bool(decision.points)
+    return bool(decision.days or decision.until)
+
+
+def _about_identical_work(ledger: Ledger, grades: Mapping[str, Grade]) -> Iterator[tuple[str, Question]]:
+    """Ask if the same files got different points from the tests, unless a correction makes up for the difference."""
+    groups: dict[str, list[Grade]] = {}
+    for name, grade in grades.items():
+        results = ledger.students[name].results
+        if results and grade.digest and grade.outcome not in RETRY_OUTCOMES:
+            groups.setdefault(results.digest or grade.digest, []).append(grade)
+    for group in groups.values():
+        best = max(group, key=lambda grade: points(grade.tests))
+        best_points = points(best.tests)
+        for grade in group:
+            earned = points(grade.tests)
+            if max(earned, points(grade.tests, grade.corrections)) < best_points:
+                text = f"{best.id} got {best_points:g} points for the same files, and not {earned:g}"
+                both = _answer("to grade both again", ledger.students[grade.id], option("student", best.id))
+                yield grade.id, _ask(text, both)

@@ -1,0 +1,119 @@
+"""The page of a class: the distribution of points, the tests that fail most, all grades, and how long it took."""
+
+import statistics
+from typing import Final, NamedTuple
+
+from labs.grade.ledger.facts import by_team
+from labs.grade.ledger.grades import OUTCOMES, ClassResult, Grade, GradingStats, TestGrade
+from labs.grade.output.formatting import STATUS_LABELS, format_duration
+from labs.scoring.points import ESSENTIAL_RULE, SuiteScore, by_suite
+from labs.support.html import render
+
+HISTOGRAM_BINS: Final = 10
+"""The number of bars in the distribution of points. Submissions with all points have an extra bar."""
+
+
+def page(result: ClassResult, students: str) -> str:
+    """Return the page. `students` is the folder with the pages of the students."""
+    count = len(result.submissions)
+    teams = by_team(result.submissions, lambda grade: grade)
+    team_grades = [members[0] for members in teams]  # one for each team, as its members share their results
+    has_teams = any(grade.team for grade in result.submissions)
+    noun = "student" if has_teams else "submission"
+    if count != 1:
+        noun += "s"
+    return render(
+        "grade/output/class_page.html",
+        title=f"{result.lab}: {count} {noun}",
+        result=result,
+        students=students,
+        tiles=_tiles(result),
+        steps=_distribution(result),
+        failing=_failing(team_grades),
+        limited=_limited_suites(teams),
+        has_teams=has_teams,
+        essential_rule=ESSENTIAL_RULE,
+        named=any(grade.name != grade.id for grade in result.submissions),
+        regraded=any(grade.before is not None for grade in result.submissions),
+        graded=[members for members in teams if any(test.ran for test in members[0].tests)],
+        efforts=[(effort, _graded_in(effort, team_grades)) for effort in result.efforts if effort.seconds],
+        marks=STATUS_LABELS,
+        clock=format_duration,
+    )
+
+
+def _limited_suites(teams: list[list[Grade]]) -> list[tuple[list[Grade], SuiteScore]]:
+    """Return `(grades of a team, score of a suite)` wherever an essential test caps the team's points in a suite."""
+    limited = []
+    for members in teams:
+        limited += [(members, score) for score in by_suite(members[0].tests) if _is_limited(score)]
+    return limited
+
+
+def _is_limited(score: SuiteScore) -> bool:
+    """Whether an essential test has failed, or costs points because it did not run."""
+    return score.points < score.earned or any(test.status == "failed" for test in score.failed_essential)
+
+
+def _tiles(result: ClassResult) -> list[tuple[str, str]]:
+    """Return the most important figures, each with its caption."""
+    points = result.handed_in_points
+    tiles = []
+    if points:
+        tiles = [
+            (f"{statistics.median(points):g}", "median points"),
+            (f"{statistics.mean(points):.1f}", "average points"),
+            (f"{min(points):g} to {max(points):g}", "lowest and highest points"),
+        ]
+    for outcome in OUTCOMES:
+        number = sum(grade.outcome == outcome for grade in result.submissions)
+        if number:
+            tiles.append((str(number), outcome))
+    if teams := len({grade.team for grade in result.submissions} - {""}):
+        tiles.append((str(teams), "team" if teams == 1 else "teams"))
+    unclear = sum(bool(grade.unclear) for grade in result.submissions)
+    if unclear:
+        tiles.append((str(unclear), "with inconclusive tests"))
+    if not_loaded := sum(bool(grade.not_loaded) for grade in result.submissions):
+        tiles.append((str(not_loaded), "did not build or import"))
+    if result.seconds:
+        tiles.append((format_duration(result.seconds), "grading time"))
+    return tiles
+
+
+def _distribution(result: ClassResult) -> list[int]:
+    """Return the number of submissions in each bar of the distribution."""
+    counts = [0] * (HISTOGRAM_BINS + 1)
+    for points in result.handed_in_points:
+        bar = int(HISTOGRAM_BINS * points / result.max_points) if result.max_points else 0
+        counts[min(bar, HISTOGRAM_BINS)] += 1
+    return counts
+
+
+class _FailingTest(NamedTuple):
+    """A test, with the numbers of submissions that failed it and that ran it."""
+
+    test: TestGrade
+    failures: int
+    runs: int
+
+
+def _failing(grades: list[Grade]) -> list[_FailingTest]:
+    """Return the failed tests, worst first."""
+    runs: dict[str, list[TestGrade]] = {}
+    for grade in grades:
+        for test in grade.tests:
+            if test.ran:
+                runs.setdefault(test.id, []).append(test)
+    failing = []
+    for tests in runs.values():
+        failures = sum(test.status in ("failed", "error") for test in tests)
+        if failures:
+            failing.append(_FailingTest(tests[0], failures, len(tests)))
+    return sorted(failing, key=lambda each: each.failures / each.runs, reverse=True)
+
+
+def _graded_in(effort: GradingStats, grades: list[Grade]) -> list[Grade]:
+    """Return the grades whose tests began during the `lab grade` or `lab regrade` that `effort` describes."""
+    end = effort.began + effort.seconds
+    return [grade for grade in grades if effort.began <= grade.began <= end and grade.seconds]

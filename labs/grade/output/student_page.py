@@ -1,0 +1,83 @@
+"""The page of one student: the points, the result of each test, and what helps to understand a failure."""
+
+import hashlib
+from functools import cache
+from typing import Final
+
+import msgspec
+
+from labs.grade.ledger.grades import Grade, points
+from labs.grade.output import provenance
+from labs.grade.output.formatting import STATUS_LABELS, format_duration
+from labs.report import saved_diagrams
+from labs.scoring.failure_headlines import headline, unimplemented_headline
+from labs.scoring.points import by_suite, percent
+from labs.scoring.results import failures_in_order
+from labs.scoring.server_errors import find_unimplemented
+from labs.support.html import render
+from labs.support.paths import HARNESS_FOLDER
+
+MAX_EXPANDED_FAILURES: Final = 4
+"""If a page has more failures than this, each explanation opens with a click."""
+
+
+def page(grade: Grade, class_page: str, lab: str = "") -> str:
+    """Return the page. `class_page` is the address of the class's page, and `lab` names the graded lab."""
+    name = grade.name if grade.name == grade.id else f"{grade.name} ({grade.id})"
+    score = "no grade yet" if grade.is_pending else f"{grade.points:g} of {grade.max_points} points"
+    first = next((test for test in failures_in_order(grade.tests) if test.message and not test.hidden), None)
+    return render(
+        "grade/output/student_page.html",
+        title=f"{name}: {score} in {lab}" if lab else f"{name}: {score}",
+        name=name,
+        class_page=class_page,
+        grade=grade,
+        sentence=_sentence(grade),
+        facts=provenance.facts(grade, lab),
+        provenance=provenance,
+        diagrams={test.id: saved_diagrams.decompress(test.diagram) for test in grade.tests if test.diagram},
+        first=first,
+        first_line=(unimplemented_headline(find_unimplemented(first.message)) or headline(first.message))
+        if first
+        else "",
+        scores=by_suite(grade.tests),
+        has_few_failures=len(grade.tests) - grade.count("passed", "skipped") <= MAX_EXPANDED_FAILURES,
+        marks=STATUS_LABELS,
+        clock=format_duration,
+    )
+
+
+def cache_stamp(grade: Grade, lab: str) -> bytes:
+    """Return the last line of a page's file: a comment that changes whenever the page could change.
+
+    Drawing the diagrams of a large class takes many seconds, so a page with the right stamp is not made again.
+    """
+    checksum = hashlib.sha256(_code_digest() + msgspec.json.encode([grade, lab]))
+    return f"\n<!-- {checksum.hexdigest()} -->\n".encode()
+
+
+@cache
+def _code_digest() -> bytes:
+    """Return a hash of the packages that make a page, with their templates."""
+    checksum = hashlib.sha256()
+    for package in ("grade", "report", "scoring", "support"):
+        for file in sorted((HARNESS_FOLDER / package).rglob("[!.]*")):
+            if file.suffix in (".py", ".html", ".css"):
+                checksum.update(file.read_bytes())
+    return checksum.digest()
+
+
+def _sentence(grade: Grade) -> str:
+    """Say how the points come about."""
+    if grade.outcome == "not built":
+        return "You have no grade yet, because the grading machine could not build your work."
+    if grade.is_awaited:
+        return f"You have no grade yet. Your work is due {grade.timing.own_due}."
+    parts = [f"{each.points:+g} ({each.reason})" for each in (*grade.corrections, grade.penalty) if each]
+    sentence = f"You have {grade.points:g} of {grade.max_points} points"
+    if grade.max_points not in (0, 100):
+        sentence += f", which is {percent(grade.points, grade.max_points):g}%"
+    if parts:
+        sentence += f": {points(grade.tests):g} from the tests, {', '.join(parts)}"
+    before = "" if grade.before in (None, grade.points) else f" Before the last change, you had {grade.before:g}."
+    return f"{sentence}.{before}"

@@ -1,0 +1,258 @@
+"""Turn the submissions of one `lab grade` into facts, and tell staff what each of them does."""
+
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from labs.course import Course
+from labs.grade import time_hints
+from labs.grade.intake import roster
+from labs.grade.ledger import compute_grades, deadlines, hand_ins
+from labs.grade.ledger.compute_grades import Ledger
+from labs.grade.ledger.facts import Dropped, Fact, HandedIn, SetAside, Withdrawn, Work
+from labs.grade.ledger.journal import now
+from labs.grade.ledger.student import Student
+from labs.grade.running import copy_submissions
+from labs.grade.running.copy_submissions import Submission, WorkByStudent
+from labs.support.exit_status import BadUsage
+from labs.support.text import printable_line
+
+
+def facts(
+    course: Course,
+    ledger: Ledger,
+    received: list[Submission],
+    sources: Sequence[Path],
+    has_labels: bool,
+    earlier_list: Path | None,
+    handed_in: str,
+) -> list[Fact]:
+    """Return the facts that the `received` submissions add to the ledger.
+
+    If the command was given a class list, `earlier_list` is the folder's copy of the previous list. Otherwise it is
+    None. `has_labels` is false if the submissions lack the students' names and teams, because the class list could not
+    be used. `handed_in` is the time of `--handed-in`, or "".
+    """
+    attempts = _attempts(received, graded_packages(course, ledger), ledger)
+    found = copy_submissions.with_platform_teams({name: _newest(works) for name, works in attempts.items()}, ledger)
+    for name, work in found.items():
+        if _needs_time(work) and not ledger.number_of(work):
+            found[name] = replace(work, dated=handed_in)
+    dropped_before = {name for name, student in ledger.students.items() if student.dropped}
+    dropped = _dropped(received, ledger, dropped_before, earlier_list) if earlier_list else dropped_before
+    found = _without_dropped(found, dropped, ledger)
+    listed_sources = _listed_sources(ledger, earlier_list) if earlier_list and not sources else set()
+    works = copy_submissions.current_works(found, ledger, sources, listed_sources, has_labels)
+    known, time = ledger.works, now()
+    _announce(found, works, ledger, sources)
+
+    new: list[Fact] = []
+    if dropped != dropped_before:
+        new.append(Dropped(sorted(dropped), time))
+    if has_labels:
+        for old in copy_submissions.withdrawn(works, known, sources):
+            print(printable_line(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
+            new.append(Withdrawn(old.id, time))
+    if others := _other_new_attempts(found, attempts, ledger):
+        new.append(SetAside(others, time))
+    if changed := [work for name, work in works.items() if work != known.get(name)]:
+        new.append(HandedIn(changed, time))
+    aside = _set_aside(copy_submissions.set_aside(found, works, ledger, has_labels), ledger.after(*new))
+    if aside.works:
+        new.append(aside)
+
+    after = ledger.after(*new)
+    collected = time_hints.collect_time_hints(ledger, after, received, earlier_list is not None, time)
+    if new or collected.clues or collected.extensions or _awaited(after) != _awaited(after.after(collected)):
+        new.append(collected)
+    return new
+
+
+def _attempts(received: list[Submission], graded: set[str], ledger: Ledger) -> dict[str, list[Work]]:
+    """Return all attempts of each student in the submissions of this command."""
+    attempts = {}
+    for submission in received:
+        history = ledger.history(submission.entry.id)
+        works = [attempt.work(graded) for attempt in (*submission.others, submission)]
+        attempts[submission.entry.id] = [hand_ins.as_known(work, history) for work in works]
+    return attempts
+
+
+def _other_new_attempts(found: WorkByStudent, attempts: dict[str, list[Work]], ledger: Ledger) -> list[Work]:
+    """Return the attempts that are neither in the ledger nor the student's work in `found`."""
+    others = []
+    for name, newest in found.items():
+        others += [work for work in attempts.get(name, ()) if not hand_ins.are_same(work, newest)]
+    return [work for work in others if not ledger.number_of(work)]
+
+
+def _without_dropped(found: WorkByStudent, dropped: set[str], ledger: Ledger) -> dict[str, Work]:
+    """Return `found` without the work of the students who have left the class.
+
+    New, unmatched work under the name of such a student may belong to the former team. So it stays, with another id.
+    """
+    their_files: set[str] = set()
+    for name in dropped:
+        their_files.update(_file(work) for work in ledger.students[name].history)
+    works = {}
+    for name, work in found.items():
+        if work.unmatched and _file(work) in their_files:
+            continue
+        if name not in dropped:
+            works[name] = work
+        elif work.unmatched and ledger.members(ledger.students[name].work.team):
+            stray = replace(work, id=f"{name} (dropped)", folder=f"{work.folder}~dropped")
+            works[stray.id] = stray
+    return works
+
+
+def _awaited(ledger: Ledger) -> list[str]:
+    return [name for name, student in ledger.students.items() if compute_grades.is_awaited(ledger, student)]
+
+
+def graded_packages(course: Course, ledger: Ledger) -> set[str]:
+    """Return the packages whose tests a folder has."""
+    assert ledger.header
+    suites = [course.suite_named(test.suite) for test in ledger.header.catalogue]
+    return {suite.package for suite in suites if suite}
+
+
+def students_to_redate(before: Ledger, after: Ledger, received: list[Submission], time: str) -> list[str]:
+    """Return the students whose already recorded work gets the `time` of `--handed-in`. Raises `BadUsage`.
+
+    New work has got this time already, in `facts`. Recorded work gets it only if the command has found no new work,
+    because a folder of mailed work may also hold the hand-ins of other days. It also does not get a time that was used
+    for it before. If all the work has a time already, `time` corrects the one that staff have named before.
+    """
+    works = [submission.work() for submission in received]
+    works = [work for work in works if _needs_time(work) and work.id in after.students]
+    is_repeated = any(time in before.students[work.id].used_times for work in works if work.id in before.students)
+    if not all(before.number_of(work) for work in works):
+        return []
+    if is_repeated:
+        print(f"No work is new, and --handed-in {time} was used before. So no time changes")
+        return []
+    if not works and any(each.refused for each in received):  # the command reports the refusal instead
+        return []
+    counting = [work for work in works if hand_ins.are_same(work, after.students[work.id].work)]
+    if without_time := [work.id for work in counting if _lacks_time(after, after.students[work.id])]:
+        return without_time
+    return _to_correct(after, counting, time)
+
+
+def _lacks_time(ledger: Ledger, student: Student) -> bool:
+    return compute_grades.arrival(ledger, student, student.number).days_late is None
+
+
+def _to_correct(ledger: Ledger, works: list[Work], time: str) -> list[str]:
+    """Return the students for whom `time` replaces the one that staff have named. Raises `BadUsage` if it is unclear.
+
+    A student who first handed in the same files through another source keeps the old time, if that is earlier.
+    """
+    dated = {}
+    for work in works:
+        student = ledger.students[work.id]
+        if named_time := student.times.get(student.number):
+            dated[work.id] = named_time
+    if len(set(dated.values())) != 1:
+        problem = "the work here has different times already" if dated else "no work here needs --handed-in"
+        raise BadUsage(f"{problem}. Nothing has changed. Leave this option out, or use lab regrade with --student")
+    students = []
+    for work in works:
+        if work.id not in dated:
+            continue
+        is_later = deadlines.local_time(time, ledger.deadline) > deadlines.local_time(dated[work.id], ledger.deadline)
+        if is_later and _first_source(work, ledger.students[work.id]) != work.source:
+            print(printable_line(f"{work.id}: these files came before, so they keep their time, {dated[work.id]}"))
+        else:
+            students.append(work.id)
+    return students
+
+
+def _first_source(work: Work, student: Student) -> str:
+    """Return the first of the student's sources whose last hand-in is this work, or ""."""
+    for source, last_hand_in in student.places.items():
+        if hand_ins.are_same(last_hand_in, work):
+            return source
+    return ""
+
+
+def _needs_time(work: Work) -> bool:
+    """Whether `--handed-in` applies to this work. If a platform marks late work, the rest is taken as in time."""
+    return bool(work.digest) and not work.time and (work.late or not work.platform_marks_late)
+
+
+def _newest(attempts: list[Work]) -> Work:
+    """Return the attempt that would count if each had been graded in its turn."""
+    newest = attempts[0]
+    for attempt in attempts[1:]:
+        would_lose_files = newest.digest and not attempt.digest
+        if not hand_ins.objection(attempt, newest, [newest], {}) and not would_lose_files:
+            newest = attempt
+    return newest
+
+
+def _file(work: Work) -> str:
+    return Path(work.label).name
+
+
+def _dropped(received: list[Submission], ledger: Ledger, dropped_before: set[str], earlier_list: Path) -> set[str]:
+    """Return the students who had a row in an earlier class list, and have none in this one."""
+    if not earlier_list.is_file():
+        return set()
+    known = ledger.works
+    listed = {name for _, name in roster.read(earlier_list).students([name] for name in known)}
+    rows = {each.entry.id: each.entry.name for each in received if each.entry.has_row}
+    without_row = ((listed | dropped_before) & known.keys()) - rows.keys()
+    # If a new row has the name of a student without a row, only this student's id has changed.
+    names_in_new_rows = {rows[name] for name in rows.keys() - known.keys()}
+    dropped = {name for name in without_row if known[name].name not in names_in_new_rows}
+    if newly_dropped := sorted(dropped - dropped_before):
+        print(printable_line(f"No longer in the class list, and so not exported: {', '.join(newly_dropped)}"))
+    return dropped
+
+
+def _listed_sources(ledger: Ledger, earlier_list: Path) -> set[str]:
+    """Return the sources of the work of the students who had a path in the earlier class list."""
+    if not earlier_list.is_file():
+        return set()
+    table, known = roster.read(earlier_list), ledger.works
+    rows = table.students([name] for name in known)
+    return {known[name].source for row, name in rows if name in known and table.cell(row, "path")}
+
+
+def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Ledger) -> SetAside:
+    """Print why each of these hand-ins does not count, and return the fact that records them."""
+    fact = SetAside([], now())
+    for new, objection in objections:
+        student = ledger.students[new.id]
+        number = ledger.number_of(new) or len(student.history) + 1
+        text = f"hand-in {number} ({new.label}) {objection.reason}"
+        print(printable_line(f"{new.id}: {text}. Hand-in {student.number} ({student.work.label}) still counts"))
+        if new.source not in student.places or not hand_ins.are_same(student.places[new.source], new):
+            fact.works.append(new)
+        if not objection.is_certain:
+            fact.questions[new.id] = text
+    return fact
+
+
+def _announce(found: WorkByStudent, works: WorkByStudent, ledger: Ledger, sources: Sequence[Path]) -> None:
+    """Print a line for each student whose graded work is replaced or gone.
+
+    So staff can notice if a file has the name of the wrong student.
+    """
+    for name, old in compute_grades.grades(ledger).items():
+        new = works.get(name)
+        if new is None or not old.digest:
+            continue
+        if new.digest == old.digest:
+            if found[name].is_missing and copy_submissions.is_from(new, sources) and not new.team:
+                print(
+                    printable_line(f"{name}: {old.source} no longer has this work. It keeps its {old.points:g} points")
+                )
+        elif new.source not in ("", old.source) and not new.unmatched:
+            print(printable_line(f"{name}: {new.source} replaces {old.source}, which got {old.points:g} points"))
+        else:
+            change = "the files have changed" if new.digest else "there are no files to grade any more"
+            print(printable_line(f"{name}: {change}. The earlier ones got {old.points:g} points"))

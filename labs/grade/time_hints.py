@@ -1,0 +1,112 @@
+"""Collect what class lists, commits and platforms say about the time of each hand-in. `ledger.arrival_times` weighs it."""
+
+from msgspec.structs import replace
+
+from labs.grade.intake import dates, platforms
+from labs.grade.intake.platforms.download_format import LatenessSource
+from labs.grade.ledger import hand_ins
+from labs.grade.ledger.compute_grades import Ledger
+from labs.grade.ledger.facts import Collected, ListedExtension, TimeHints, Work
+from labs.grade.ledger.student import Student
+from labs.grade.running.copy_submissions import Submission
+from labs.support.text import shown_part
+
+
+def collect_time_hints(
+    before: Ledger, after: Ledger, submissions: list[Submission], has_roster_option: bool, time: float
+) -> Collected:
+    """Return the new clues and extensions in the submissions that one `lab grade` has found.
+
+    The ledger `after` has the hand-ins of these submissions, and `before` is the ledger from before this command.
+
+    `has_roster_option` says whether the command was given a class list. If not, it uses the folder's copy of an earlier
+    list, whose times say nothing about work that came later.
+    """
+    students_with_files = sum(bool(student.work.digest) for student in after.students.values())
+    submissions_with_files = sum(bool(submission.digest) for submission in submissions)
+    fact = Collected(time, is_whole_class=submissions_with_files > students_with_files / 2)
+    for submission in submissions:
+        entry = submission.entry
+        if (student := after.students.get(entry.id)) is None:
+            continue
+        extension = _extension(entry.listed_extension)
+        if entry.has_row and extension != student.listed_extension:
+            fact.extensions[entry.id] = extension
+        work = hand_ins.as_known(submission.work(), student.history)
+        number = hand_ins.number_of(work, student.history)
+        if not (number and submission.digest):
+            continue
+        old_clues = student.clues.get(number, TimeHints())
+        clues = _with_submission(old_clues, submission, student, number)
+        is_from_earlier_release = _is_from_earlier_release(before.students.get(entry.id), number)
+        if entry.listed_time and not entry.upload.time and (has_roster_option or is_from_earlier_release):
+            clues = _with_list(clues, entry.listed_time, student, number, may_count=not is_from_earlier_release)
+        if clues != old_clues:
+            fact.clues[entry.id] = {number: clues}
+    return fact
+
+
+def _extension(text: str) -> ListedExtension:
+    try:
+        days, until = dates.parse_extension(text) if text else (0.0, "")
+    except dates.TimeParseError:
+        return ListedExtension(shown_part(text))
+    return ListedExtension(text, days, until) if days or until else ListedExtension()
+
+
+def _is_from_earlier_release(student: Student | None, number: int) -> bool:
+    """Whether an earlier release has recorded this hand-in. Its grade must not change without a question."""
+    if student is None or number > len(student.history):
+        return False
+    return student.history[number - 1].other_labs is None  # earlier releases did not record this field
+
+
+def _with_submission(clues: TimeHints, submission: Submission, student: Student, number: int) -> TimeHints:
+    """Return `clues` with what the download and the student's Git repository say about hand-in `number`.
+
+    If `clues` already has the time of a commit, that time stays: the hand-in had the same files then.
+    """
+    upload = submission.entry.upload
+    unreadable = f"its last commit ({submission.commit_error})" if submission.commit_error else ""
+    if upload.unread_time:
+        unreadable = f"the time {shown_part(upload.unread_time)!r} in the download"
+    time_in_download = "" if student.history[number - 1].time else upload.time
+    return replace(
+        clues,
+        commit=clues.commit or submission.commit,
+        in_download=clues.in_download or time_in_download,
+        unreadable=unreadable,
+        other_uploads=tuple(sorted({*clues.other_uploads, *upload.other_times})),
+    )
+
+
+def _with_list(clues: TimeHints, written: str, student: Student, number: int, may_count: bool) -> TimeHints:
+    """Return `clues` with the time that is `written` in the student's row of the class list.
+
+    The list shows the time of the student's newest upload, which need not be hand-in `number`. If `may_count` is false,
+    the time can raise a question, but does not become the time of the hand-in.
+    """
+    try:
+        time = dates.parse_time(written).iso
+    except dates.TimeParseError:
+        return replace(clues, unreadable_in_list=shown_part(written))
+    clues = replace(clues, unreadable_in_list="")
+    others = [work for other_number, work in enumerate(student.history, 1) if other_number != number]
+    if time == clues.listed or any(time == student.clues_of(work).listed for work in others):
+        return clues  # we have seen this list before
+    if clues.listed:
+        return replace(clues, relisted=time)
+    may_be_of_other_hand_in = any(_may_have_time(work, student.clues_of(work), time) for work in others)
+    is_timed_by_list = _is_timed_by_list(student.history[number - 1])
+    is_time_of_this_hand_in = may_count and is_timed_by_list and not may_be_of_other_hand_in
+    return replace(clues, listed=time, listed_counts=is_time_of_this_hand_in)
+
+
+def _may_have_time(work: Work, clues: TimeHints, time: str) -> bool:
+    """Whether a time in the class list may be that of this hand-in."""
+    return time == clues.relisted or (_is_timed_by_list(work) and not clues.listed)
+
+
+def _is_timed_by_list(work: Work) -> bool:
+    """Whether this hand-in is from a platform that has its times only in the class list."""
+    return platforms.named(work.platform).download.lateness is LatenessSource.TIME_IN_CLASS_LIST

@@ -1,0 +1,31 @@
+"""The checks of `lab pack`: what works on a student's machine, but would not in grading?
+
+`docs/students/hand-in.md` lists the differences. Two kinds of check complement each other. A run finds any cause, but
+only in code that runs in the first seconds. Reading the source also covers code that rarely runs, but finds only the
+usual causes.
+
+* `checks`: Runs all checks, and says what they have covered.
+* `grader_libraries`: The modules that the grader has installed.
+* `compare_runs`: Plays the beginning of a few tests as the grader would, and repeats their failures as `lab test`
+  would.
+* `worker`, `worker_protocol`: The process that plays these tests, and its messages.
+* `python_modules`: Finds the Python code that can run in grading.
+* `python_source`, `python_versions`, `go_source`, `mentioned_files`: Look for the usual causes in the source.
+"""
+
+from typing import Final, NamedTuple
+
+SAME_PID_MESSAGE: Final = (
+    "in grading, every server has the process id 1. For an id, use the server's name or a random number"
+)
+
+
+class Discrepancy(NamedTuple):
+    """Something that behaves differently in grading."""
+
+    place: str
+    """The line of the archive that causes it, as `file:line`, or "" if that is not known."""
+    text: str
+
+    def __str__(self) -> str:
+        return f"{self.place}: {self.text}" if self.place else self.text

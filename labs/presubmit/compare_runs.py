@@ -1,0 +1,207 @@
+"""Find the tests that fail as the grader runs them, but not as `lab test` does.
+
+An unfinished solution fails in both ways, and a flaky one fails now and then. Neither is a difference. So a failure
+counts only if its message names one of the grader's restrictions, or if it comes `CONFIRMATION_ROUNDS` times in a row
+as graded, and never at home.
+"""
+
+import os
+import subprocess
+import sys
+import textwrap
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass, field
+from functools import cached_property
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, TypeVar
+
+import msgspec
+
+from labs.course import Course
+from labs.course.manifest import Suite
+from labs.course.tracebacks import location_in_log
+from labs.presubmit import Discrepancy
+from labs.presubmit.worker_protocol import RehearsedTest, RoundRequest, WorkerReady, WorkerSetup
+from labs.sandbox.emulation import ERROR_PREFIX
+from labs.sandbox.limits import Limits
+from labs.sandbox.policy import Sandbox
+from labs.support.exit_status import BadUsage
+from labs.support.paths import python_path
+from labs.support.text import printable
+
+T = TypeVar("T")
+
+CONFIRMATION_ROUNDS: Final = 4
+"""A solution that fails at random is mistaken for a difference with a probability of at most 4 ** -ROUNDS."""
+PYTHON_TEST_TIMEOUT: Final = 1.5
+"""Each test is stopped after this time. Lab 1 has replaced a primary by then, and lab 3 has started a clerk."""
+PROGRAM_TEST_TIMEOUT: Final = 12.0
+"""Some languages start slowly, and a server has ten seconds for that."""
+RERUN_MARGIN_SECONDS: Final = 0.5
+"""A failed test is repeated for this many seconds longer than it had run."""
+_BETTER_STATUSES: Final = {"failed": ("passed", "stopped"), "hung": ("passed",)}
+"""For each status in grading, the statuses at home that show a difference."""
+
+
+class RehearsalFailed(Exception):
+    """This machine could not play the tests. That says nothing about the solution."""
+
+
+@dataclass
+class RehearsalResult:
+    """The result of `rehearse`."""
+
+    has_sandbox: bool
+    differences: list[Discrepancy] = field(default_factory=list)
+    roles: set[str] = field(default_factory=set)
+    """The roles that have started."""
+    hanging: set[str] = field(default_factory=set)
+    """The roles whose start has not ended in time."""
+    failing: list[str] = field(default_factory=list)
+    """The tests that have failed for another reason than a difference."""
+
+
+class _Worker:
+    """A process that runs `worker.py`."""
+
+    def __init__(self, setup: WorkerSetup, module_path: str, environment: Mapping[str, str]) -> None:
+        os.mkdir(setup.scratch)
+        self._log = Path(setup.scratch).with_suffix(".log")
+        with self._log.open("wb") as log:
+            self._process = subprocess.Popen(
+                [sys.executable, "-P", "-m", "labs.presubmit.worker", msgspec.json.encode(setup)],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                env={**os.environ, **environment, "PYTHONPATH": module_path},
+            )
+
+    @cached_property
+    def ready(self) -> WorkerReady:
+        return self._receive(WorkerReady)
+
+    def play(self, round_: RoundRequest) -> list[RehearsedTest]:
+        if not round_ or self.ready.build_error:
+            return []
+        self.send(round_)
+        return self._receive(list[RehearsedTest])
+
+    def send(self, message: Sandbox | RoundRequest | None) -> None:
+        assert self._process.stdin
+        with suppress(BrokenPipeError):
+            self._process.stdin.write(msgspec.json.encode(message) + b"\n")
+            self._process.stdin.flush()
+
+    def _receive(self, kind: type[T]) -> T:
+        assert self._process.stdout
+        if line := self._process.stdout.readline():
+            return msgspec.json.decode(line, type=kind)
+        raise RehearsalFailed(_last_line(self._log.read_text(errors="replace")) or "its process has ended")
+
+    def close(self) -> None:
+        self._process.communicate()
+
+
+def rehearse(
+    course: Course,
+    suites: Sequence[Suite],
+    original: Path,
+    unpacked: Path,
+    harness: Path,
+    libraries: Collection[str],
+    seconds: float,
+    environment: Mapping[str, str],
+) -> RehearsalResult:
+    """Compare the `unpacked` archive with the student's `original` folder. Raises `RehearsalFailed`.
+
+    `harness` is the folder with the official `labs` and `common`. Both sides get the variables in `environment`.
+    """
+    package, names = suites[0].package, [suite.name for suite in suites]
+
+    def attempt(tries_sandbox: bool) -> RehearsalResult:
+        with TemporaryDirectory() as scratch:
+            as_graded = WorkerSetup(package, names, str(unpacked), f"{scratch}/grader")
+            at_home = WorkerSetup(package, names, str(original), f"{scratch}/home")
+            with closing(_Worker(as_graded, str(harness), environment)) as grader:
+                sandbox = _sandbox(course, Path(as_graded.scratch), libraries, tries_sandbox)
+                grader.send(sandbox)
+                ready = grader.ready
+                with closing(_Worker(at_home, python_path(), environment)) as home:
+                    home.send(None)
+                    return _compare(ready, grader, home, seconds, has_sandbox=bool(sandbox.layers))
+
+    try:
+        return attempt(tries_sandbox=True)
+    except RehearsalFailed:  # for example, the sandbox cannot use the student's compiler
+        return attempt(tries_sandbox=False)
+
+
+def _sandbox(course: Course, scratch: Path, libraries: Collection[str], probes: bool) -> Sandbox:
+    """Return this machine's sandbox, or else one without layers. It lends all solutions that the student has."""
+    sandbox = Sandbox([], Limits())
+    if probes:
+        with suppress(BadUsage):
+            sandbox = Sandbox.prepare(course, Limits(), scratch)
+    return msgspec.structs.replace(sandbox, lends=tuple(course.known), libraries=sorted(libraries))
+
+
+def _compare(ready: WorkerReady, grader: _Worker, home: _Worker, seconds: float, has_sandbox: bool) -> RehearsalResult:
+    if ready.build_error and not ready.has_verdict:
+        raise RehearsalFailed(ready.build_error)
+    if ready.build_error:
+        text = f"your code builds here, but not in grading: {ready.build_error}"
+        return RehearsalResult(has_sandbox, [Discrepancy("", text)])
+    results = grader.play(dict.fromkeys(ready.tests, seconds))
+    if results and all(played.status == "inconclusive" for played in results):
+        raise RehearsalFailed(_last_line(results[0].message))
+    failures = [played for played in results if played.status in ("failed", "hung")]
+    confirmed = grading_only_failures(failures, grader.play, home.play)
+    by_place = {location_in_log(played.message): played for played in reversed(confirmed)}
+    return RehearsalResult(
+        has_sandbox,
+        differences=[_describe(played) for played in by_place.values()],
+        roles={role for played in results for role in played.roles},
+        hanging={role for played in results for role in played.starting},
+        failing=[played.test for played in failures if played.status == "failed" and played not in confirmed],
+    )
+
+
+def grading_only_failures(
+    failures: list[RehearsedTest],
+    as_graded: Callable[[RoundRequest], list[RehearsedTest]],
+    at_home: Callable[[RoundRequest], list[RehearsedTest]],
+) -> list[RehearsedTest]:
+    """Return those of the failures in grading that do not happen at home."""
+    if explained := [played for played in failures if ERROR_PREFIX in _last_line(played.message)]:
+        return explained
+    suspects = [played for played in failures if "NotImplementedError" not in played.message]
+    for number in range(CONFIRMATION_ROUNDS):
+        if number > 0 and suspects:
+            print(
+                f"A test has failed only as graded. Repeating it to be sure ({number} of {CONFIRMATION_ROUNDS - 1})",
+                flush=True,
+            )
+            # The grader's side gets more time, so that a slow run is not taken for a hang.
+            again = _statuses(as_graded, suspects, RERUN_MARGIN_SECONDS + PYTHON_TEST_TIMEOUT)
+            suspects = [played for played in suspects if again.get(played.test) == played.status]
+        home = _statuses(at_home, suspects, RERUN_MARGIN_SECONDS)
+        suspects = [played for played in suspects if home.get(played.test) in _BETTER_STATUSES[played.status]]
+    return suspects
+
+
+def _statuses(
+    play: Callable[[RoundRequest], list[RehearsedTest]], earlier: list[RehearsedTest], margin: float
+) -> dict[str, str]:
+    """Play tests again, for `margin` seconds longer. Return the status of each."""
+    return {played.test: played.status for played in play({each.test: each.seconds + margin for each in earlier})}
+
+
+def _describe(played: RehearsedTest) -> Discrepancy:
+    details = textwrap.indent(printable(played.message), "    ")
+    return Discrepancy(location_in_log(played.message), f"{played.test} would fail in grading:\n{details}")
+
+
+def _last_line(text: str) -> str:
+    return text.strip().rpartition("\n")[2].strip()

@@ -1,0 +1,287 @@
+"""`lab test`: choose the graded tests, run them with pytest in this process, and write the results."""
+
+import os
+import sys
+from dataclasses import replace
+from functools import partial
+from pathlib import Path, PurePosixPath
+from typing import Final, NamedTuple
+
+import msgspec
+import pytest
+
+from labs.building.go_simulation_build import toolchain
+from labs.course.manifest import Suite
+from labs.course.submission import CONFIG_FILE as LAB_TOML
+from labs.course.submission import check_runnable, commands, module_path, packages, unused_changes
+from labs.processes import available_resources
+from labs.runner.course_tests import load_course
+from labs.runner.discovery import warn_once
+from labs.runner.display import Reporter, Terminal
+from labs.runner.graded_item import GradedItem
+from labs.runner.last_screen import Simplifier
+from labs.runner.options import TestOptions
+from labs.runner.order import in_learning_order
+from labs.runner.parametrization import variants
+from labs.runner.prebuild_plugin import PrebuildPlugin
+from labs.runner.selection import select_for
+from labs.scoring import points
+from labs.scoring.results import FORMAT_VERSION, RESULT_FILE, RunResult, TestResult, folder_name
+from labs.simulation.determinism_guard import is_debugger_attached
+from labs.support.exit_status import (
+    EXIT_BAD_USAGE,
+    EXIT_FAILED,
+    EXIT_INCONCLUSIVE,
+    EXIT_INTERRUPTED,
+    EXIT_PASSED,
+    BadUsage,
+)
+from labs.support.files import is_empty
+from labs.support.paths import command, packages_folder, root, runs_folder
+
+FALLBACK_WIDTH: Final = 100
+"""If the output does not go to a terminal, it is this many characters wide."""
+
+MAX_QUICK_REPORT_BYTES: Final = 4 * 1024**2
+"""A report on traces of this many bytes takes about two seconds to write."""
+
+
+def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
+    """Run the tests and show the results. Return the exit status. Raises `BadUsage`."""
+    items = selected(options)
+    _check_outputs(options)
+    _check_folders(options, items)
+    suites = list(dict.fromkeys(item.suite for item in items))
+    runs = len(items) * len(variants(options))
+    workers = _workers(options, runs)
+    prompt = _prompt(options, runs)
+    if is_debugger_attached():
+        # The search for a simpler failure makes many runs, and the editor's debugger would stop in each of them.
+        simplify = None
+    lab = " ".join(dict.fromkeys(suite.lab for suite in suites))
+    heading = f"{lab}, both worlds" if options.world == "both" else f"{lab}, {options.world} world"
+    if workers.at_once > 1:
+        heading += f", {workers.at_once} workers"
+    if options.sandbox:
+        # The current folder may contain submissions, so pytest's workers must not import modules from it.
+        os.environ["PYTHONSAFEPATH"] = "1"
+    # Pytest captures standard output while a test runs. A copy of the file descriptor still reaches the user.
+    with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as terminal:
+        width = None if terminal.isatty() else FALLBACK_WIDTH
+        report = partial(_report, options, lab)
+        console = Terminal(file=terminal, width=width)
+        reporter = Reporter(console, heading, options, items, report, simplify)
+        if prompt:
+            reporter.animated = False
+        os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
+        plugins = [reporter, PrebuildPlugin(suites, reporter)]
+        code = pytest.main([*_arguments(options, items, workers), *prompt], plugins=plugins)
+        if options.coverage:
+            reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
+    results = reporter.results()
+    encoded = msgspec.json.format(msgspec.json.encode(_run_result(options, lab, reporter)), indent=2) + b"\n"
+    (reporter.folder / RESULT_FILE).write_bytes(encoded)
+    if options.json:
+        options.json.write_bytes(encoded)
+    if reporter.interrupted:
+        return EXIT_INTERRUPTED
+    if not options.sandbox and any(result.cause == "not built" for result in results):
+        return EXIT_BAD_USAGE  # the user has to install something
+    return EXIT_FAILED if reporter.problems else _status(results, code)
+
+
+def _check_folders(options: TestOptions, items: list[GradedItem]) -> None:
+    """Raise `BadUsage` if two tests would start real servers in the same folder, and so disturb each other."""
+    if options.world == "sim" or options.workers in (0, 1):
+        return
+    by_folder: dict[PurePosixPath, GradedItem] = {}
+    for item in items:
+        first = by_folder.setdefault(folder_name(item.id), item)
+        if first is not item:
+            raise BadUsage(f"two tests in {first.file} and {item.file} are called {item.name}: rename one of them")
+
+
+def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
+    """Raise `BadUsage` if an option does not work with the language of the submission, or with the installed Go."""
+    offered = commands(options.course, options.submission) if options.submission else {}
+    is_go = any(item.suite.package in offered and offered[item.suite.package].kit for item in items)
+    if options.race and not is_go:
+        raise BadUsage(f"--race is for solutions with the Go kit. Otherwise, add it to `build` in {LAB_TOML}")
+    if options.coverage and is_go:
+        raise BadUsage("--coverage works only for Python: leave it out for a solution in Go")
+    if "sim" in options.worlds and is_go:
+        toolchain(options.builds, warn_once, options.submission)
+
+
+def _prompt(options: TestOptions, tests: int) -> list[str]:
+    """Return pytest's arguments that give `breakpoint()` a prompt, or [] if there can be no prompt.
+
+    A prompt needs a terminal that no other run uses. So the simulation must run only one test with one seed.
+    """
+    is_one_run = options.world == "sim" and tests == len(options.seeds_from()) == 1
+    return [f"--prompt-on={os.ttyname(0)}"] if is_one_run and os.isatty(0) else []
+
+
+def _coverage(options: TestOptions, suites: list[Suite], folder: Path) -> str:
+    from labs.simulation import line_coverage  # it takes long to import
+
+    tested = []
+    for package in {suite.package for suite in suites}:
+        code_folders = module_path(options.course, options.submission, package) or [packages_folder()]
+        tested.append(code_folders[0] / package)
+    return line_coverage.report(folder, tested)
+
+
+def _run_result(options: TestOptions, lab: str, reporter: Reporter) -> RunResult:
+    tests = reporter.selected()
+    return RunResult(
+        version=FORMAT_VERSION,
+        lab=lab,
+        submission=str(options.submission) if options.submission else None,
+        world=options.world,
+        points=points.total(tests),
+        max_points=points.max_points(tests),
+        limits=points.cap_explanations(tests),
+        tests=reporter.results(),
+        interrupted=reporter.interrupted,
+        missing_layers=_missing_layers(reporter.folder) if options.sandbox else [],
+    )
+
+
+def _missing_layers(run: Path) -> list[str]:
+    from labs.sandbox.policy import missing_layers
+
+    return [*missing_layers(run)]
+
+
+def _report(options: TestOptions, lab: str, reporter: Reporter) -> None:
+    """Write the report about the failures. Without `--out`, leave a large report to `lab show`."""
+    from labs.report.collect_results import run_of
+    from labs.report.show_command import REPORT_FILE, write
+
+    run = run_of(reporter.folder.resolve(), _run_result(options, lab, reporter), reporter.attempts())
+    if (
+        not options.out
+        and sum(scene.trace.stat().st_size for scene in run.scenes if scene.trace) > MAX_QUICK_REPORT_BYTES
+    ):
+        return
+    try:
+        write(reporter.folder / REPORT_FILE, run)
+    except BadUsage as error:  # for example, the disk is full. The results are still shown
+        reporter.problems.append(str(error))
+
+
+def _check_outputs(options: TestOptions) -> None:
+    """Raise `BadUsage` if the results could not be written to the chosen places."""
+    for file in (options.json, options.junit):
+        if file and not file.absolute().parent.is_dir():
+            raise BadUsage(f"cannot write {file}: there is no folder {file.absolute().parent}")
+    out = options.out
+    if out is not None and out.exists() and (not out.is_dir() or not is_empty(out)):
+        raise BadUsage(f"--out {out} is not empty. Choose a new or empty folder")
+    try:
+        (out or runs_folder()).mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise BadUsage(f"cannot make the run's folder: {error}") from None
+
+
+def _status(results: list[TestResult], code: int) -> int:
+    statuses = {result.status for result in results}
+    if statuses & {"failed", "error"}:
+        return EXIT_FAILED
+    if "inconclusive" in statuses:
+        return EXIT_INCONCLUSIVE
+    # Pytest reports a failure if any run failed, but with `--policy` the test may still have passed.
+    return EXIT_PASSED if code in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED) else EXIT_FAILED
+
+
+# --- which tests, and how --------------------------------------------------------------------------------------------
+
+
+def selected(options: TestOptions) -> list[GradedItem]:
+    """Return the tests to run. Raises `BadUsage`, also if the submission cannot run them."""
+    course, submission = options.course, options.submission
+    offered = course.packages if submission is None else packages(course, submission)
+    items = select_for(options)
+    if submission:
+        for suite in dict.fromkeys(item.suite for item in items):
+            if suite.package not in offered:
+                raise BadUsage(
+                    f"there is no {suite.package} in the submission {submission}. "
+                    f"To begin with it: {command()} new {suite.lab} {submission}"
+                )
+            check_runnable(course, submission, suite.package, options.world, options.sandbox)
+            if unused := unused_changes(course, submission, suite.package):
+                warn_once(unused)
+    options.check()
+    _check_language(options, items)
+    load_course(course)
+    return items
+
+
+class _WorkerCounts(NamedTuple):
+    """How many processes share the work."""
+
+    tests: int
+    """The number of pytest processes, which each run one test at a time. If 0, this process runs all tests."""
+    seeds: int
+    """Each pytest process has this many child processes, which share the seeds of a simulated test."""
+
+    @property
+    def at_once(self) -> int:
+        """The total number of processes."""
+        return max(1, self.tests) * self.seeds
+
+
+def _workers(options: TestOptions, tests: int) -> _WorkerCounts:
+    """Decide how many processes share the work.
+
+    Tests in real processes mostly wait, so several of them run on each core. The processes of the simulation share
+    the first seeds of all tests, and then the other seeds of each test. So even a single test uses all cores.
+    """
+    cores = max(1, int(available_resources.cores()))
+    if options.world == "sim":
+        return _WorkerCounts(tests=0, seeds=options.sim_workers)
+    workers = options.workers
+    if workers is None:
+        wanted = min(tests, available_resources.max_parallel_tests(available_resources.TESTS_PER_CORE))
+        workers = wanted if wanted > 1 else 0
+    if options.world != "both":
+        return _WorkerCounts(tests=workers, seeds=1)
+    cores_per_worker = cores // max(1, workers)
+    return _WorkerCounts(tests=workers, seeds=max(1, cores_per_worker))
+
+
+def _arguments(options: TestOptions, items: list[GradedItem], workers: _WorkerCounts) -> list[str]:
+    """Return the command line for pytest. Settings files are ignored, so that the tests run the same everywhere."""
+    arguments = ["-c", os.devnull, "--noconftest", "--rootdir", str(root()), "--import-mode=importlib"]
+    arguments += ["-p", "labs.runner.pytest_plugin", "-p", "no:cacheprovider"]
+    arguments += ["-p", "no:tmpdir"]  # it would delete the files of earlier runs of pytest, which can take a minute
+    arguments += ["-p", "no:unraisableexception"]  # it would swallow a Ctrl-C that hits a destructor (see `__main__`)
+    arguments += ["-p", "no:logging"]  # it would keep each logged error in memory, with the messages that caused it
+    arguments += ["--sim-workers", str(workers.seeds)]
+    if workers.tests:
+        arguments += ["-p", "xdist.plugin"]
+        # Each worker begins in another part of the list. So tests that mostly wait run beside tests that compute a lot.
+        if not options.first:
+            arguments += ["--dist", "worksteal"]
+        if options.sandbox:  # servers can crash a worker, and that must not end the run
+            arguments += ["--max-worker-restart", "1000"]
+    if options.junit is not None:
+        arguments += ["--junit-xml", str(options.junit)]
+    if options.record is not None:
+        arguments += ["--record", str(options.record)]
+    if options.first:
+        items = in_learning_order(options.course, items)
+    # The other options are passed as in `lab test`. Reset those that are handled above or that pytest does not need.
+    for_pytest = replace(
+        options,
+        targets=tuple(item.target for item in items),
+        keyword=None,
+        table=False,
+        workers=workers.tests or None,
+        json=None,
+        junit=None,
+        record=None,
+    )
+    return arguments + for_pytest.words()

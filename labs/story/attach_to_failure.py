@@ -1,0 +1,29 @@
+"""Add the story and the state table to the failure that a screen shows."""
+
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from labs.course import Course
+from labs.scoring.results import Failure
+from labs.story import table_text
+from labs.story.build_story import story_of
+from labs.story.lines import rows_of
+from labs.traces import events
+from labs.traces.field_names import named_run
+
+
+def explain(failure: Failure, course: Course | None, width: int) -> Failure:
+    """Return the failure with its story and its state table, or unchanged if its trace cannot be read.
+
+    Both are at most `width` characters wide.
+    """
+    try:
+        header, trace = events.read(Path(failure.folder) / events.FILE)
+    except (OSError, events.UnreadableTrace):
+        return failure
+    trace = named_run(trace, course)
+    story = story_of(header, trace, course)
+    table = table_text.table_at_failure(header, trace, story.end, course, width, story.subject, story.servers)
+    rows = [f"{story.heading}:", *rows_of(story.lines, width)] if story.lines else []
+    return replace(failure, story=rows, table=table)

@@ -1,0 +1,104 @@
+"""The modules and names of earlier releases that have moved. `labs/compat.py` makes them importable."""
+
+_ACTORS = "labs.cluster.background_tasks lab1_live_helpers lab3_live_helpers"
+_SERVICES = "viewservice pbservice paxos paxosrsm kvpaxos shardmaster shardkv durability sharddurability"
+MOVED_MODULES = {
+    "labs.asking": "labs.cluster.operations",
+    "labs.cluster.actors": "labs.cluster.background_tasks",
+    "labs.faults": "labs.cluster.faults",
+    "labs.grading": "labs.cluster.grading",
+    "labs.live.acting": _ACTORS,
+    "labs.live.actors": _ACTORS,
+    "labs.live_labs": "",
+    **{f"labs.live_labs.lab{number}": f"lab{number}_layout" for number in "123"},
+    "labs.live_labs.experiments": "lab1_experiments lab2_experiments lab3_experiments",
+    "labs.services": "",
+    "labs.services.actors": _ACTORS,
+    "labs.services.majorities": "majority_scenarios",
+    **{f"labs.services.{name}": f"{name}_helpers" for name in _SERVICES.split()},
+    "labs.storm": "labs.cluster.storm",
+    "labs.texts": "labs.support.text",
+    "labs.traces.table_text": "labs.story.table_text",
+}
+"""For each module that is gone, the modules that have its content now, separated by spaces. "" is an empty package."""
+RENAMED_NAMES = {
+    "labs.cluster.background_tasks": {
+        "HELD_WITHIN": "HELD_REQUEST_TIMEOUT",
+        "LAST_ANSWER_WITHIN": "LAST_ANSWER_TIMEOUT",
+        "STREAM_EVERY": "STREAM_INTERVAL",
+    },
+    "labs.cluster.attack": {
+        "PACES": "FAULT_INTERVALS",
+        "LONGEST_DELAY": "MAX_DELAY",
+        "MOST_FREE_BYTES": "MAX_FREE_BYTES",
+    },
+    "labs.cluster.disks": {
+        "ODDS_KEPT": "SURVIVAL_PROBABILITIES",
+        "ODDS_TORN": "TORN_WRITE_PROBABILITY",
+        "SOUND": "NO_DISK_FAULTS",
+    },
+    "labs.cluster.faults": {"Fate": "MessageFate", "LOSE": "REQUEST_LOST", "WATCHING": "OBSERVE_ONLY"},
+    "labs.cluster.grading": {
+        "NO_START": "NO_START_PREFIX",
+        "FREED_WITHIN": "MEMORY_RELEASE_TIMEOUT",
+        "MEASURE_EVERY": "MEMORY_POLL_INTERVAL",
+        "no_start": "no_start_message",
+        "play": "run_graded_test",
+        "grade_of": "grading_info_of",
+    },
+    "labs.cluster.operations": {
+        "SHARE_OF_GETS": "GET_FRACTION",
+        "SHARE_OF_PUTS": "PUT_FRACTION",
+        "LONGEST_PAUSE": "MAX_THINK_TIME",
+        "STALLED": "STALL_TIMEOUT",
+        "STARVED": "STARVATION_TIMEOUT",
+    },
+    "labs.cluster.storm": {
+        "DEATH_WITHIN": "DEATH_DETECTION_TIMEOUT",
+        "LULL": "FAULT_GAP_RANGE",
+        "PAUSE": "PAUSE_RANGE",
+        "DEAD": "DOWNTIME_RANGE",
+        "MOST_LOSS": "MAX_LOSS_PROBABILITY",
+        "MOST_DUPLICATION": "MAX_DUPLICATE_PROBABILITY",
+        "MOST_REORDERING": "MAX_REORDER_PROBABILITY",
+        "LONGEST_DELAY": "MAX_DELAY",
+    },
+    "labs.course.mistakes": {"Caught": "DetectionFrequency"},
+    "labs.live.cluster_state": {
+        "RECENT": "MAX_RECENT_OPERATIONS",
+        "ServerView": "ClusterObservations",
+        "odds_text": "describe_faults",
+        "picture": "build_picture",
+    },
+    "labs.live.command_table": {"SESSION": "SESSION_TOPIC", "known": "require_known_name", "carry_out": "execute"},
+    "labs.live.layouts": {"FIRST_CLERKS": "INITIAL_CLERKS", "shape": "load_layout"},
+    "labs.story.table_text": {
+        "MOST_NUMBERS": "MAX_NUMBERED_COLUMNS",
+        "MOST_ROWS": "MAX_ROWS",
+        "LONGEST_NAMES": "MAX_JOINED_NAMES_LENGTH",
+        "WIDEST_NAMES": "MAX_NAME_COLUMN_WIDTH",
+        "at_the_failure": "table_at_failure",
+    },
+    "labs.support.text": {
+        "SHOWN": "MAX_VALUE_LENGTH",
+        "LONGEST": "MAX_TEXT_LENGTH",
+        "MAX_PARAMS": "MAX_PARAMS_BYTES",
+        "BEFORE": "CONTEXT_BEFORE",
+        "shortened": "truncate_middle",
+        "visible": "printable_line",
+        "readable": "printable_filename",
+        "counted": "pluralize",
+    },
+    "labs.traces.events": {"Unreadable": "UnreadableTrace"},
+    "labs.grading": {"Grade": "GradingInfo"},
+    "labs.live.acting": {"Player": "PlayedServer"},
+    "labs.mistakes": {"Kind": "MistakeKind"},
+    "labs.storm": {"Blow": "Fault"},
+}
+"""For each module that a release has made public, the names in it that have changed: the new name by the old one."""
+
+
+def add_old_names(namespace: dict[str, object]) -> None:
+    """Add aliases for the old names to a module's `globals()`. Mypy does not see them, so our code cannot use them."""
+    for old, new in RENAMED_NAMES[str(namespace["__name__"])].items():
+        namespace[old] = namespace[new]

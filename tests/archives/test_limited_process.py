@@ -1,0 +1,33 @@
+"""Tests of `run_with_limits`: if the separate process crashes, the calling process continues, and gets a `SubmissionRefused`."""
+
+import mmap
+import os
+import signal
+
+import pytest
+
+from labs.archives.limited_process import MAX_EXTRA_MEMORY_BYTES, SubmissionRefused, run_with_limits
+
+
+def test_the_result_is_returned() -> None:
+    assert run_with_limits(sorted, [2, 1]) == [1, 2]
+
+
+@pytest.mark.parametrize(
+    ("work", "argument", "reason"),
+    [
+        (int, "x", "cannot be read .invalid literal"),
+        (bytearray, 2**40, "too much memory"),
+        (os._exit, 0, "too much memory"),
+        (signal.raise_signal, signal.SIGKILL, "too much memory"),
+    ],
+)
+def test_a_failure_is_raised_with_its_reason(work: type, argument: object, reason: str) -> None:
+    with pytest.raises(SubmissionRefused, match=reason):
+        run_with_limits(work, argument)
+
+
+def test_the_memory_of_the_grader_does_not_count_towards_the_limit() -> None:
+    """Otherwise, all submissions would be refused once the grades of a class need much memory."""
+    with mmap.mmap(-1, MAX_EXTRA_MEMORY_BYTES, flags=mmap.MAP_PRIVATE):
+        assert run_with_limits(lambda: len(bytes(MAX_EXTRA_MEMORY_BYTES // 4))) == MAX_EXTRA_MEMORY_BYTES // 4

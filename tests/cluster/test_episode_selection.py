@@ -1,0 +1,59 @@
+"""Which episodes a sweep plays, and which of them count."""
+
+from collections import Counter
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from labs.cluster.episode_selection import MAX_REPLACEMENTS, EpisodeCounts, EpisodeRun, run_episodes
+
+
+def played(order, size, seed=1, tries=2, arises_at=None, failing=""):
+    """Return the tally and all runs. `arises_at` has the try in which an episode arises, if that is not the first."""
+    runs = []
+
+    def run(name):
+        runs.append(name)
+        return EpisodeRun(name not in failing, runs.count(name) >= (arises_at or {}).get(name, 1))
+
+    return run_episodes(order, size, run, tries, seed), "".join(runs)
+
+
+def test_seeds_go_through_the_order_and_begin_again():
+    assert [played("abcde", 2, seed)[1] for seed in range(5)] == ["e", "ab", "cd", "e", "ab"]
+    assert played("", 2, seed=7) == (EpisodeCounts(), "")
+
+
+def test_an_episode_gets_a_second_try_and_then_the_next_one_replaces_it():
+    assert played("abcde", 3, arises_at={"a": 2, "b": 3}) == (EpisodeCounts(5, set("acd"), {"b"}), "aabbcd")
+
+
+def test_a_failure_ends_the_sweep_without_a_second_try():
+    assert played("abcde", 4, failing="b") == (EpisodeCounts(5, set("ab")), "ab")
+    assert played("abcde", 4, failing="b", arises_at={"b": 2}) == (EpisodeCounts(5, {"a"}, {"b"}), "ab")
+
+
+@given(st.lists(st.integers(1, 3), max_size=60), st.integers(1, 30))
+def test_only_episodes_that_arose_count_and_the_runs_have_a_limit(needed_tries, size):
+    arises_at = {chr(ord("A") + number): each for number, each in enumerate(needed_tries)}
+    order = "".join(arises_at)
+    tally, runs = played(order, size, arises_at=arises_at)
+    tried = "".join(Counter(runs))
+    assert order.startswith(tried)
+    assert tally.played == {name for name in tried if arises_at[name] <= 2}
+    assert tally.missed == set(tried) - tally.played
+    assert len(tried) <= size + MAX_REPLACEMENTS
+    assert len(tally.played) == size or tried == order[: size + MAX_REPLACEMENTS]
+
+
+def test_an_episode_that_arises_with_another_seed_is_no_longer_missed():
+    tally = EpisodeCounts(4, {"a"}, {"b", "c"})
+    tally.add(EpisodeCounts(4, {"b"}, {"a"}))
+    assert tally == EpisodeCounts(4, {"a", "b"}, {"c"})
+
+
+def test_a_short_order_is_not_few_episodes_but_an_empty_one_is():
+    assert not EpisodeCounts(2, set("ab")).played_few(30)
+    assert not EpisodeCounts(50, set("ab"), set("cde")).played_few(4)
+    assert EpisodeCounts(50, set("ab"), set("cde")).played_few(5)
+    assert EpisodeCounts().played_few(30)

@@ -1,0 +1,187 @@
+"""Grades and missing runs, computed from facts."""
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from labs.grade.ledger import compute_grades
+from labs.grade.ledger import grades as shapes
+from labs.grade.ledger.compute_grades import GradingStage, Ledger
+from labs.grade.ledger.facts import (
+    Adjustment,
+    Corrected,
+    Graded,
+    GradingSettings,
+    HandedIn,
+    JournalHeader,
+    Regraded,
+    Work,
+    WorkResults,
+)
+from labs.grade.ledger.facts import Tested as Ran  # pytest would take this name for a class of tests
+from labs.grade.ledger.grades import Correction, Grade
+from labs.scoring.results import Attempt, result_with_status
+
+WORK = Work("x", "x", "x", "class/x", "digest")
+HIDDEN = "/staff/test_hidden.py::test_h"
+
+
+def blank(name, points=2, essential=False):
+    return Attempt(name, name, "A", "s", "lab", "process", points, essential=essential)
+
+
+def entry(name, points, ran=True, status=None):
+    """Make the result of a test that is worth two points."""
+    result = result_with_status(blank(name), status or ("passed" if points else "failed" if ran else "skipped"))
+    return shapes.TestGrade(**msgspec.structs.asdict(result) | {"points": points, "seconds": 1.0}, part="A", ran=ran)
+
+
+def grade(*tests, outcome="graded", note=""):
+    """Make a grade with these tests."""
+    names = {"id": "x", "name": "x", "folder": "x", "source": "class/x"}
+    total = sum(test.points for test in tests)
+    return Grade(
+        **names, outcome=outcome, note=note, points=total, max_points=2 * len(tests), seconds=5.0, tests=[*tests]
+    )
+
+
+def header(*tests):
+    catalogue = [blank(test) if isinstance(test, str) else test for test in tests]
+    return JournalHeader(GradingSettings((), None, False, "all", 1.0), catalogue, 0.0)
+
+
+def results(*tests, outcome="graded", repeated=False):
+    return WorkResults(outcome, "" if outcome == "graded" else "out of time", [*tests], 5.0, repeated=repeated)
+
+
+def ran(*tests, **options):
+    return Ran(["x"], results(*tests, **options), 0.0)
+
+
+def again(*tests, best=False, **options):
+    return Regraded({"x": results(*tests, **options)}, 0.0, best=best)
+
+
+def ledger(tests, *facts):
+    return Ledger().after(header(*tests), HandedIn([WORK], 0.0), *facts)
+
+
+def graded(tests, *facts):
+    return compute_grades.grade(ledger(tests, *facts), "x")
+
+
+def points(came):
+    """For each test, return its points and its previous points."""
+    return [(test.points, test.before) for test in came.tests]
+
+
+def due(facts):
+    return {
+        stage: [test.test for run in compute_grades.pending_runs(facts, stage) for test in run.tests]
+        for stage in GradingStage
+    }
+
+
+def test_there_is_no_grade_until_all_stages_have_run():
+    facts = ledger(["a", HIDDEN])
+    assert due(facts) == {GradingStage.PUBLIC: ["a"], GradingStage.HIDDEN: [HIDDEN], GradingStage.UNCLEAR: []}
+    facts.note(ran(entry("a", 2)))
+    assert (
+        compute_grades.grades(facts),
+        due(facts)[GradingStage.PUBLIC],
+        compute_grades.pending_runs(facts, GradingStage.HIDDEN)[0].spent,
+    ) == ({}, [], 5.0)
+    facts.note(ran(entry(HIDDEN, 2)))
+    assert (compute_grades.grade(facts, "x").points, compute_grades.grade(facts, "x").seconds) == (4, 10.0)
+    assert not any(due(facts).values())
+
+
+def test_hidden_tests_do_not_run_after_a_timeout_and_all_run_again_after_a_failure_of_the_harness():
+    facts = ledger(["a", HIDDEN], ran(entry("a", 2), outcome="timed out"))
+    assert (any(due(facts).values()), compute_grades.grade(facts, "x").points) == (False, 2)
+    facts = ledger(["a", HIDDEN], ran(entry("a", 2)), ran(entry(HIDDEN, 0, ran=False), outcome="broken"))
+    assert (due(facts)[GradingStage.PUBLIC], compute_grades.grade(facts, "x").needs_attention) == (["a"], True)
+
+
+def test_a_timeout_before_an_essential_test_gains_nothing():
+    tests = [blank("a", 8), blank("b", essential=True)]
+    finishes = graded(tests, ran(entry("a", 2), entry("b", 0)))
+    hangs = graded(tests, ran(entry("a", 2), entry("b", 0, ran=False), outcome="timed out"))
+    assert hangs.points == finishes.points == 5
+    assert 'the essential test "b" did not run' in hangs.remarks
+
+
+def test_a_test_without_a_verdict_gets_one_second_chance_which_is_no_regrade():
+    first = ran(entry("a", 0, status="inconclusive"), entry("b", 2))
+    (run,) = compute_grades.pending_runs(ledger("ab", first), GradingStage.UNCLEAR)
+    assert ([test.test for test in run.tests], run.must_prove) == (["a"], True)
+    came = graded("ab", first, ran(entry("a", 2), repeated=True))
+    assert (points(came), came.before, came.seconds) == ([(2, None), (2, None)], None, 10.0)
+    facts = ledger("ab", first, ran(entry("a", 0, ran=False), outcome="timed out", repeated=True))
+    assert (compute_grades.grade(facts, "x").outcome, compute_grades.grade(facts, "x").needs_attention) == (
+        "graded",
+        True,
+    )
+    assert not any(due(facts).values())
+
+
+def test_the_new_result_counts_or_with_best_the_better_one():
+    old, new = ran(entry("a", 2), entry("b", 0), entry("c", 2)), (entry("a", 0), entry("b", 2))
+    came = graded("abc", old, again(*new))
+    assert (points(came), came.before, came.points, came.max_points) == ([(0, 2), (2, 0), (2, None)], 4, 4, 6)
+    assert points(graded("abc", old, again(*new, best=True))) == [(2, 2), (2, 0), (2, None)]
+
+
+@pytest.mark.parametrize("outcome", ["timed out", "broken", "refused"])
+def test_wasting_time_does_not_keep_the_old_points(outcome):
+    old, new = ran(entry("a", 2), entry("b", 2), entry("c", 2)), (entry("a", 0), entry("b", 0, ran=False))
+    came = graded("abc", old, again(*new, outcome=outcome))
+    assert (points(came), came.outcome, came.note) == ([(0, 2), (0, 2), (2, None)], outcome, "out of time")
+    assert graded("abc", old, again(*new, outcome=outcome, best=True)).points == 6
+
+
+def test_a_timeout_is_forgotten_once_all_tests_have_run():
+    old = ran(entry("a", 2), entry("b", 0, ran=False), outcome="timed out")
+    came = graded("ab", old, again(entry("b", 2)))
+    assert (came.outcome, came.note, points(came)) == ("graded", "", [(2, None), (2, 0)])
+    assert graded("ab", old, again(entry("a", 2))).outcome == "timed out"
+
+
+def test_a_correction_keeps_its_share_and_outlives_the_work():
+    facts = ledger([blank("a", 100)], ran(entry("a", 2)), Corrected([Adjustment("x", "late", -10, 100)], 0.0))
+    facts.note(Regraded({}, 0.0, header(blank("a", 10))))
+    assert (compute_grades.grade(facts, "x").points, compute_grades.grade(facts, "x").remarks) == (
+        9,
+        "corrected by -1 points: late",
+    )
+    facts.note(HandedIn([replace(WORK, digest="new", late=True)], 0.0))
+    assert compute_grades.grade(facts, "x") is None
+    came = compute_grades.grade(facts.after(ran(entry("a", 2)), again(entry("a", 2))), "x")
+    assert (came.points, came.remarks) == (9, "handed in late; corrected by -1 points: late")
+
+
+def test_a_stored_grade_of_a_release_is_computed_again_as_it_was():
+    old = replace(grade(entry("a", 2), entry("b", 0)), digest="d", note="slow; a link", remark="a link", team="red")
+    old = replace(old, corrections=[Correction(-0.5, "late")], points=1.5, before=2, version="v", late=True)
+    facts = Ledger().after(header("a", "b"), Graded(old, 0.0))
+    assert (replace(compute_grades.grade(facts, "x"), hand_ins=[]), any(due(facts).values())) == (old, False)
+
+
+def test_files_that_staff_corrected_in_a_release_still_belong_to_the_same_work():
+    first = replace(grade(entry("a", 0)), digest="handed in")
+    second = replace(grade(replace(entry("a", 2), before=0)), digest="corrected", before=0)
+    came = compute_grades.grade(Ledger().after(header("a"), Graded(first, 0.0), Graded(second, 0.0)), "x")
+    assert (came.digest, came.points) == ("handed in", 2)
+
+
+def test_students_do_not_see_the_output_of_a_broken_harness():
+    """It may contain the messages of hidden tests."""
+    came = graded(["a", HIDDEN], Ran(["x"], WorkResults("broken", "the secret reason", []), 0.0))
+    assert b"secret" not in msgspec.json.encode(came.for_student())
+    assert grade(outcome="timed out", note="after 60 s").for_student().remarks == "after 60 s"
+
+
+def test_students_do_not_see_how_long_a_hidden_test_took():
+    """A server could tell them something about the test by waiting."""
+    (seen,) = grade(entry(HIDDEN, 0)).for_student().tests
+    assert seen.seconds == 0.0

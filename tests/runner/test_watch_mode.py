@@ -1,0 +1,230 @@
+"""Test `lab test --watch`, partly as a real process that watches real files."""
+
+import os
+import queue
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, Self
+from uuid import uuid4
+
+import psutil
+import pytest
+
+from labs.course import inherited_course
+from labs.runner.order import in_learning_order
+from labs.runner.selection import select
+from labs.runner.watch_mode import plan, syntax_errors, watched_paths
+from tests.commands import LIMIT, ROOT
+from tests.marked import MARK, marked
+
+WAITS: Final = "\n        if not self.acknowledged:\n            return\n"
+
+
+# --- the plan --------------------------------------------------------------------------------------------------------
+
+
+def runs(failed_before, failing_now):
+    """Play a plan for lab 1, in which these stages fail. Return the stages of each run, hidden ones in brackets."""
+    tests = in_learning_order(inherited_course(), select(inherited_course(), ["lab1"]))
+    planned = plan(tests, {test.id for test in tests if test.position.stage in failed_before})
+    played, failed = [], None
+    with suppress(StopIteration):
+        while run := planned.send(failed):
+            stages = "all" if run.tests == tests else "".join(sorted({str(test.position.stage) for test in run.tests}))
+            played.append(stages if run.is_shown else f"({stages})")
+            failed = {test.id for test in run.tests if test.position.stage in failing_now}
+    return " ".join(played)
+
+
+@pytest.mark.parametrize(
+    ("before", "now", "expected"),
+    [
+        ([], [4], "all"),
+        ([1, 2], [1, 2], "1"),
+        ([4, 5], [4, 5], "4 (123)"),
+        ([4, 5], [5], "4 all"),
+        ([4, 5], [2, 3, 4], "4 (123) 2 (1)"),
+    ],
+)
+def test_the_current_stage_runs_first_and_the_earliest_failure_is_shown_last(before, now, expected):
+    assert runs(before, now) == expected
+
+
+def test_without_stages_the_failed_tests_run_first():
+    tests = select(inherited_course(), ["counter"])
+    assert next(plan(tests, {tests[1].id, tests[3].id})).tests == [tests[1], tests[3]]
+
+
+# --- what is watched -------------------------------------------------------------------------------------------------
+
+
+def test_the_tested_packages_are_watched(tmp_path: Path) -> None:
+    (tmp_path / "lab3_shardkv").mkdir()
+    assert watched_paths(inherited_course(), None, ["lab1_pbservice"]) == [ROOT / "lab1_pbservice"]
+    both = ["lab3_shardkv", "lab2_kvpaxos"]
+    assert watched_paths(inherited_course(), tmp_path, both) == [tmp_path / "lab3_shardkv", ROOT / "lab2_kvpaxos"], (
+        "lab 3 uses the Paxos of the reference solution"
+    )
+    (tmp_path / "lab2_kvpaxos").mkdir()
+    assert watched_paths(inherited_course(), tmp_path, both) == [tmp_path / "lab3_shardkv", tmp_path / "lab2_kvpaxos"]
+    (tmp_path / "lab.toml").write_text('[lab1_pbservice]\ncommand = ["sh"]\n')
+    assert watched_paths(inherited_course(), tmp_path, ["lab1_pbservice"]) == [tmp_path]
+
+
+def test_syntax_errors_are_found_without_executing_the_code(tmp_path: Path) -> None:
+    (tmp_path / "good.py").write_text("raise SystemExit('this must never run')\n")
+    (tmp_path / "bad.py").write_text("def f():\n    if x\n        pass\n")
+    (tmp_path / "worse.py").write_bytes(b"\0")
+    bad, worse = syntax_errors([tmp_path])
+    assert "bad.py, line 2: expected ':'\n        if x\n            ^" in bad
+    assert "worse.py" in worse
+
+
+def test_the_caret_of_a_syntax_error_allows_for_tabs(tmp_path: Path) -> None:
+    (tmp_path / "tabs.py").write_text("def f():\n\treturn 1 ? 2\n")
+    (error,) = syntax_errors([tmp_path])
+    _, line, caret = error.splitlines()
+    assert line[caret.index("^")] == "?"
+
+
+# --- the command -----------------------------------------------------------------------------------------------------
+
+
+class Watching:
+    """A running `lab test --watch`, its output, and all processes that it starts."""
+
+    def __init__(self, *words: object) -> None:
+        self._mark = uuid4().hex
+        self.process = subprocess.Popen(
+            [sys.executable, "-u", "-m", "labs", "test", *map(str, words), "--watch"],
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            env=os.environ | {MARK: self._mark, "NO_COLOR": "1"},
+            start_new_session=True,
+        )
+        self._lines: queue.Queue[str] = queue.Queue()
+        self.said: list[str] = []
+        self._listener = threading.Thread(target=self._listen, daemon=True)
+        self._listener.start()
+
+    def _listen(self) -> None:
+        assert self.process.stdout
+        with self.process.stdout as lines:
+            for line in lines:
+                self._lines.put(line)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.process.kill()
+        self.process.wait()
+        self._listener.join(LIMIT)
+
+    def until(self, text: str) -> list[str]:
+        """Read the output up to a line with this text. Return the lines that were read."""
+        read: list[str] = []
+        while not read or text not in read[-1]:
+            try:
+                read.append(self._lines.get(timeout=LIMIT))
+            except queue.Empty:
+                raise AssertionError(f"expected {text!r}, got {''.join(self.said + read)}") from None
+        self.said += read
+        return read
+
+    def others(self) -> list[psutil.Process]:
+        """Return all processes that the command has started, but not the command itself."""
+        return [process for process in marked(self._mark) if process.pid != self.process.pid]
+
+    def wait_for_servers(self) -> None:
+        """Wait until a run has started a fork server and servers."""
+        deadline = time.monotonic() + LIMIT
+        while len(self.others()) < 4:
+            assert time.monotonic() < deadline, f"expected servers, got {self.said}"
+            time.sleep(0.05)
+
+    def end(self, number: signal.Signals = signal.SIGINT) -> None:
+        """Interrupt the command, and check that no process is left."""
+        self.process.send_signal(number)
+        self.until("no longer watching")
+        assert self.process.wait(LIMIT) == 130
+        assert not self.others()
+
+
+@pytest.fixture
+def mine(tmp_path: Path) -> Path:
+    """A submission of lab 1 whose view service does not wait for the primary's acknowledgement."""
+    shutil.copytree(ROOT / "lab1_pbservice", tmp_path / "mine" / "lab1_pbservice")
+    core = core_of(tmp_path / "mine")
+    text = core.read_text()
+    assert text.count(WAITS) == 1
+    core.write_text(text.replace(WAITS, "\n"))
+    return tmp_path / "mine"
+
+
+def core_of(submission: Path) -> Path:
+    return submission / "lab1_pbservice" / "viewservice" / "core.py"
+
+
+@pytest.mark.parametrize("world", ["sim", "process"])
+@pytest.mark.slow
+def test_watching_while_a_mistake_is_corrected_and_a_syntax_error_is_made(mine: Path, world: str) -> None:
+    right = (ROOT / "lab1_pbservice/viewservice/core.py").read_text()
+    wrong = core_of(mine).read_text()
+    selection = ["viewservice", "-k", "first_primary or waits_for_ack", "--world", world, "-n0", "--submission", mine]
+    with Watching(*selection) as watching:
+        watching.until("Next: Viewserver waits for primary to ack view")
+        watching.until("Watching for changes")
+        core_of(mine).write_text(wrong + "\n")
+        read = watching.until("The earlier tests still pass. Watching for changes")
+        assert not any("First primary" in line for line in read)
+        core_of(mine).write_text(right)
+        watching.until("Since the last run: 1 fixed.")
+        watching.until("2 passed in")
+        watching.until("Watching for changes")
+
+        core_of(mine).write_text(wrong.replace("class ", "clas ", 1))
+        read = watching.until("Python cannot parse the code")
+        assert any("core.py, line" in line for line in read)
+        core_of(mine).write_text(wrong)
+        watching.until("Since the last run: 1 newly failing.")
+        watching.end()
+
+
+@pytest.mark.slow
+def test_a_change_interrupts_the_run_and_starts_another(mine: Path) -> None:
+    with Watching("pbservice", "-k", "repeated", "-n2", "--submission", mine) as watching:
+        watching.wait_for_servers()
+        before = {process.pid for process in watching.others()}
+        core_of(mine).write_text((ROOT / "lab1_pbservice/viewservice/core.py").read_text())
+        read = watching.until("core.py has changed")
+        assert any("interrupted: " in line for line in read)
+        assert not any("left behind" in line for line in read)
+        assert not before & {process.pid for process in watching.others()}
+        watching.wait_for_servers()
+        watching.end()
+
+
+@pytest.mark.slow
+def test_a_watch_is_ended_by_sigterm_too(mine: Path) -> None:
+    with Watching("viewservice", "-k", "first_primary", "-n0", "--submission", mine) as watching:
+        watching.until("Watching for changes")
+        watching.end(signal.SIGTERM)
+
+
+@pytest.mark.slow
+def test_nothing_is_left_of_a_watch_that_is_killed(mine: Path) -> None:
+    with Watching("pbservice", "-k", "repeated", "-n0", "--submission", mine) as watching:
+        watching.wait_for_servers()
+        watching.process.kill()
+        deadline = time.monotonic() + LIMIT
+        while others := watching.others():
+            assert time.monotonic() < deadline, others
+            time.sleep(0.05)
