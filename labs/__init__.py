@@ -25,13 +25,13 @@ Students' commands:
 
 * `scoring`: The points of a test, and how certain its result is. `grade` adds up the points for a class.
 * `story`: Explains a failed run: the events about its subject, and the state table at the failure.
-* `report`: The page that shows a run, with a picture of each failure.
+* `report`: The page that shows a run, with a diagram of each failure.
 * `runner`: `lab test` finds graded tests, runs them and shows the results.
 * `repl`: The prompt of `lab debug` and `lab up`: its commands, completion and help.
 * `debugger`: The commands `lab debug`, `lab shrink` and `lab replay` for simulated runs.
 * `live`: `lab up` starts a live cluster to play with.
 * `starter`: A student's first files, from `lab new`, and `lab update`.
-* `presubmit`: The checks of `lab pack`: what works at home, but would not in grading.
+* `presubmit`: The checks of `lab pack`: what works on a student's machine, but would not in grading.
 * `archives`: `lab pack` makes the archive to hand in, and the grader unpacks it.
 
 Staff's commands:

@@ -131,7 +131,7 @@ def read_file(source: Path, name: str) -> bytes:
 
 
 def extract(archive: Path, target: Path) -> None:
-    """Unpack an archive into the new folder `target`. Unlike `unpack_submission`, this moves nothing and opens no inner archives.
+    """Unpack an archive into the new folder `target`, without moving files or opening inner archives.
 
     Backslashes stay in the names, so that the files are exactly those that were packed.
     """

@@ -79,7 +79,7 @@ def _start(options: BenchmarkOptions) -> Metric:
 
 
 def _unfinished(options: BenchmarkOptions) -> Iterator[Metric]:
-    """Measure how long the tests take if a part of the solution is missing, for each mistake in `UNFINISHED_MISTAKES`."""
+    """Measure how long the tests take if a part of the solution is missing, for each of `UNFINISHED_MISTAKES`."""
     unfinished = []
     for table in mistakes.load_all(read_course("")).values():
         unfinished += [mistake for mistake in table if mistake.name in UNFINISHED_MISTAKES]

@@ -57,7 +57,7 @@ def exclusive_lock(lock: Path) -> Iterator[None]:
 
 
 def _prune(builds: Path) -> None:
-    """Delete the builds in this folder, except for the `MAX_CACHED_BUILDS` most recently used ones and those that are in use."""
+    """Delete the builds in this folder, except those in use and the `MAX_CACHED_BUILDS` most recently used."""
     with exclusive_lock(builds / _CACHE_LOCK_FILE):
         newest_first = sorted(builds.glob(f"*/{_LAST_USED_FILE}"), key=lambda file: -file.stat().st_mtime_ns)
         for timestamp_file in newest_first[MAX_CACHED_BUILDS:]:

@@ -201,8 +201,9 @@ def warning(program: SubmissionCommand) -> str:
             names.extend(mentioned - set(names))
         elif b"san_init" in content and _SANITIZER.search(content):
             return (
-                f"{printable_line(str(Path(name)))} is built with a sanitizer. It cannot start in the sandbox of the grader, "
-                "and gets no points there. Remove -fsanitize or -race from the build before you hand it in."
+                f"{printable_line(str(Path(name)))} is built with a sanitizer. It cannot start in the sandbox "
+                "of the grader, and gets no points there. "
+                "Remove -fsanitize or -race from the build before you hand it in."
             )
     return ""
 

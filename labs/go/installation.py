@@ -58,7 +58,10 @@ class GoInstallation(NamedTuple):
 
 
 def find(folder: Path | None = None) -> GoInstallation:
-    """Return the Go of a folder that the user trusts. With None, or if it has none, the default Go. Raises `GoUnavailable`."""
+    """Return the Go of a folder that the user trusts, or raise `GoUnavailable`.
+
+    Without a folder, or if it has no Go of its own, return the default Go.
+    """
     program = shutil.which("go")
     if program is None:
         raise GoUnavailable("there is no `go` in PATH")

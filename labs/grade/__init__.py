@@ -2,8 +2,8 @@
 
 * `grade_command`: The command `lab grade`. `record_hand_ins` turns its submissions into facts, `time_hints` adds what
   else is known about their times, and `wrong_lab` refuses those of another lab. `dry_run` only shows them.
-* `regrade`: The command `lab regrade`. `student_lookup` finds its students, `corrections` reads its corrections by
-  hand, `deadline_options` its times, and `choose_hand_in` lists hand-ins and lets another one count.
+* `regrade`: The command `lab regrade`. `student_lookup` finds its students, `corrections` reads its manual
+  corrections, `deadline_options` its times, and `choose_hand_in` lists hand-ins and lets another one count.
 
 Each folder imports only those above it in this list:
 

@@ -125,7 +125,7 @@ class NameResolver:
 
 
 class _SpellingIndex:
-    """Finds the students or teams that a spelling may mean. It tries the `_NORMALIZERS` in order, until one gives a match."""
+    """Finds the students or teams that a spelling may mean, with the first of the `_NORMALIZERS` that matches."""
 
     def __init__(self, meanings: Iterable[tuple[str, str]]) -> None:
         self._meanings: dict[tuple[int, str], set[str]] = defaultdict(set)

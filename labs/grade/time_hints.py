@@ -1,4 +1,7 @@
-"""Collect what class lists, commits and platforms say about the time of each hand-in. `ledger.arrival_times` weighs it."""
+"""Collect what class lists, commits and platforms say about the time of each hand-in.
+
+`ledger.arrival_times` weighs these hints.
+"""
 
 from msgspec.structs import replace
 

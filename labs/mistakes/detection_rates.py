@@ -52,7 +52,7 @@ class DetectionCount:
     test: str
     suite: str
     named: bool
-    """Whether the table of mistakes lists this test for the mistake. If not, the test gets only `INITIAL_SEEDS` seeds."""
+    """Whether the table of mistakes lists this test for the mistake. If not, it gets only `INITIAL_SEEDS` seeds."""
     points: float = 0.0
     """The points of the test."""
     runs: int = 0

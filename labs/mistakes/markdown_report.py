@@ -26,7 +26,8 @@ Language models wrote the mistakes that come with this project, and sorted them 
 SEEDS_TEXT: Final = """, in the simulation. Each run has
   its own seed. A test that fails nearly always ran with few seeds, because more seeds would show nothing new"""
 CONFIDENCE_TEXT: Final = f""" With {1 - confidence_bounds.SIGNIFICANCE_LEVEL:.0%}
-  confidence, {confidence_bounds.RECOMMENDED_SEEDS} seeds show the mistake with a probability of more than {confidence_bounds.MIN_DETECTION_PROBABILITY:.0%}, unless the row says
+  confidence, {confidence_bounds.RECOMMENDED_SEEDS} seeds show the mistake with a probability of more than \
+{confidence_bounds.MIN_DETECTION_PROBABILITY:.0%}, unless the row says
   otherwise"""
 OTHER_WORLD_TEMPLATE: Final = "* **In {where}** shows the rate and the seconds there.\n"
 

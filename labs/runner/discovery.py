@@ -114,7 +114,10 @@ def wrong_course_message(course: Course, path: Path) -> str | None:
     if owner and owner not in course.suites:
         return _not_in_course(course, path, owner)
     if owner is None and path in _imported_files(course):
-        return f"the tests of this course only import {display_path(path)}. Choose one of the suites {_suite_names(course)}"
+        return (
+            f"the tests of this course only import {display_path(path)}. "
+            f"Choose one of the suites {_suite_names(course)}"
+        )
     return None
 
 
@@ -229,7 +232,8 @@ def check_stages(course: Course, labs: Iterable[Lab]) -> None:
                 if name.lower() not in names:
                     advice = suggestion(name, names.values())
                     warn_once(
-                        f"{display_path(lab.folder / MANIFEST_FILE)}: {name!r} in stage {number} names no test. {advice}"
+                        f"{display_path(lab.folder / MANIFEST_FILE)}: "
+                        f"{name!r} in stage {number} names no test. {advice}"
                     )
 
 

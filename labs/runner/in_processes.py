@@ -54,7 +54,7 @@ LOAD_THROTTLE: Final = LoadThrottle()
 
 
 class ProcessRunner:
-    """Runs tests in real processes. The tests share the fork servers: the processes that start servers (see `ForkServerPool`)."""
+    """Runs tests in real processes. The tests share the fork servers that start their servers (see `ForkServerPool`)."""
 
     def __init__(self, launcher: Launcher, programs: ProgramCache, options: TestOptions, lock: RunLock | None) -> None:
         self.options = options
@@ -138,7 +138,7 @@ class ProcessRunner:
         return replace(report, starved=starved, tally=tally)
 
     def _conclusively(self, item: GradedItem, seed: int, folder: Path, explains: bool = True) -> WorldReport:
-        """Run the test once. If it fails on a busy machine, repeat it `REQUIRED_PASSES` times, while no other test runs.
+        """Run the test once, and repeat it `REQUIRED_PASSES` times in isolation if it fails on a busy machine.
 
         If `explains` is true, a test that failed without hanging may run once more, to record all messages.
         """

@@ -166,7 +166,8 @@ class TestOptions:
         default=DEFAULT_SUBMISSION,
         type=FOLDER,
         metavar="DIR",
-        help=f"Use the lab packages in DIR, or in an archive.  [default: {DEFAULT_SUBMISSION or 'the reference solution'}]",
+        help=f"Use the lab packages in DIR, or in an archive.  "
+        f"[default: {DEFAULT_SUBMISSION or 'the reference solution'}]",
     )
     json: Path | None = _option("--json", "json", type=NEW_FILE, metavar="FILE", help="Write the results as JSON.")
     junit: Path | None = _option("--junit", type=NEW_FILE, metavar="FILE", help="Write the results as JUnit XML.")

@@ -117,7 +117,8 @@ def _refuse_replaced(course: Course, target: _Target) -> None:
         new_test = replacements(course, suite, target.path).get(target.test)
         if new_test and target.path in suite.files:
             raise BadUsage(
-                f"this course has its own version of {new_test.name}. Run {display_path(new_test.file)}::{new_test.name}"
+                f"this course has its own version of {new_test.name}. "
+                f"Run {display_path(new_test.file)}::{new_test.name}"
             )
 
 

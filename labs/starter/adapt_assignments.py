@@ -150,8 +150,8 @@ def _changes(
             changes.append(passages.Replacement(place.end, place.end, new))
         else:  # staff may have edited the assignment, and must still be able to hand it out
             warn_once(
-                f"The assignment of {lab.name} may not fit your course: {display_path(lab.folder / PASSAGES_FILE)} expects these"
-                f" words exactly once: {words!r}"
+                f"The assignment of {lab.name} may not fit your course: {display_path(lab.folder / PASSAGES_FILE)}"
+                f" expects these words exactly once: {words!r}"
             )
     for rule in dropped:
         changes += passages.without_rule(text, rule, instead.get(rule, ""))

@@ -27,7 +27,7 @@ def _official(names: Collection[str]) -> list[str]:
 
 
 def save_originals(handout: Path) -> None:
-    """Write `ORIGINALS_ARCHIVE` into a new handout. The archive has no times, so it changes only if one of its files does."""
+    """Write `ORIGINALS_ARCHIVE` into a new handout, without timestamps, so that it changes only if a file does."""
     names = {str(file.relative_to(handout)) for file in all_files(handout)}
     with zipfile.ZipFile(handout / ORIGINALS_ARCHIVE, "w") as archive:
         for name in sorted(_official(names)):

@@ -86,7 +86,7 @@ def apply(text: str, changes: Iterable[Replacement]) -> str:
 
 
 def _marked(new: str) -> str:
-    """Add `_CHANGE_MARKER` to each line of a new text. It goes at the end, so that a bullet at the start is still found."""
+    """Add `_CHANGE_MARKER` to the end of each line of a new text, so that a bullet at the start is still found."""
     if not new:
         return _CHANGE_MARKER
     return "\n".join(line + _CHANGE_MARKER if line else line for line in new.split("\n"))

@@ -121,8 +121,8 @@ def warn_of_outdated_assignments(repository: Path) -> None:
         page = repository / "mine" / current.parent.name / current.name
         if page.is_file() and b"](RULES.md)" in page.read_bytes() and not page.with_name("RULES.md").exists():
             print(
-                f"Warning: {display_path(page)} was changed, so the update kept it, but it lacks the rules of your course. "
-                f"Save your changes, and replace it with {display_path(current)}",
+                f"Warning: {display_path(page)} was changed, so the update kept it, but it lacks the rules of your "
+                f"course. Save your changes, and replace it with {display_path(current)}",
                 file=sys.stderr,
             )
 

@@ -1,4 +1,4 @@
-"""Tests of `run_with_limits`: if the separate process crashes, the calling process continues, and gets a `SubmissionRefused`."""
+"""Tests of `run_with_limits`: if the separate process crashes, the caller survives and gets a `SubmissionRefused`."""
 
 import mmap
 import os

@@ -71,7 +71,10 @@ def test_old_builds_are_deleted_unless_a_command_uses_them(tmp_path, monkeypatch
     monkeypatch.setattr(build_cache, "MAX_CACHED_BUILDS", 2)
     builds, command = tmp_path / "builds", submission(MAKES)
     in_use = build_submission(command, builds).folder
-    script = "from labs.building import build_submission; import pickle, sys; print(build_submission(*pickle.load(sys.stdin.buffer)).folder)"
+    script = (
+        "from labs.building import build_submission; import pickle, sys; "
+        "print(build_submission(*pickle.load(sys.stdin.buffer)).folder)"
+    )
     Path("mine/source").write_text("#!/bin/sh\n# for another command\n")
     ended = subprocess.check_output([sys.executable, "-c", script], input=pickle.dumps((command, builds)))
     assert Path(ended.decode().strip(), "server").exists()

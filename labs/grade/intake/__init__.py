@@ -1,7 +1,7 @@
 """Read downloads and class lists, and decide which work belongs to which student.
 
 * `platforms`: One module for each gradebook platform, with all that is particular to it.
-* `find_submissions`: Finds the submissions, also in the `downloads` of platforms. Each becomes an `student_entry`.
+* `find_submissions`: Finds the submissions, also in the `downloads` of platforms. Each becomes a `student_entry`.
 * `roster`: Reads a class list, with `spreadsheet` for its file and `column_headings` for the names of its columns.
 * `adjustment_table`: Reads a table of extensions or corrections in the same way. `dates` reads the times in all tables.
 * `matching`: Combines the class list with the submissions. `owners` finds the students of one submission,

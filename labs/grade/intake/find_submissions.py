@@ -211,8 +211,8 @@ def _in_download(archive: Path) -> list[StudentEntry]:
     names = [name for name in _files_in(archive) if not _is_ignored(name)]
     if not names:
         print(
-            f"{printable_filename(archive.name)} is empty or cannot be read. If it is a download of the whole class, unpack it "
-            "with another program and name the folder"
+            f"{printable_filename(archive.name)} is empty or cannot be read. "
+            "If it is a download of the whole class, unpack it with another program and name the folder"
         )
         return []
     above = ""

@@ -1,4 +1,7 @@
-"""Protect the numbers that staff have typed into a column of the class list. `ledger.export_history` has the invariant."""
+"""Protect the numbers that staff have typed into a column of the class list.
+
+`ledger.export_history` has the invariant.
+"""
 
 import re
 from collections.abc import Mapping

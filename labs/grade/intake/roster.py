@@ -1,4 +1,7 @@
-"""Read a class list: the students, with their ids, names and teams. `gradebook_export` writes it again with the points."""
+"""Read a class list: the students, with their ids, names and teams.
+
+`gradebook_export` writes it again with the points.
+"""
 
 import csv
 import re

@@ -333,7 +333,7 @@ class Corrected(msgspec.Struct, tag="corrected", tag_field="event"):
 
 
 class Graded(msgspec.Struct, tag="graded", tag_field="event"):
-    """A whole grade, as earlier releases stored it. `compute_grades` takes it apart into work, results and corrections."""
+    """A whole grade, as earlier releases stored it. `compute_grades` splits it into work, results and corrections."""
 
     grade: Grade
     time: float

@@ -114,8 +114,8 @@ def publish(
         console.print(Text(printable_line(message), "yellow"), soft_wrap=True)
     if overdue := _overdue(journal.ledger):
         message = (
-            f"No grade for {truncate_middle(', '.join(overdue))}, whose due date has passed since the last download of the "
-            "class. Grade a new one, or the same again if nothing has come"
+            f"No grade for {truncate_middle(', '.join(overdue))}, whose due date has passed since the last "
+            "download of the class. Grade a new one, or the same again if nothing has come"
         )
         console.print(Text(printable_line(message), "yellow"), soft_wrap=True)
     grades = {grade.id: grade for grade in result.submissions}

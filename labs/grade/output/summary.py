@@ -43,7 +43,8 @@ def show(
     missing = sorted({layer for grade in result.submissions for layer in grade.missing_layers})
     if missing:
         named = ", ".join(f"{layer} ({layers.LAYER_DESCRIPTIONS[layer]})" for layer in missing)
-        message = f"the sandbox of this machine lacks {named}: {layers.explain_missing_layers(missing)}. See docs/staff/sandbox.md"
+        explanation = layers.explain_missing_layers(missing)
+        message = f"the sandbox of this machine lacks {named}: {explanation}. See docs/staff/sandbox.md"
         console.print(message, style="yellow", soft_wrap=True)
     older = sum(bool(grade.digest) and not grade.version.endswith(version(course)) for grade in result.submissions)
     if older:
@@ -60,8 +61,8 @@ def show(
         )
     if failed := [grade.id for grade in result.submissions if grade.harness_failed]:
         message = (
-            f"The harness failed for {truncate_middle(', '.join(failed))}, so their points may be too low. The errors are in "
-            f"their results. To grade again: {commands.regrade()}"
+            f"The harness failed for {truncate_middle(', '.join(failed))}, so their points may be too low. "
+            f"The errors are in their results. To grade again: {commands.regrade()}"
         )
         console.print(Text(printable(message), "red"), soft_wrap=True)
     for line in _not_built(result):

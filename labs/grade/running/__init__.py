@@ -4,6 +4,6 @@
 * `grader`: Starts the jobs, and shows their `progress`.
 * `job`: Grades one submission: it starts `lab test` as a process, watches it, and reads its results.
 * `replay_commands`: The commands with which a student repeats a failed test.
-* `local`: Runs jobs on this machine. `concurrency` decides how many at once.
+* `local`: Runs jobs on this machine. `concurrency` decides how many run in parallel.
 * `dask_cluster`: Runs jobs on other machines.
 """

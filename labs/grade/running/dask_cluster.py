@@ -132,8 +132,8 @@ class _SchedulerClient:
             if worker_identity != self._identity:
                 raise BadUsage(
                     f"the Dask worker at {worker} has another version of the project, or another course. Stop it, or "
-                    f"restart it with the same as on this machine ({ENVIRONMENT_VARIABLE}=PATH names its copy of the course). "
-                    "Then run the same command again"
+                    f"restart it with the same as on this machine ({ENVIRONMENT_VARIABLE}=PATH names its copy of the "
+                    "course). Then run the same command again"
                 )
         if self._needs_sandbox:
             for worker, why in self._ask_workers(why_unsafe).items():

@@ -9,7 +9,10 @@ from labs.grade.intake.student_entry import StudentEntry
 
 
 class StudentLookup(Protocol):
-    """The members of `owners.OwnerIndex` that a platform may use. Each method returns the lines of the rows that fit."""
+    """The members of `owners.OwnerIndex` that a platform may use.
+
+    Each method returns the line numbers of the matching rows.
+    """
 
     rows: dict[int, Row]
     """The row of each student, by line."""
