@@ -54,7 +54,7 @@ class NameChange(NamedTuple):
 Change = DataChange | NameChange
 
 ChangeFate = list[Any]
-"""How much of an unsynced change survives the server's death, as a JSON value: `CHANGE_KEPT`, `CHANGE_LOST`, or a part of its data.
+"""How much of an unsynced change survives a crash, as JSON: `CHANGE_KEPT`, `CHANGE_LOST`, or a part of its data.
 
 `["cut", 3]` keeps only the first three bytes. `["zeros", 3]` keeps the first three bytes, and sets all others to zero.
 """

@@ -19,7 +19,7 @@ POLL: Final = 0.02
 BACKOFF_AFTER_SECONDS: Final = 2.0
 """Seconds after which a simulated wait may check less often. Most waits that take so long will fail."""
 BACKOFF_FRACTION: Final = 0.2
-"""After `BACKOFF_AFTER_SECONDS`, the pause between two checks is this fraction of the time that has passed since then."""
+"""After `BACKOFF_AFTER_SECONDS`, the pause between two checks is this fraction of the time since then."""
 SERVER_CHECK_INTERVAL: Final = 0.1
 """While a test waits for a task, it checks this often whether a server has ended, in seconds."""
 

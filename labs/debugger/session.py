@@ -19,7 +19,7 @@ from labs.traces.history import Operation
 
 
 class DebugBackend(Protocol):
-    """Plays runs of one test. `player.DebugWorkerClient` does this in a worker process."""
+    """Plays runs of one test. `worker_client.DebugWorkerClient` does this in a worker process."""
 
     def record(self, instead: Sequence[Choice]) -> RecordedRun:
         """Record the whole run, with the choices in `instead` replacing the run's own. Raises `CommandRefused`."""

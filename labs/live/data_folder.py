@@ -103,16 +103,16 @@ class DataFolder:
             return True
         if (stored.package, stored.servers) != (self._description.package, self._description.servers):
             raise BadUsage(
-                f"the data in {display_path(self.path)} belongs to another cluster: {stored.command}. Start that one, or"
-                " choose another folder"
+                f"the data in {display_path(self.path)} belongs to another cluster: {stored.command}. Start that one,"
+                " or choose another folder"
             )
         for peers in self._peers:
             empty = [name for name in peers if not self._disk(name).is_dir() or is_empty(self._disk(name))]
             largest_minority = (len(peers) - 1) // 2
             if len(empty) > largest_minority:
                 raise BadUsage(
-                    f"the files of {', '.join(empty)} are missing in {display_path(self.path)}. The other servers cannot"
-                    " replace so many. Restore the folder from a backup"
+                    f"the files of {', '.join(empty)} are missing in {display_path(self.path)}. The other servers"
+                    " cannot replace so many. Restore the folder from a backup"
                 )
         for name in stored.servers:
             self._check_lives(name)
@@ -126,8 +126,8 @@ class DataFolder:
         file = self.path / "lives" / name
         if not file.is_file() or not re.fullmatch(rb"\s*[1-9]\d*\s*", file.read_bytes()):
             raise BadUsage(
-                f"{display_path(file)} is missing or damaged. It counts the starts of {name}. Write a number into this file"
-                " that is higher than it ever was, and below 60000. Usually 1000 will do"
+                f"{display_path(file)} is missing or damaged. It counts the starts of {name}. Write a number into"
+                " this file that is higher than it ever was, and below 60000. Usually 1000 will do"
             )
 
     def _prepare(self, run: str) -> None:
@@ -184,8 +184,8 @@ class DataFolder:
 def _check_symlinks(folder: Path, option: str) -> None:
     if not allows_symlinks(folder):
         raise BadUsage(
-            f"--data needs symbolic links, and {display_path(folder)} cannot have any. Give {option} a folder on another "
-            "file system, such as one in your home folder"
+            f"--data needs symbolic links, and {display_path(folder)} cannot have any. Give {option} a folder on "
+            "another file system, such as one in your home folder"
         )
 
 

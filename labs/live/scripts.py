@@ -222,7 +222,8 @@ _STRING: Final = re.compile(r'"(\\.|[^"])*"')
 """A string literal in double quotes."""
 _NAME: Final = re.compile(r"(?<![.\w])\w+")
 """A word that does not follow a dot, and so is not an attribute."""
-_TEST_FILE_TEMPLATE: Final = '''"""A session of `lab up {suite}`, saved as a test: `lab test FILE`, or with `--world sim`.
+_TEST_FILE_TEMPLATE: Final = '''\
+"""A session of `lab up {suite}`, saved as a test: `lab test FILE`, or with `--world sim`.
 
 Each request must get the same answer as in the session. The whole history must also be correct.
 """

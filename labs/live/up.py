@@ -195,7 +195,8 @@ async def _run_session(
                 await _check_answers(session)
                 data.open(cluster.net)
                 show(
-                    f"The data is in {display_path(data.path)}. docs/anyone/store.md shows how your programs can use it."
+                    f"The data is in {display_path(data.path)}. "
+                    "docs/anyone/store.md shows how your programs can use it."
                 )
             if panel is not None:
                 show(f"the panel is at {await panel.start()}")

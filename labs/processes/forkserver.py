@@ -1,4 +1,4 @@
-"""The fork server: a process that imports a lab once, forks each of its servers, and kills everything that they started.
+"""The fork server: a process that imports a lab once, forks its servers, and kills everything that they started.
 
 A fork takes a millisecond, while a new interpreter takes a hundred. Forking is only safe in a process with one thread,
 so the fork server does not use asyncio. It inherits the processes that its servers leave behind, and kills every child

@@ -288,7 +288,7 @@ class ForkServerClient:
         self._loop = None
 
     def _send(self, **command: Any) -> None:
-        """Send a command without blocking. Blocking could deadlock, because the fork server may be sending to us, too."""
+        """Send a command without blocking. Blocking could deadlock: the fork server may be sending to us, too."""
         self._unsent += json.dumps(command).encode() + b"\n"
         self._flush()
 
@@ -425,7 +425,7 @@ class ForkServerClient:
 
 
 def _abandon(answer: dict[str, Any]) -> None:
-    """If an answer of the fork server reports a new server, kill it. Its start was cancelled, so nobody would check it."""
+    """If the fork server's answer reports a new server, kill it. Its start was cancelled, so nobody would check it."""
     process: ServerProcess | None = answer.get("process")
     if process is None:
         return

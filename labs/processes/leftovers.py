@@ -57,12 +57,12 @@ def _net_prefix(run: str) -> str:
 
 
 def jail_prefix(run: str, fork_server: int | str) -> str:
-    """Return the prefix of the folder in which a fork server has its copy of the submission. `fork_server` is its process id."""
+    """Return the prefix of the folder with a fork server's copy of the submission. `fork_server` is a process id."""
     return f"lab-{run}-cell-{fork_server}-"
 
 
 def remove_jails(run: str, fork_server: int | str = "*") -> None:
-    """Delete the copy of the submission that a fork server has left behind. By default, delete those of all fork servers."""
+    """Delete the copy of the submission that a fork server has left behind. By default, delete all copies of the run."""
     for cell in Path(tempfile.gettempdir()).glob(f"{jail_prefix(run, fork_server)}*"):
         remove_tree(cell)
 
@@ -115,7 +115,7 @@ def kill_orphans(run: str, servers: Collection[int], fork_servers: Collection[in
 
 
 def kill_servers(harness: int) -> None:
-    """Kill all servers below the harness process with this id. Their fork servers stay, because they must delete files."""
+    """Kill all servers below the harness process with this id. Their fork servers stay, to delete files."""
     for child in process_control.children(harness):
         with contextlib.suppress(*_UNREADABLE):
             is_fork_server = any(word in FORK_SERVER_MODULES for word in psutil.Process(child).cmdline())

@@ -159,7 +159,7 @@ class LoadMonitor:
         has_own_network: bool = False,
         scheduler_times: Callable[[], list[SchedulerTimes]] = list,
     ) -> None:
-        """`used` returns the processor time of the test's own servers so far. Another thread calls it.
+        """`used` returns the CPU time of the test's own servers so far. Another thread calls it.
 
         `traffic` returns how much these servers have used the disk. It is called after the test, when they have ended.
 
@@ -223,7 +223,7 @@ class LoadMonitor:
         ]
 
     def _tick(self, server_time_before: float) -> float:
-        """Sleep for `SAMPLE_INTERVAL`, and measure the delay. Return the processor time of the test's servers so far."""
+        """Sleep for `SAMPLE_INTERVAL`, and measure the delay. Return the CPU time of the test's servers so far."""
         began = time.monotonic()
         harness_time_before = time.process_time()
         self._stopped.wait(SAMPLE_INTERVAL)
@@ -359,7 +359,7 @@ def has_tcp_memory() -> bool:
 
 
 def wait_for_ports() -> bool:
-    """Wait until the network has enough free ports for a test. Return False if it has none after `RESOURCE_WAIT_TIMEOUT`."""
+    """Wait until the network has enough free ports for a test. Return False after `RESOURCE_WAIT_TIMEOUT`."""
     return _wait_until(has_free_ports)
 
 

@@ -52,7 +52,7 @@ KERNEL_LIMIT_FACTOR: Final = 1.5
 """The kernel's limits for the number of processes and for the disk are our own limits times this factor. So a server
 can exceed our limit, and the harness can report it."""
 CONFINED_MESSAGE: Final = "confined"
-"""The new process sends this word when it is confined. The number of its `ConfinedProcess.listener` follows, if it has one."""
+"""The new process sends this word once confined. The number of its `ConfinedProcess.listener` follows, if any."""
 MAX_MESSAGE_BYTES: Final = 60_000
 """The maximum length of an error message, in bytes."""
 PROCEED_MESSAGE: Final = b"go"

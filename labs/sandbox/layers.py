@@ -73,7 +73,7 @@ class ProbeResult(msgspec.Struct, frozen=True):
 
 
 def explain_missing_layers(missing: Collection[LayerName], exposed: bool = False) -> str:
-    """Explain how missing layers of the sandbox affect the grades. `exposed` has the same meaning as in `ProbeResult`."""
+    """Explain how missing layers of the sandbox affect the grades. `exposed` is as in `ProbeResult`."""
     if exposed:
         return "submissions could change their grades. Use another machine to grade, or --no-sandbox if you trust them"
     if "links" in missing or FILE_ISOLATION_LAYERS.issubset(missing):

@@ -75,7 +75,7 @@ def enter() -> None:
 
 
 def fork_into_namespaces() -> int:
-    """Like `os.fork`, but the child has the namespaces of a server. It has to call `map_current_user`. Raises `OSError`."""
+    """Like `os.fork`, but the child has a server's namespaces. It must call `map_current_user`. Raises `OSError`."""
     return fork(SERVER_NAMESPACES if USER == 0 else SERVER_NAMESPACES | CLONE_NEWUSER)
 
 

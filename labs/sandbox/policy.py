@@ -37,7 +37,7 @@ MAX_HARNESS_MEMORY_BYTES: Final = 2 * 2**30
 SYSTEM_FOLDERS: Final = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/nix/store")
 """Folders with programs and their libraries."""
 HIDDEN_SYSTEM_FOLDERS: Final = ("/usr/src", "/usr/tmp")
-"""These folders in `SYSTEM_FOLDERS` stay hidden: no program needs them, and people keep their files there. Some are links."""
+"""Hidden parts of `SYSTEM_FOLDERS`: no program needs them, and people keep their files there. Some are links."""
 ETC_FILES: Final = (
     "ld.so.cache",
     "ld.so.conf",

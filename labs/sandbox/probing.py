@@ -233,7 +233,7 @@ def _network() -> str:
         raise LayerUnavailable(why)
     namespaces.enter()
     if os.geteuid() != 0:
-        linux_api.drop_capabilities()  # a fork server has no capabilities either, because it is started as a new program
+        linux_api.drop_capabilities()  # a fork server has no capabilities either: it is started as a new program
     return "a namespace with nothing but loopback"
 
 

@@ -335,12 +335,16 @@ class GoProcess(SimProcess):
         self.end_by_itself(reason.partition("\n")[0], "\n".join([*last_lines, report]))
 
     def _refuse(self, kind: str, name: str, stack: str) -> None:
-        """End the run because the server has used a file, a socket or another program. See `_NONDETERMINISM_HINTS` for `kind`."""
+        """End the run because the server has used a file, a socket or another program.
+
+        `kind` is a key of `_NONDETERMINISM_HINTS`.
+        """
         action, instead = _NONDETERMINISM_HINTS[kind]
         self._forbid(action.format(name), instead, self._goroutines_in(stack))
 
     def _forbid(self, action: str, instead: str, goroutines: list[Task]) -> NoReturn:
-        message = f"{self.name} {action}{goroutine_stacks.format_top_frames(goroutines)}\nA simulation cannot repeat that: {instead}."
+        frames = goroutine_stacks.format_top_frames(goroutines)
+        message = f"{self.name} {action}{frames}\nA simulation cannot repeat that: {instead}."
         self._halt(NotSimulated(message, goroutines[0].places[-1] if goroutines else None))
 
     def _report_hang(self, text: str, is_asleep: bool) -> None:

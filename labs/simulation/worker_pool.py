@@ -182,7 +182,7 @@ class _FatalSeeds:
 
     def __init__(self, seeds: list[int]) -> None:
         self.in_a_row = False
-        """Whether a worker died at `MAX_CONSECUTIVE_CRASHES` seeds in a row. If so, the remaining seeds are not tried."""
+        """Whether a worker died at `MAX_CONSECUTIVE_CRASHES` seeds in a row. If so, the other seeds are skipped."""
         self._index_of = {seed: index for index, seed in enumerate(seeds)}
         self._fatal_indices: set[int] = set()
 

@@ -24,7 +24,7 @@ class NamedMessage(NamedTuple):
 
 
 class NamedEvent(Event):
-    """An event of a message, to which `field_names.with_field_names` has added the names of the fields. It is never saved."""
+    """An event of a message, to which `field_names.with_field_names` has added the field names. It is never saved."""
 
     content: Any = None
     """The body, with a `NamedMessage` for each record that was recognised."""

@@ -55,7 +55,7 @@ def truncate_text(text: str, most: int) -> str:
 
 
 def is_truncated(body: Any, large: bool = False) -> bool:
-    """Whether the trace has left out a part of this body. With `large`, only parts of over `MAX_DECODED_BYTES` bytes count."""
+    """Whether the trace has left out a part of this body. With `large`, only parts over `MAX_DECODED_BYTES` count."""
     match body:
         case str() if mark := _TRUNCATION_MARK.search(body):
             return not large or (mark["unit"] == "bytes" and int(mark["size"]) > MAX_DECODED_BYTES)

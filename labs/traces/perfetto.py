@@ -147,7 +147,10 @@ class _PerfettoExporter:
         return _microseconds(events[0].t) if events else self._end
 
     def _slice(self, name: str, first_thread: int, event: Event, end: int, args: PerfettoEvent) -> PerfettoEvent:
-        """Add the slice of a call to a process. `first_thread` is `FIRST_CALL_TID` for the caller, or else `FIRST_HANDLER_TID`."""
+        """Add the slice of a call to a process.
+
+        `first_thread` is `FIRST_CALL_TID` for the caller, or else `FIRST_HANDLER_TID`.
+        """
         start, pid = _microseconds(event.t), self._pid(name)
         slots = self._slots.setdefault((pid, first_thread), _ThreadAllocator(first_thread))
         peer = {"to": event.dst} if first_thread == FIRST_CALL_TID else {"from": event.src}

@@ -54,8 +54,8 @@ def test_the_page_shows_the_output_of_the_command(trace: Path) -> None:
 
 def test_the_page_has_the_limits_of_the_code() -> None:
     assert (
-        f"at most {HEAD_LIMIT.events + TAIL_LIMIT.events:,} events and {(HEAD_LIMIT.bytes + TAIL_LIMIT.bytes) >> 20} MiB"
-        in TEXT
+        f"at most {HEAD_LIMIT.events + TAIL_LIMIT.events:,} events "
+        f"and {(HEAD_LIMIT.bytes + TAIL_LIMIT.bytes) >> 20} MiB" in TEXT
     )
     assert f"first {HEAD_LIMIT.events:,} ({HEAD_LIMIT.bytes >> 20} MiB)" in " ".join(TEXT.split())
     assert f"last {TAIL_LIMIT.events:,} ({TAIL_LIMIT.bytes >> 20} MiB)" in " ".join(TEXT.split())

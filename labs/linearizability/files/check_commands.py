@@ -145,7 +145,8 @@ def recheck_run(course: Course, run: str, json: bool, steps: int | None) -> int:
     files = sorted(file for file in folder.resolve().rglob(HISTORY_FILE) if file.stat().st_size or _has_own_check(file))
     if not files:
         raise BadUsage(
-            f"there is no {HISTORY_FILE} in {display_path(folder)}: none of its tests used a clerk, or they wrote too much"
+            f"there is no {HISTORY_FILE} in {display_path(folder)}: none of its tests used a clerk, "
+            "or they wrote too much"
         )
     verdicts: dict[str, Verdict] = {}
     unreadable: dict[str, str] = {}

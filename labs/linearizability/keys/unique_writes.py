@@ -232,7 +232,7 @@ class _Tokens:
 
 
 def _divide(history: Iterable[Operation]) -> BlockPartition | Violation:
-    """Divide a history into blocks. Return a `Violation` if a get does not fit into any block. Raises `AmbiguousHistory`."""
+    """Divide a history into blocks. Return a `Violation` if a get fits into none. Raises `AmbiguousHistory`."""
     gets, puts, appends = _split_by_kind(history)
     gets.sort(key=lambda get: len(get.result or ""), reverse=True)
     epochs: dict[str, Epoch] = {}  # by the value of their put
