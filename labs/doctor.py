@@ -229,8 +229,8 @@ def _pressure() -> MachineCheck:
     if not Path("/proc/stat").exists():
         return MachineCheck("Load", "unknown", False, "only delays of the harness itself show that the machine is busy")
     seconds = after.clock - before.clock
-    stolen_share = (after.stolen - before.stolen) / seconds / (os.cpu_count() or 1)
-    waiting_share = min(1.0, (after.pressed - before.pressed) / seconds)
+    stolen_share = (after.steal_seconds - before.steal_seconds) / seconds / (os.cpu_count() or 1)
+    waiting_share = min(1.0, (after.cpu_wait_seconds - before.cpu_wait_seconds) / seconds)
     waiting = "waiting is unknown"
     if Path("/proc/pressure/cpu").exists():
         waiting = f"tasks wait {waiting_share:.0%} of the time"

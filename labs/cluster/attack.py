@@ -103,9 +103,9 @@ class Attack:
         """Draw how often a disturbed link loses, duplicates or reorders messages, and how long it delays them."""
         random = self.random
 
-        def zero_or_up_to(most: float) -> float:
+        def zero_or_up_to(limit: float) -> float:
             """Return 0 in half of the cases. Otherwise, the square makes small values more likely than large ones."""
-            return random.choice([0.0, most * random.random() ** 2])
+            return random.choice([0.0, limit * random.random() ** 2])
 
         return Faults(
             request_lost=zero_or_up_to(1.0),
@@ -142,9 +142,9 @@ class Attack:
             case ["hold", _, *src_and_dst]:
                 for link in self._links(*src_and_dst):
                     cluster.hold(*link)
-            case ["disturb", _, src, dst, odds]:
+            case ["disturb", _, src, dst, faults]:
                 for source, target in self._links(src, dst):
-                    cluster.tap(target, Faults(**odds), sources=[source])
+                    cluster.tap(target, Faults(**faults), sources=[source])
             case _:
                 return
         text = " ".join(map(str, ["attack:", *fault]))

@@ -160,10 +160,10 @@ class ServerDisk:
             return False
         is_excused = self.life.is_excused
         self.life = None
-        odds = 0.0 if self.faults.loses_unsynced else self._random.choice(SURVIVAL_PROBABILITIES)
+        probability = 0.0 if self.faults.loses_unsynced else self._random.choice(SURVIVAL_PROBABILITIES)
 
         def choose_fate(change: Change) -> ChangeFate:
-            return self._choose("unsynced change", partial(self._draw, change, odds), CHANGE_KEPT)
+            return self._choose("unsynced change", partial(self._draw, change, probability), CHANGE_KEPT)
 
         fates = self.files.die(choose_fate)
         if fates:
@@ -172,12 +172,12 @@ class ServerDisk:
             self.tell(f"{len(fates)} unsynced changes of names or data: {lost} lost, {torn} partly", is_fault=True)
         return is_excused
 
-    def _draw(self, change: Change, odds: float) -> ChangeFate:
-        """Draw how much of an unsynced change survives. `odds` is the probability that all of it does."""
+    def _draw(self, change: Change, probability: float) -> ChangeFate:
+        """Draw how much of an unsynced change survives. All of it does with this `probability`."""
         random = self._random
-        if random.random() < odds:
+        if random.random() < probability:
             return CHANGE_KEPT
-        if odds and isinstance(change, DataChange) and change.data and random.random() < TORN_WRITE_PROBABILITY:
+        if probability and isinstance(change, DataChange) and change.data and random.random() < TORN_WRITE_PROBABILITY:
             return [random.choice(["cut", "zeros"]), random.randrange(len(change.data))]
         return CHANGE_LOST
 

@@ -1,4 +1,4 @@
-"""Choose the episodes that a sweep plays, and count them. Real processes and the simulation both use this loop.
+"""Choose the episodes that a sweep runs, and count them. Real processes and the simulation both use this loop.
 
 The invariant: an episode counts only if it arose, that is, if the message that it names was stopped, and
 its meanwhile has run.
@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 MAX_REPLACEMENTS: Final = 8
-"""A sweep replaces at most this many episodes that did not arise. After that, it plays fewer."""
+"""A sweep replaces at most this many episodes that did not arise. After that, it runs fewer."""
 FEW_EPISODES_WARNING: Final = (
     "a sweep played few episodes or none, because it could not stop enough of the solution's messages. This costs no"
     " points"
@@ -26,26 +26,26 @@ class EpisodeRun(NamedTuple):
 
 
 class EpisodeCounts(msgspec.Struct):
-    """The episodes that one sweep has played."""
+    """The episodes that one sweep has run."""
 
     known: int = 0
     """The number of episodes that the sweep has learned."""
-    played: set[str] = set()
+    ran: set[str] = set()
     missed: set[str] = set()
     """The episodes that were tried, but never arose."""
 
     def add(self, other: "EpisodeCounts") -> None:
         """Add the episodes of another seed."""
         self.known = max(self.known, other.known)
-        self.played |= other.played
-        self.missed = (self.missed | other.missed) - self.played
+        self.ran |= other.ran
+        self.missed = (self.missed | other.missed) - self.ran
 
-    def played_few(self, size: int) -> bool:
-        """Whether a sweep of `size` episodes has played none, or has missed so many that it played less than half."""
-        if not self.played:
+    def ran_few(self, size: int) -> bool:
+        """Whether a sweep of `size` episodes has run none, or has missed so many that it ran less than half."""
+        if not self.ran:
             return True
         planned = min(size, self.known)
-        return bool(self.missed) and 2 * len(self.played) < planned
+        return bool(self.missed) and 2 * len(self.ran) < planned
 
 
 def run_episodes(
@@ -53,25 +53,25 @@ def run_episodes(
 ) -> EpisodeCounts:
     """Run episodes until `size` of them have arisen, or one does not pass.
 
-    `order` has the names of all episodes, and `run` plays one of them.
+    `order` has the names of all episodes, and `run` runs one of them.
 
-    The order is divided into blocks of `size` episodes. Seed 1 plays the first block, seed 2 the second, and so on.
-    After the last block, the next seed plays the first one again. An episode that does not arise in any of its `tries`
+    The order is divided into blocks of `size` episodes. Seed 1 runs the first block, seed 2 the second, and so on.
+    After the last block, the next seed runs the first one again. An episode that does not arise in any of its `tries`
     is replaced by the next one in the order.
     """
     blocks = max(1, math.ceil(len(order) / size))
     block = (seed - 1) % blocks
     first = block * size
-    tally = EpisodeCounts(len(order))
+    counts = EpisodeCounts(len(order))
     for name in order[first : first + size + MAX_REPLACEMENTS]:
         for _ in range(tries):
             passed, arose = run(name)
             if arose or not passed:
                 break
         if arose:
-            tally.played.add(name)
+            counts.ran.add(name)
         else:
-            tally.missed.add(name)
-        if not passed or len(tally.played) == size:
+            counts.missed.add(name)
+        if not passed or len(counts.ran) == size:
             break
-    return tally
+    return counts

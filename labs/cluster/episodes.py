@@ -2,7 +2,7 @@
 
 An episode has three parts: a *step* (a kind of message that the solution sends), a *trap* that stops this step, and a
 *meanwhile* (a function that runs while the step is stopped). The name of an episode contains all three parts, so the
-name is enough to play the episode again.
+name is enough to run the episode again.
 """
 
 import re
@@ -140,7 +140,7 @@ def background_steps(
 
 
 def order_by_weight(weights: Mapping[Episode, float], title: str) -> list[Episode]:
-    """Return the episodes in the order in which a sweep plays them, highest weight first. Leave out those of weight 0.
+    """Return the episodes in the order in which a sweep runs them, highest weight first. Leave out those of weight 0.
 
     Of the episodes with the same step and trap, the first keeps its weight, the second keeps 2/3 of its weight, the
     third 2/4, and so on. So every step gets an episode early in the order.

@@ -58,7 +58,7 @@ class Storm:
         self._wake_times: dict[str, float] = {}
         """The paused servers, with the time when each continues."""
         draws = [self._partition, self._cut, self._heal, self._weather, self._pause]
-        self._odds: dict[Callable[[], Fault], float] = {draw: self.random.random() ** 2 for draw in draws}
+        self._weights: dict[Callable[[], Fault], float] = {draw: self.random.random() ** 2 for draw in draws}
         """The methods that draw one kind of fault, each with its weight. The trace shows their names."""
         self._death_times: list[float] = []
         """The times at which servers will be killed, in order."""
@@ -73,7 +73,7 @@ class Storm:
 
         Killed servers stay dead, unless the storm has `restarts`.
         """
-        mix = ", ".join(f"{draw.__name__.strip('_')} {odds:.2f}" for draw, odds in self._odds.items())
+        mix = ", ".join(f"{draw.__name__.strip('_')} {weight:.2f}" for draw, weight in self._weights.items())
         self.cluster.record("note", "", text=f"storm: {mix}, {self.deaths} deaths", subkind="storm")
         end = self.cluster.now() + seconds
         self._death_times = sorted(end - self.random.uniform(0.0, seconds) for _ in range(self.deaths))
@@ -125,7 +125,7 @@ class Storm:
         if self._death_times and self._death_times[0] <= self.cluster.now():
             self._death_times.pop(0)
             return self._kill()
-        [draw] = self.random.choices(list(self._odds), weights=list(self._odds.values()))
+        [draw] = self.random.choices(list(self._weights), weights=list(self._weights.values()))
         return draw()
 
     def _partition(self) -> Fault:

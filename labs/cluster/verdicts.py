@@ -76,7 +76,7 @@ def message_of(error: Exception, cluster: Cluster) -> str:
     else:
         message = str(error).strip() or "an assertion of the test does not hold"
     if compared_in(error).needs_reason:
-        message = f"{message}\n{_dispute(error, cluster).sentence}".strip()
+        message = f"{message}\n{_read_conflict(error, cluster).sentence}".strip()
     if _symptom(error) in ("hang", "wrong"):
         message = with_task_bug(message, cluster.names, cluster.log)
     return no_start_message(message) if cause == "no start" and not isinstance(error, NoStart) else message
@@ -112,7 +112,7 @@ def _with_answers(error: Exception, cluster: Cluster) -> Subject:
     if checked is None:
         waiting = [each for each in cluster.history.in_flight() if each.client in subject.servers]
         return replace(subject, operations=_numbers(waiting[:1], cluster)) if _symptom(error) == "hang" else subject
-    others = _dispute(error, cluster).operations
+    others = _read_conflict(error, cluster).operations
     written = [each.value for each in others if each.value] if subject.values else []
     values = tuple(dict.fromkeys((*subject.values, *written)))
     return replace(subject, operations=_numbers((checked, *others), cluster), values=values)
@@ -130,7 +130,7 @@ def _checked_operation(subject: Subject, cluster: Cluster) -> Operation | None:
     return None
 
 
-def _dispute(error: Exception, cluster: Cluster) -> ReadConflict:
+def _read_conflict(error: Exception, cluster: Cluster) -> ReadConflict:
     """Return what a wrong Get contradicts. The result is empty for any other failure."""
     subject = subject_of(error)
     read = _checked_operation(subject, cluster)

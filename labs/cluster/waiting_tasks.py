@@ -93,10 +93,10 @@ def describe_servers(snapshots: Mapping[str, Snapshot], involved: Collection[str
     `involved` are the servers at both ends of the calls that have waited for long.
     """
     handlers = _handlers(snapshots)
-    for position in _most_telling(handlers, MAX_HANDLERS_SHOWN):
+    for position in _most_informative(handlers, MAX_HANDLERS_SHOWN):
         yield _unanswered(position, handlers[position], snapshots)
     others = _others(snapshots, involved)
-    for position in _most_telling(others, MAX_OTHER_TASKS_SHOWN):
+    for position in _most_informative(others, MAX_OTHER_TASKS_SHOWN):
         yield f"  {', '.join(others[position])}: a {noun} {position}"
     if len(handlers) > MAX_HANDLERS_SHOWN or len(others) > MAX_OTHER_TASKS_SHOWN:
         yield f"  … stuck.txt has the other {noun}s"
@@ -130,8 +130,8 @@ def _activity(task: Task) -> str:
 
 def _position(task: Task) -> _TaskPosition:
     activity = _activity(task)
-    most = FRAMES_PER_LOCK_WAIT if activity in _LOCKING else FRAMES_PER_WAIT
-    return _TaskPosition(task.name if is_handler(task) else "", activity, tuple(_places(task)[-most:]), task.locked_at)
+    limit = FRAMES_PER_LOCK_WAIT if activity in _LOCKING else FRAMES_PER_WAIT
+    return _TaskPosition(task.name if is_handler(task) else "", activity, tuple(_places(task)[-limit:]), task.locked_at)
 
 
 def _is_idle(task: Task, is_stalled: bool) -> bool:
@@ -173,7 +173,7 @@ def _others(snapshots: Mapping[str, Snapshot], involved: Collection[str]) -> dic
     return found
 
 
-def _most_telling(positions: Collection[_TaskPosition], most: int) -> list[_TaskPosition]:
+def _most_informative(positions: Collection[_TaskPosition], limit: int) -> list[_TaskPosition]:
     """Choose some positions. Many tasks may queue for a lock, but they must leave room for the one that holds it.
 
     Of these tasks, the one with the deepest stack comes first: it may have taken the lock itself.
@@ -181,7 +181,7 @@ def _most_telling(positions: Collection[_TaskPosition], most: int) -> list[_Task
     locking = sorted((each for each in positions if each.activity in _LOCKING), key=lambda each: -len(each.places))
     others = [each for each in positions if each.activity not in _LOCKING]
     others.sort(key=lambda each: each.activity not in _NEVER_IDLE)
-    return [*locking[:1], *others, *locking[1:]][:most]
+    return [*locking[:1], *others, *locking[1:]][:limit]
 
 
 def _unanswered(position: _TaskPosition, counts: Counter[str], snapshots: Mapping[str, Snapshot]) -> str:

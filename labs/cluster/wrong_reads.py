@@ -35,8 +35,8 @@ def find_read_conflict(read: Operation, history: History, expected: str | None, 
         return ReadConflict(_proof(read, [each for each in history if each is not read]))
     writes = [each for each in earlier if each.op in ("put", "append")]
     if expected is not None and expected != read.result:
-        dispute = _at_first_difference(read, expected, writes)
-        return dispute._replace(operations=(*dispute.operations, *_earlier_read(read, expected, earlier, dispute)))
+        conflict = _at_first_difference(read, expected, writes)
+        return conflict._replace(operations=(*conflict.operations, *_earlier_read(read, expected, earlier, conflict)))
     by_value = {each.value: each for each in writes}
     named = tuple(by_value[value] for value in values if value in by_value)
     if named and all(each.op == "append" for each in named):
@@ -52,10 +52,10 @@ def _proof(read: Operation, earlier: Sequence[Operation]) -> tuple[Operation, ..
 
 
 def _earlier_read(
-    read: Operation, expected: str, earlier: Sequence[Operation], dispute: ReadConflict
+    read: Operation, expected: str, earlier: Sequence[Operation], conflict: ReadConflict
 ) -> list[Operation]:
     """Return the latest Get that gave the expected value after the disputed writes had begun, if there is one."""
-    since = max((each.call for each in dispute.operations), default=-math.inf)
+    since = max((each.call for each in conflict.operations), default=-math.inf)
     return [each for each in earlier if each.result == expected and since < return_time(each) < read.call][-1:]
 
 

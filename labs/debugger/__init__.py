@@ -10,7 +10,7 @@ that remain in it (`fault_descriptions`), and saves it (`auto_shrink`).
 * `session`: Goes to any moment of the run, and changes what happens next.
 * `timeline`: Holds the recorded events of the run, and searches them.
 * `divergence`: Finds where the run first differs from one that passes.
-* `worker_client`: Plays a run in a worker process, and asks that process for the state of the servers.
+* `worker_client`: Runs the test in a worker process, and asks that process for the state of the servers.
 * `debug_worker`: The worker process. `worker_protocol` defines the messages between `worker_client` and this process.
 * `inspection`: Reads the state of the servers in the worker process, and `state_formatting` turns it into text.
 * `event_lines`: Describes an event in one line.
@@ -19,7 +19,7 @@ that remain in it (`fault_descriptions`), and saves it (`auto_shrink`).
 Both commands use files that contain a run (`schedule_files`).
 
 * The run is recorded once, so it takes no time to go to another moment. To show the state of the servers at some
-  moment, the run is played again up to that moment. It is the same run every time, because everything in it comes from
+  moment, the run is replayed up to that moment. It is the same run every time, because everything in it comes from
   the seed.
 * Servers are inspected without calling any of their code, so looking at them does not change the run.
 * The user changes a run by choosing how long a message takes: it arrives next, later, or never. So every changed run

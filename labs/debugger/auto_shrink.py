@@ -48,10 +48,10 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
         return None  # each run would take seconds, and the watchdog would end it at another moment
     with SimWorker() as worker:
 
-        def play(choices: Sequence[Choice] | None, max_steps: int) -> Outcome:
+        def run_with(choices: Sequence[Choice] | None, max_steps: int) -> Outcome:
             return run(worker, replace(job, max_steps=max_steps, failed_twice=False, by_method=True), choices)
 
-        search = FaultSearch(play, failure, progress, is_go=job.go is not None)
+        search = FaultSearch(run_with, failure, progress, is_go=job.go is not None)
         search.run()
         simplest = None
         try:

@@ -75,10 +75,10 @@ def debug(
         raise BadUsage(f"{schedule} is a run of another episode. Leave --episode out")
     console = Console(highlight=False, markup=False, soft_wrap=not sys.stdout.isatty())
     choices = None if debugged.schedule is None else debugged.schedule.choices
-    with DebugWorkerClient(replace_fields(job, episode=debugged.item.episode, schedule=choices)) as player:
+    with DebugWorkerClient(replace_fields(job, episode=debugged.item.episode, schedule=choices)) as backend:
         try:
             with console.status(f"seed {debugged.seed} of {debugged.item.name}"):
-                session = DebugSession(player)
+                session = DebugSession(backend)
         except CommandRefused as error:
             raise BadUsage(str(error)) from None
 

@@ -61,7 +61,7 @@ class DebugContext(RunContext):
     def __init__(self, order: RunRequest, reached: Callable[[SimCluster], float]) -> None:
         recorder = Recorder(Header(world="sim", package=order.job.package))
         recorder.subscribe(self._on_event)
-        super().__init__(DebugLoop(order.job.limit), None if order.outcome_only else recorder, order.instead)
+        super().__init__(DebugLoop(order.job.limit), None if order.outcome_only else recorder, order.overrides)
         self.events: list[Event] = []
         self._stop = order.stop
         self._reached = reached
@@ -70,15 +70,15 @@ class DebugContext(RunContext):
     def enter(self, cluster: SimCluster) -> None:
         self.loop.cluster = cluster
         if self._stop is not None and self._stop < 0:  # the user is at the beginning, before the first event
-            self._look()
+            self._send_snapshot()
 
     def _on_event(self, event: Event) -> None:
         self.events.append(event)
         if self._stop is not None and event.t >= self._stop:
             self._stop = None
-            self.loop.interrupt(self._look)
+            self.loop.interrupt(self._send_snapshot)
 
-    def _look(self) -> None:
+    def _send_snapshot(self) -> None:
         self._stop = self._reached(self.loop.cluster)
 
 
@@ -158,12 +158,12 @@ class DebugWorker:
 
     def _run(self, order: RunRequest, context: DebugContext) -> Outcome:
         test, rules = load(order.job)
-        job = msgspec.structs.replace(order.job, note_choices=True, note_origins=True)
+        job = msgspec.structs.replace(order.job, record_choices=True, record_origins=True)
         return run(test, job, job.seeds[0], rules, context=context)
 
 
 def _same_run(one: RunRequest, other: RunRequest) -> bool:
-    return one.job == other.job and one.instead == other.instead
+    return one.job == other.job and one.overrides == other.overrides
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ from labs.traces.events import HARNESS, Event
 from labs.traces.kinds import OPERATIONS
 
 RunWithChoices = Callable[[Sequence[Choice], bool], RecordedRun]
-"""Plays a run with these choices.
+"""Runs the test with these choices.
 
 All other choices get their simplest outcome. The second argument is true if no events are needed.
 """
@@ -46,7 +46,7 @@ class NearestPassingRun(NamedTuple):
     alone: bool
     """Whether only this choice was changed. If not, all later choices also got their simplest outcomes."""
     runs: int
-    """The number of runs that were played to find this one."""
+    """The number of runs that were needed to find this one."""
 
 
 class Divergence(NamedTuple):
@@ -86,7 +86,7 @@ def turning_point(choices: Sequence[Choice], passes: Callable[[Sequence[Choice]]
 
 
 def nearest_passing_run(
-    choices: Sequence[Choice], play: RunWithChoices, progress: Callable[[str], object] = lambda text: None
+    choices: Sequence[Choice], run_with: RunWithChoices, progress: Callable[[str], object] = lambda text: None
 ) -> NearestPassingRun | None:
     """Find a run that passes and differs little from the failing run with these choices.
 
@@ -98,12 +98,12 @@ def nearest_passing_run(
         nonlocal runs
         runs += 1
         progress(f"run {runs}, with {len(kept)} of {len(choices)} choices")
-        return play(kept, True).outcome.status == "passed"  # True: record only the outcome, and no events
+        return run_with(kept, True).outcome.status == "passed"  # True: record only the outcome, and no events
 
     if not passes([]):
         return None
     turning = turning_point(choices, passes)
-    passing_run = play(turning.others, False)  # False: record the events, too
+    passing_run = run_with(turning.others, False)  # False: record the events, too
     return NearestPassingRun(Timeline(passing_run), turning.choice, turning.alone, runs)
 
 

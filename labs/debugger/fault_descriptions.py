@@ -127,10 +127,10 @@ def _server_or_link_fault(fault: list[Any]) -> str:
             return f"{_links(src, dst)} is cut"
         case ["hold", src, dst]:
             return f"{_links(src, dst)} holds its messages back"
-        case ["disturb", src, dst, odds]:
-            return f"{_links(src, dst)} becomes unreliable{_fixed_delay(odds)}"
-        case ["weather", odds]:
-            return f"the network becomes unreliable{_fixed_delay(odds)}"
+        case ["disturb", src, dst, faults]:
+            return f"{_links(src, dst)} becomes unreliable{_fixed_delay(faults)}"
+        case ["weather", faults]:
+            return f"the network becomes unreliable{_fixed_delay(faults)}"
     return " ".join(map(str, fault))
 
 
@@ -143,7 +143,7 @@ def _links(src: str, dst: str) -> str:
     return f"every link to {dst}" if dst else "every link"
 
 
-def _fixed_delay(odds: dict[str, Any]) -> str:
+def _fixed_delay(faults: dict[str, Any]) -> str:
     """Only the delay hits every request. Each loss or duplicate is a choice of its own."""
-    delay = Faults(**odds).delay
+    delay = Faults(**faults).delay
     return f", and delays each request by {_milliseconds(delay)}" if delay else ""

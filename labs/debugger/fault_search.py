@@ -54,7 +54,7 @@ class FaultSearch:
 
     def __init__(
         self,
-        play: RunWithChoices,
+        run_with: RunWithChoices,
         failure: Failure,
         progress: Callable[[str], object],
         is_go: bool = False,
@@ -64,7 +64,7 @@ class FaultSearch:
         """The simplest failing run so far."""
         self.needed: list[Choice] = []
         """The choices of `best` without which the test has passed."""
-        self._play = play
+        self._run_with = run_with
         self._failure = failure
         self._progress = progress
         self._work = work // GO_FACTOR if is_go else work
@@ -168,12 +168,12 @@ class FaultSearch:
         return True
 
     def _outcome(self, choices: Sequence[Choice] | None) -> Outcome:
-        """Return the outcome of the run with these choices. No run is played twice. Raises `_BudgetExhausted`."""
+        """Return the outcome of the run with these choices. No run is repeated. Raises `_BudgetExhausted`."""
         key = "random" if choices is None else _key(choices)
         if key not in self._outcomes:
             if self._spent >= self._limit:
                 raise _BudgetExhausted
-            outcome = self._play(choices, self._max_steps)
+            outcome = self._run_with(choices, self._max_steps)
             self._spent += self._work_of(outcome)
             self._outcomes[key] = outcome
             if outcome.status == "failed":  # it may have ended before some of the choices

@@ -48,23 +48,23 @@ def snapshot_run(cluster: SimCluster, chosen: InFlightDelays) -> RunSnapshot:
 
 def _server(cluster: SimCluster, name: str) -> ServerSnapshot:
     process = cluster.network.processes.get(name)
-    snapshot = cluster.look_into(name)
+    snapshot = cluster.snapshot_now(name)
     lines = cluster.log(name).splitlines()[-LOG_TAIL_LINES:]
     role = cluster._started[name][0]
-    look = ServerSnapshot(name, role, snapshot.state, log=[printable_line(line) for line in lines])
+    result = ServerSnapshot(name, role, snapshot.state, log=[printable_line(line) for line in lines])
     if process is not None and process.alive:
         if process.handlers is not None:
-            look.fields = fields_of(process.handlers, (SimHost, SimProcess, Network, MemoryDisk))
-        look.tasks = _tasks(cluster, process)
+            result.fields = fields_of(process.handlers, (SimHost, SimProcess, Network, MemoryDisk))
+        result.tasks = _tasks(cluster, process)
         if cluster.language == "go":
-            look.tasks = [
+            result.tasks = [
                 TaskSnapshot(f"{each.name} {each.activity}", each.places, "goroutine") for each in snapshot.tasks
             ]
-        look.calls = [f"{call.to}: {call.request}, for {1000 * call.seconds:.1f} ms" for call in snapshot.calls]
+        result.calls = [f"{call.to}: {call.request}, for {1000 * call.seconds:.1f} ms" for call in snapshot.calls]
     if name in cluster.disks:
         files = cluster.disks[name].files
-        look.fields += fields_of_disk({file: files.read(file) for file in files.names()})
-    return look
+        result.fields += fields_of_disk({file: files.read(file) for file in files.names()})
+    return result
 
 
 def _tasks(cluster: SimCluster, owner: SimProcess | None) -> list[TaskSnapshot]:
@@ -158,9 +158,9 @@ def _timers(cluster: SimCluster, handles: Iterable[tuple[float, SimHandle, bool]
             yield Timer(when, name, "its next timer, such as a Sleep or the time limit of a call")
             continue
         woken = [sleepers[id(argument)] for argument in handle.args if id(argument) in sleepers]
-        look = _task(woken[0]) if woken else None
-        if look is not None and look.places:
-            place = look.places[-1]
-            yield Timer(when, name, f"{look.name} wakes in {place.function}: {place.text}")
+        result = _task(woken[0]) if woken else None
+        if result is not None and result.places:
+            place = result.places[-1]
+            yield Timer(when, name, f"{result.name} wakes in {place.function}: {place.text}")
         else:
             yield Timer(when, name, getattr(handle.callback, "__qualname__", "something"))

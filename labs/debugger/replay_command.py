@@ -30,7 +30,7 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
     item = schedule.item(course)
     if out is not None and out.exists() and (not out.is_dir() or not is_empty(out)):
         raise BadUsage(f"--out {out} is not empty. Choose a new or empty folder")
-    outcome = schedule.play(course, submission, out)
+    outcome = schedule.replay(course, submission, out)
     console = Console(highlight=False, markup=False, soft_wrap=True)
     console.print(f"{item.suite.name}: {item.grade.title}")
     console.print(f"seed {schedule.seed}, with these choices: {describe_counts(outcome.choices)}\n")

@@ -109,7 +109,7 @@ class Schedule(msgspec.Struct):
         """Return the graded test. Raises `BadUsage` if it no longer exists."""
         return select_one(course, f"{self.file or self.suite}::{self.test}").playing(self.episode)
 
-    def play(self, course: Course, submission: Path | None = None, folder: Path | None = None) -> Outcome:
+    def replay(self, course: Course, submission: Path | None = None, folder: Path | None = None) -> Outcome:
         """Run the test with this schedule. If there is a `folder`, save the trace below it. Raises `BadUsage`."""
         job = job_of(course, self.item(course), self.seed, submission, self.patience)
         with SimWorker() as worker:
@@ -128,7 +128,7 @@ def job_of(course: Course, item: GradedItem, seed: int, submission: Path | None,
         check_runnable(course, submission, item.suite.package, "sim")
     options = TestOptions(course=course, submission=submission, patience=patience)
     go = simulated_program(options, item.suite.package, warn_once)
-    return item.job(options, [seed], go=go, note_choices=True, header=header_of_simulation(item, seed, "", go))
+    return item.job(options, [seed], go=go, record_choices=True, header=header_of_simulation(item, seed, "", go))
 
 
 def run(worker: SimWorker, job: SimJob, choices: Sequence[Choice] | None, folder: Path | None = None) -> Outcome:

@@ -1,6 +1,6 @@
 """A session of `lab debug`, without the terminal: go to any moment of a run, inspect it, and change what happens next.
 
-Going to another moment only needs the recorded events. To show the state at a moment, a `DebugBackend` plays the run
+Going to another moment only needs the recorded events. To show the state at a moment, a `DebugBackend` runs the test
 again up to that moment. It is the same run, because everything in it comes from the seed.
 """
 
@@ -19,10 +19,10 @@ from labs.traces.history import Operation
 
 
 class DebugBackend(Protocol):
-    """Plays runs of one test. `worker_client.DebugWorkerClient` does this in a worker process."""
+    """Runs one test. `worker_client.DebugWorkerClient` does this in a worker process."""
 
-    def record(self, instead: Sequence[Choice]) -> RecordedRun:
-        """Record the whole run, with the choices in `instead` replacing the run's own. Raises `CommandRefused`."""
+    def record(self, overrides: Sequence[Choice]) -> RecordedRun:
+        """Record the whole run, with the choices in `overrides` replacing the run's own. Raises `CommandRefused`."""
 
     def record_seed(self, seed: int) -> RecordedRun:
         """Record the run of another seed. Raises `CommandRefused`."""
@@ -30,8 +30,8 @@ class DebugBackend(Protocol):
     def record_schedule(self, schedule: Sequence[Choice], outcome_only: bool) -> RecordedRun:
         """Record the run with this schedule. All other choices have their simplest outcome. Raises `CommandRefused`."""
 
-    def look(self, instead: Sequence[Choice], time: float) -> RunSnapshot:
-        """Play the run with these choices, and return its state after all events of this time.
+    def snapshot(self, overrides: Sequence[Choice], time: float) -> RunSnapshot:
+        """Run the test with these choices, and return its state after all events of this time.
 
         Raises `CommandRefused`.
         """
@@ -63,40 +63,40 @@ class Difference(NamedTuple):
 class DebugSession:
     """The user's position in the run of one test with one seed, and the changes they made."""
 
-    def __init__(self, player: DebugBackend) -> None:
-        self._player = player
+    def __init__(self, backend: DebugBackend) -> None:
+        self._backend = backend
         self._runs: dict[tuple[tuple[str, int, float], ...], Timeline] = {}
         """All recorded runs. The key is the choices that were changed."""
-        self._looks: dict[int, RunSnapshot] = {}
+        self._snapshots: dict[int, RunSnapshot] = {}
         """For each position in the current run that was shown so far, the state of the servers."""
         self.changes: list[RunChange] = []
         self.place = 0
-        self.timeline = self._play([])
+        self.timeline = self._record([])
 
     # --- where we are ------------------------------------------------------------------------------------------------
 
     @property
-    def look(self) -> RunSnapshot:
+    def snapshot(self) -> RunSnapshot:
         """The state at the current position. Raises `CommandRefused`."""
-        return self.look_at(self.place)
+        return self.snapshot_at(self.place)
 
-    def look_at(self, place: int) -> RunSnapshot:
+    def snapshot_at(self, place: int) -> RunSnapshot:
         """Return the state at any position. Raises `CommandRefused`."""
-        if place not in self._looks:
-            if len(self._looks) >= MAX_CACHED_SNAPSHOTS:
-                oldest = next(iter(self._looks))
-                del self._looks[oldest]
-            self._looks[place] = self._player.look(self.instead, self.timeline.time(place))
-        return self._looks[place]
+        if place not in self._snapshots:
+            if len(self._snapshots) >= MAX_CACHED_SNAPSHOTS:
+                oldest = next(iter(self._snapshots))
+                del self._snapshots[oldest]
+            self._snapshots[place] = self._backend.snapshot(self.overrides, self.timeline.time(place))
+        return self._snapshots[place]
 
     @property
-    def instead(self) -> list[Choice]:
+    def overrides(self) -> list[Choice]:
         """The choices that the user has changed."""
         return [change.choice for change in self.changes]
 
     def server(self, name: str) -> ServerSnapshot:
         """Return the state of a server or clerk at the current position. Raises `CommandRefused`."""
-        return server_in(self.look, name)
+        return server_in(self.snapshot, name)
 
     @property
     def failure(self) -> int:
@@ -161,7 +161,7 @@ class DebugSession:
 
     def flight(self, label: str) -> MessageInFlight:
         """Return the message in flight with this label. Raises `CommandRefused`."""
-        flights = label_messages(self.look.flights)
+        flights = label_messages(self.snapshot.flights)
         flight = flights.get(label.removeprefix("#"))
         if flight is None:
             labels = ", ".join(flights) or "none"
@@ -200,21 +200,21 @@ class DebugSession:
         """Find a run near this one that passes (see `labs.debugger.divergence`). Raises `CommandRefused`."""
         if self.timeline.outcome.status == "passed":
             raise CommandRefused("this run passes, and `diverge` needs one that fails")
-        return nearest_passing_run(self.timeline.outcome.choices, self._player.record_schedule, progress)
+        return nearest_passing_run(self.timeline.outcome.choices, self._backend.record_schedule, progress)
 
     def other_seed(self, seed: int) -> Timeline:
         """Record the run of another seed. Raises `CommandRefused`."""
-        return Timeline(self._player.record_seed(seed))
+        return Timeline(self._backend.record_seed(seed))
 
     def _set_changes(self, changes: list[RunChange]) -> None:
-        self.timeline = self._play([change.choice for change in changes])
+        self.timeline = self._record([change.choice for change in changes])
         self.changes = changes
-        self._looks = {}
+        self._snapshots = {}
 
-    def _play(self, instead: list[Choice]) -> Timeline:
-        key = tuple((choice.of, choice.number, choice.value) for choice in instead)
+    def _record(self, overrides: list[Choice]) -> Timeline:
+        key = tuple((choice.of, choice.number, choice.value) for choice in overrides)
         if key not in self._runs:
-            self._runs[key] = Timeline(self._player.record(instead))
+            self._runs[key] = Timeline(self._backend.record(overrides))
         return self._runs[key]
 
 
@@ -264,12 +264,12 @@ def label_messages(flights: Sequence[MessageInFlight]) -> dict[str, MessageInFli
     return by_label
 
 
-def server_in(look: RunSnapshot, name: str) -> ServerSnapshot:
+def server_in(snapshot: RunSnapshot, name: str) -> ServerSnapshot:
     """Return the state of a server or clerk. Raises `CommandRefused`."""
-    for server in look.servers:
+    for server in snapshot.servers:
         if server.name == name:
             return server
-    names = ", ".join(server.name for server in look.servers) or "none has started yet"
+    names = ", ".join(server.name for server in snapshot.servers) or "none has started yet"
     raise CommandRefused(f"there is no server or clerk {name!r}. There are: {names}")
 
 

@@ -72,7 +72,7 @@ class Shell:
     def complete(self, words: list[str]) -> list[str]:
         """Return the words that the user can type next."""
         names = self.names()
-        messages = [label for label, flight in label_messages(self.session.look.flights).items() if flight.choice]
+        messages = [label for label, flight in label_messages(self.session.snapshot.flights).items() if flight.choice]
         choices = {
             "WHAT": ["op", "fault", *names],
             "WHERE": ["start", "end"],
@@ -157,7 +157,7 @@ class Shell:
             self.console.print("the beginning: nothing has happened yet")
             return
         self._moment(session.place, moment)
-        before, after = session.look_at(session.place - 1), session.look
+        before, after = session.snapshot_at(session.place - 1), session.snapshot
         old = {server.name: server for server in before.servers if server.fields}
         changes = []
         for server in after.servers:
@@ -206,14 +206,14 @@ class Shell:
         Name servers, parts of their state, or both. Values that have changed since you last looked are marked.
         """
         words = given.get("PARTS", [])
-        look = self.session.look
-        known = {server.name for server in look.servers}
+        snapshot = self.session.snapshot
+        known = {server.name for server in snapshot.servers}
         named = [word for word in words if word in known or word in self.names()]
         parts = [word for word in words if word not in named]
         if named:
-            servers = [server_in(look, name) for name in named]
+            servers = [server_in(snapshot, name) for name in named]
         else:
-            servers = [server for server in look.servers if server.state != "killed"]
+            servers = [server for server in snapshot.servers if server.state != "killed"]
         if not servers:
             raise CommandRefused("no server is running yet. Use `step` to go on")
         is_go = bool(self.session.timeline.outcome.go)
@@ -256,17 +256,17 @@ class Shell:
 
         Each is shown with its call stack. The last line is the one that waits.
         """
-        look = self.session.look
+        snapshot = self.session.snapshot
         if given:
             for name in given["SERVERS"]:
-                for task in server_in(look, name).tasks:
+                for task in server_in(snapshot, name).tasks:
                     self._task(task, only_last_line=False)
             return
-        if not look.test:
+        if not snapshot.test:
             self.console.print("the test is over")
-        for task in look.test:
+        for task in snapshot.test:
             self._task(task, only_last_line=False)
-        for operation in look.operations:
+        for operation in snapshot.operations:
             self.console.print(Text(f"  not answered yet: {operation}", "cyan"))
 
     def _task(self, task: TaskSnapshot, only_last_line: bool) -> None:
@@ -281,7 +281,7 @@ class Shell:
 
         Each message has the number of its call. Use it with `deliver`, `drop` and `delay`.
         """
-        flights = label_messages(self.session.look.flights)
+        flights = label_messages(self.session.snapshot.flights)
         if not flights:
             self.console.print("no message is in flight")
             return
@@ -311,19 +311,19 @@ class Shell:
     def timers(self, _: Arguments) -> None:
         """List the timers that are running."""
         table = Table("At", "Who", "What", box=None, pad_edge=False)
-        for timer in self.session.look.timers:
+        for timer in self.session.snapshot.timers:
             table.add_row(f"{timer.when:.4f} s", timer.who, Text(timer.what))
         self.console.print(table)
 
     def links(self, _: Arguments) -> None:
         """List the links that are cut or held."""
-        for line in self.session.look.cuts or ["no link is cut or held"]:
+        for line in self.session.snapshot.cuts or ["no link is cut or held"]:
             self.console.print(Text(line))
 
     def log(self, given: Arguments) -> None:
         """Show the logs of servers up to this moment."""
         for name in given["SERVERS"]:
-            for line in server_in(self.session.look, name).log:
+            for line in server_in(self.session.snapshot, name).log:
                 self.console.print(Text(line))
 
     # --- choosing ----------------------------------------------------------------------------------------------------

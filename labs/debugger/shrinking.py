@@ -131,8 +131,8 @@ class Shrinker:
         first."""
         self._trial = trial
         self._signature = failure.finding.signature
-        self._most_runs = runs
-        self._most_seconds = seconds
+        self._max_runs = runs
+        self._max_seconds = seconds
         self._began = time.monotonic()
         self._progress = progress
         self._tried: set[str] = set()
@@ -145,7 +145,7 @@ class Shrinker:
     @property
     def spent(self) -> bool:
         """Whether the limit of runs or of seconds is reached."""
-        return self.runs >= self._most_runs or self.elapsed >= self._most_seconds
+        return self.runs >= self._max_runs or self.elapsed >= self._max_seconds
 
     def shrink(self) -> Outcome:
         """Return the smallest run found that still fails in the same way."""

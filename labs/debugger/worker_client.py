@@ -1,4 +1,4 @@
-"""Play a run in a worker process, for `session.py`."""
+"""Run a test in a worker process, for `session.py`."""
 
 import selectors
 import time
@@ -19,7 +19,7 @@ A = TypeVar("A", RecordedRun, RunSnapshot)
 
 
 class DebugWorkerClient:
-    """Plays one test with one seed in a worker process. Use it as a context manager, or call `stop`."""
+    """Runs one test with one seed in a worker process. Use it as a context manager, or call `stop`."""
 
     def __init__(self, job: SimJob) -> None:
         self._job = job
@@ -34,9 +34,9 @@ class DebugWorkerClient:
     ) -> None:
         self.stop()
 
-    def record(self, instead: Sequence[Choice]) -> RecordedRun:
-        """Record the whole run, with the choices in `instead` replacing the run's own. Raises `CommandRefused`."""
-        return self._ask(RunRequest(self._job, list(instead)), RecordedRun)
+    def record(self, overrides: Sequence[Choice]) -> RecordedRun:
+        """Record the whole run, with the choices in `overrides` replacing the run's own. Raises `CommandRefused`."""
+        return self._ask(RunRequest(self._job, list(overrides)), RecordedRun)
 
     def record_seed(self, seed: int) -> RecordedRun:
         """Record the run of another seed. Raises `CommandRefused`."""
@@ -47,12 +47,12 @@ class DebugWorkerClient:
         job = replace(self._job, schedule=list(schedule))
         return self._ask(RunRequest(job, outcome_only=outcome_only), RecordedRun)
 
-    def look(self, instead: Sequence[Choice], time: float) -> RunSnapshot:
-        """Play the run up to the moment `time`, including the events at that moment, and return its state.
+    def snapshot(self, overrides: Sequence[Choice], time: float) -> RunSnapshot:
+        """Run the test up to the moment `time`, including the events at that moment, and return its state.
 
-        The choices in `instead` replace the run's own. Raises `CommandRefused`.
+        The choices in `overrides` replace the run's own. Raises `CommandRefused`.
         """
-        return self._ask(RunRequest(self._job, list(instead), time), RunSnapshot)
+        return self._ask(RunRequest(self._job, list(overrides), time), RunSnapshot)
 
     def stop(self) -> None:
         """Stop the process."""
@@ -77,7 +77,7 @@ class DebugWorkerClient:
             while selector.select(max(0.0, deadline - time.monotonic())):
                 lines = self._child.read()
                 if lines is None:
-                    raise CommandRefused(self._child.last_words())
+                    raise CommandRefused(self._child.describe_exit())
                 if lines:
                     return lines[0]
         raise CommandRefused(f"the run was stopped because it took more than {WALL_CLOCK_TIMEOUT:g} s of real time")

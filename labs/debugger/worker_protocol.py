@@ -1,4 +1,4 @@
-"""The messages between `lab debug` and the process that plays the run: lines of JSON.
+"""The messages between `lab debug` and the process that runs the test: lines of JSON.
 
 Each `RunRequest` has one answer: a `RecordedRun`, a `RunSnapshot` or a `RequestFailed`, with its name in the field
 `type`. A stopped run waits for the next order. If this order asks for a later moment of the same run, the stopped run
@@ -21,7 +21,7 @@ class RunRequest(msgspec.Struct):
 
     job: SimJob
     """The test. Only the first of its seeds is used."""
-    instead: list[Choice] = []
+    overrides: list[Choice] = []
     """Choices with fixed outcomes. All others come from the seed or the schedule."""
     stop: float | None = None
     """Stop and inspect the run after all events of this time. If this is None, record the run until its end."""

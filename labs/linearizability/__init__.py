@@ -45,7 +45,7 @@ class Verdict:
     In a history with transactions, this is empty if the checker could not tell which answer is wrong.
     """
     anomaly: str = ""
-    """The kind of mistake: one of `epochs.Anomaly`, or of those in `anomalies`. Empty if none was found."""
+    """The kind of mistake: one of `unique_writes.Anomaly`, or of those in `anomalies`. Empty if none was found."""
     key: str | None = None
     """The key whose history is not linearizable, or could not be checked. None if the history is linearizable."""
 
@@ -117,8 +117,8 @@ def _check_transactions(operations: list[Operation], step_limit: float, is_thoro
     work = Budget(UNLIMITED_STEPS)
     try:
         order_search.require_order(history, Budget(step_limit), work)
-    except read_write_steps.NoSerialOrder as flaw:
-        near = flaw.near
+    except read_write_steps.NoSerialOrder as violation:
+        near = violation.near
         return False, lambda: refuted(anomalies.explain(history, near, UNLIMITED_STEPS - work.left))
     except LimitExceeded:
         return None, lambda: Verdict(

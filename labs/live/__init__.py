@@ -6,7 +6,7 @@
 * `live_session`: The running cluster, and the commands that the user has given.
 * `cluster_state`: Describes the state of the cluster, using the answers of its servers.
 * `leader_detection`: Finds the leader of a group from the requests between its servers.
-* `command_table`: The table of commands, and the function that carries one out.
+* `command_table`: The table of commands, and the function that runs one.
 * `key_value_commands`, `server_commands`, `network_commands`, `message_commands`, `session_commands`: The commands.
   Their docstrings are the help texts.
 * `scripts`, `python_literals`: Save a session as a script, or as a graded test.

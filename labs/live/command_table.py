@@ -71,7 +71,7 @@ class CommandSession(LiveSession):
         super().__init__(cluster, shape, recorder)
         self.commands = commands
         self.exit_status = EXIT_PASSED
-        """The exit status if the session ends now. It is `FAILED` once a line from a pipe or a file has failed."""
+        """The exit status if the session ends now. It is `EXIT_FAILED` once a line from a pipe or file has failed."""
         self.ended_by_panel = asyncio.Event()
         """The panel sets this event when its user types `quit`, or runs a script that contains `quit`."""
 

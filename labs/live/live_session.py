@@ -113,7 +113,7 @@ class LiveSession:
         self._observed: dict[str, Observed] = {}
         self._refused: set[tuple[str, str]] = set()
         """Pairs of a server and the name of a request that it has refused. `look` does not send it this one again."""
-        self._leaderships = [LeaderDetector(peers) for peers in shape.peers]
+        self._leader_detectors = [LeaderDetector(peers) for peers in shape.peers]
         self._requests: Counter[tuple[str, str]] = Counter()
         """The number of requests on each link."""
         self.table = TableFeed(shape.table)
@@ -157,12 +157,12 @@ class LiveSession:
 
     async def look(self) -> None:
         """Ask all servers for their state."""
-        ended_by_themselves = self.cluster.bury()  # a message about each such server, by its name
-        for name, message in ended_by_themselves.items():
+        exited = self.cluster.reap()  # a message about each such server, by its name
+        for name, message in exited.items():
             self.say(message)
             if self.shape.keeps_data:
                 self.cluster.spawn(self._restart(name))
-        await asyncio.gather(*(self._look_at(name, launch.role) for name, launch in self.starts.items()))
+        await asyncio.gather(*(self._poll_server(name, launch.role) for name, launch in self.starts.items()))
         self.shape.observer.update(self.cluster.now(), self._observed)
         # The state table remembers which cells have changed. A session does not need that, and it would pile up.
         self.table.take_changes(event=0)
@@ -175,7 +175,7 @@ class LiveSession:
                 await self.cluster.restart(name)
                 self.say(f"{name} was restarted")
 
-    async def _look_at(self, name: str, role: str) -> None:
+    async def _poll_server(self, name: str, role: str) -> None:
         """Update the known state of one server or clerk."""
         disk = self.cluster.disks[name].faults.in_words() if name in self.cluster.disks else ""
         has_disk_faults = name in self.cluster.disks and self.cluster.disks[name].faults != NO_DISK_FAULTS
@@ -219,8 +219,8 @@ class LiveSession:
 
     def _count(self, event: Event) -> None:
         """Count an event of the trace if it is a request, and look for leaders."""
-        for leadership in self._leaderships:
-            leadership.see(event)
+        for detector in self._leader_detectors:
+            detector.see(event)
         if event.kind == "request":
             self._requests[event.src, event.dst] += 1
 
@@ -235,7 +235,7 @@ class LiveSession:
             for dst in self.starts:
                 if self.cluster.may_call(src, dst):
                     links[src, dst] = self.cluster.link(src, dst)
-        leaders = [leadership.leader for leadership in self._leaderships if leadership.leader]
+        leaders = [detector.leader for detector in self._leader_detectors if detector.leader]
         view = ClusterObservations(
             observer=self.shape.observer,
             now=self.cluster.now(),

@@ -121,11 +121,11 @@ async def undeafen(words: TypedCommand) -> str:
 def _tap_code(words: TypedCommand) -> str:
     """Return the code of `tap` or `untap` in a saved test. Only `tap` has ODDS."""
     dst = literal(words["DST"])
-    odds = _faults_code(read_odds(words.arguments.get("ODDS", [])))
+    faults = _faults_code(parse_faults(words.arguments.get("ODDS", [])))
     if "SRC" in words.arguments:
-        return f"cluster.tap({dst}, {odds}, {literal([words['SRC']])})"
+        return f"cluster.tap({dst}, {faults}, {literal([words['SRC']])})"
     if "ODDS" in words.arguments:
-        return f"cluster.tap({dst}, {odds})"
+        return f"cluster.tap({dst}, {faults})"
     return f"cluster.untap({dst})"
 
 
@@ -145,13 +145,13 @@ async def tap(words: TypedCommand) -> str:
     delay=SECONDS and silent; or `unreliable`, as in MIT 6.824, or `evil`. The caller cannot tell a lost request from a
     lost reply. But if only the reply was lost, the request was executed.
     """
-    faults = read_odds(words.arguments["ODDS"])
+    faults = parse_faults(words.arguments["ODDS"])
     dst = words.server("DST")
     sources = [words.server("SRC")] if "SRC" in words.arguments else None
     words.session.cluster.tap(dst, faults, sources)
     sender = sources[0] if sources else "anybody"
-    odds = describe_faults(faults) or "no faults"
-    return f"requests from {sender} to {dst}: {odds}"
+    description = describe_faults(faults) or "no faults"
+    return f"requests from {sender} to {dst}: {description}"
 
 
 @command("untap DST [from SRC]", NETWORK_TOPIC, "untap $A", in_test=_tap_code)
@@ -295,7 +295,7 @@ MAX_DELAY: Final = 60.0
 """The longest delay that the user can set, in seconds."""
 
 
-def read_odds(words: list[str]) -> Faults:
+def parse_faults(words: list[str]) -> Faults:
     """Read the faults that `tap` should cause. Raises `BadCommand`."""
     faults = Faults()
     for word in words:
@@ -309,22 +309,22 @@ def read_odds(words: list[str]) -> Faults:
         elif name in _PROBABILITY_FIELDS:
             scale = 100.0 if value.endswith("%") else 1.0
             probability = _read_number(value.removesuffix("%"), word, scale) / scale
-            odds: dict[str, Any] = {_PROBABILITY_FIELDS[name]: probability}
-            faults = replace(faults, **odds)
+            change: dict[str, Any] = {_PROBABILITY_FIELDS[name]: probability}
+            faults = replace(faults, **change)
         else:
             choices = ", ".join(f"{each}=N%" for each in _PROBABILITY_FIELDS)
             raise BadCommand(f"{shown(word)} is not a fault. Use {choices}, delay=SECONDS, silent, unreliable or evil")
     return faults
 
 
-def _read_number(text: str, word: str, most: float) -> float:
-    """Read a number from 0 to `most`. `word` is the whole argument, for the error message. Raises `BadCommand`."""
+def _read_number(text: str, word: str, limit: float) -> float:
+    """Read a number from 0 to `limit`. `word` is the whole argument, for the error message. Raises `BadCommand`."""
     try:
         number = float(text)
     except ValueError:
         number = -1.0  # refused below
-    if not 0 <= number <= most:
-        raise BadCommand(f"the number in {shown(word)} must be from 0 to {most:g}")
+    if not 0 <= number <= limit:
+        raise BadCommand(f"the number in {shown(word)} must be from 0 to {limit:g}")
     return number
 
 

@@ -207,14 +207,14 @@ class Panel:
             return
         answer: dict[str, Any] = {"answer": ask.id}
         if ask.line is not None:
-            answer |= await self._carry_out(ask.line)
+            answer |= await self._execute(ask.line)
         if ask.complete is not None:
             answer["completions"] = complete(self._session, ask.complete)
         if ask.save is not None:
             answer["text"] = scripts.as_test(self._session) if ask.save == "py" else scripts.as_script(self._session)
         await self._send(socket, answer)
 
-    async def _carry_out(self, line: str) -> dict[str, Any]:
+    async def _execute(self, line: str) -> dict[str, Any]:
         """Carry out a command from a page, and return the fields for the answer."""
         first_new = len(self._session.entries)
         try:

@@ -9,7 +9,7 @@
 * `disk_server`: Serves the disk of one server from the harness's memory.
 * `harness_client`: The harness's own calls to servers.
 * `logs`, `cluster_logs`: Read the servers' logs, and cut those that grow too long.
-* `stack_snapshots`, `resource_usage`: Find out what a server is doing, and how much memory and processor time it uses.
+* `stack_snapshots`, `resource_usage`: Find out what a server is doing, and how much memory and CPU time it uses.
 * `load_monitor`: Decides whether the machine was so busy that a failed test does not count.
 * `load_throttle`: Delays the start of a test while too many tasks wait for a processor.
 * `available_resources`: The processors and the memory that the harness may use. In a container, the machine has more.

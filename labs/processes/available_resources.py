@@ -43,8 +43,8 @@ def memory() -> float:
 
 def max_parallel_tests(per_core: int) -> int:
     """Return how many tests to run at the same time, if each core can run `per_core` tests."""
-    most_in_memory = (memory() - HARNESS_MEMORY) // TEST_MEMORY
-    return max(1, round(min(per_core * cores(), most_in_memory)))
+    max_in_memory = (memory() - HARNESS_MEMORY) // TEST_MEMORY
+    return max(1, round(min(per_core * cores(), max_in_memory)))
 
 
 @cache

@@ -56,13 +56,13 @@ class ClusterLogs:
                     written_at = now
                 recorder.add(Event(written_at, "log", name, text=truncate_text(line.text, MAX_BODY_LENGTH)))
 
-    async def look(self) -> None:
+    async def poll(self) -> None:
         """Copy the new lines of all logs to the trace, and shorten the logs that have become too long."""
         began = self._cluster.now()
         for name, file in list(self.files.items()):
             self.follow(name)
             if logs.size_of(file) > logs.MAX_LOG_BYTES:
-                self.left_out[name] += await self.change(name, partial(logs.shorten, most=logs.MAX_LOG_BYTES))
+                self.left_out[name] += await self.change(name, partial(logs.shorten, max_bytes=logs.MAX_LOG_BYTES))
                 self._followers[name].skip()
         if self._cluster.recorder is not None:
             self._cluster.recorder.flush(began)
@@ -76,7 +76,7 @@ class ClusterLogs:
 
         await asyncio.get_running_loop().run_in_executor(self._writer, shorten, list(self.files.values()))
 
-    def most_written(self) -> int:
+    def max_bytes_written(self) -> int:
         """Return the greatest number of bytes that one server has written to its log."""
         return max((self.left_out[name] + logs.size_of(file) for name, file in self.files.items()), default=0)
 

@@ -109,9 +109,9 @@ class ForkServer:
         except (BrokenPipeError, ConnectionResetError):
             pass  # the harness is gone
         finally:
-            self.clear_up()
+            self.clean_up()
 
-    def clear_up(self) -> None:
+    def clean_up(self) -> None:
         """Kill all processes and delete all socket files."""
         for pid in self._servers:
             process_control.kill(pid)
@@ -360,7 +360,7 @@ def main() -> None:
         else:
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the harness may have ended
                 fork_server.send(failed=failure)
-            fork_server.clear_up()  # even an import can start processes
+            fork_server.clean_up()  # even an import can start processes
 
 
 if __name__ == "__main__":

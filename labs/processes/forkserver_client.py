@@ -57,7 +57,7 @@ class ServerProcess:
         self.listener = listener
         """In the sandbox, the descriptor at which the server's system calls arrive if the harness has to answer them.
 
-        See sandbox/seccomp.py. The server's `Gate` (sandbox/connection_broker.py) closes this descriptor.
+        See sandbox/seccomp.py. The server's `ConnectionBroker` closes this descriptor.
         """
         self.how: str | None = None
         """How the process ended, such as "signal SIGKILL". None while it runs."""
@@ -78,7 +78,7 @@ class ServerProcess:
         self.ended.set()
         self._when_ended()
 
-    def has_ended_by_itself(self) -> bool:
+    def has_exited_unexpectedly(self) -> bool:
         """Whether the process has ended although the harness did not kill it."""
         return self.how is not None and not self.killed
 
@@ -439,9 +439,9 @@ def _abandon(answer: dict[str, Any]) -> None:
 class ForkServerPool:
     """The fork servers of one harness process, one for each lab and submission. Tests share them."""
 
-    def __init__(self, run: str, starter: Callable[..., ForkServerClient] = ForkServerClient) -> None:
+    def __init__(self, run: str, make_client: Callable[..., ForkServerClient] = ForkServerClient) -> None:
         self.run = run
-        self._starter = starter
+        self._make_client = make_client
         self._fork_servers: dict[tuple[str, tuple[Path, ...], SubmissionCommand | None], ForkServerClient] = {}
 
     def get(
@@ -455,7 +455,7 @@ class ForkServerPool:
         absolute_folders = tuple(folder.absolute() for folder in folders)
         key = (package, absolute_folders, command)
         if key not in self._fork_servers:
-            self._fork_servers[key] = self._starter(package, self.run, absolute_folders, command=command)
+            self._fork_servers[key] = self._make_client(package, self.run, absolute_folders, command=command)
         return self._fork_servers[key]
 
     def close(self, besides: ForkServerClient | None = None) -> None:

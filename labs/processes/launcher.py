@@ -17,7 +17,7 @@ class Launcher:
 
     cluster: type[ProcessCluster] = ProcessCluster
     """The class of each test's cluster. A cluster starts its servers through one of `self.fork_servers`."""
-    most_kept = math.inf
+    max_kept_bytes = math.inf
     """Each process that runs tests keeps this many bytes of their logs, traces and histories, and deletes the rest."""
     shares_ports = False
     """Whether other submissions use the same ports. An earlier submission could have occupied all ports."""
@@ -29,7 +29,7 @@ class Launcher:
     def __init__(self, course: Course, run: str, lends: tuple[str, ...] | None = None) -> None:
         """`run` is the run's id. `lends` are the labs whose reference solutions a submission may use, None for all."""
 
-        def starter(
+        def make_client(
             package: str, run: str, folders: Sequence[Path], command: SubmissionCommand | None
         ) -> ForkServerClient:
             withheld: set[str] = set()
@@ -38,7 +38,7 @@ class Launcher:
                 withheld = set(course.packages) - lent
             return ForkServerClient(package, run, folders, command=command, withheld=withheld)
 
-        self.fork_servers = ForkServerPool(run, starter)
+        self.fork_servers = ForkServerPool(run, make_client)
 
     def watch(self, cluster: ProcessCluster) -> LoadMonitor:
         """Return a meter that measures how busy the machine is during the test of this cluster."""

@@ -62,9 +62,9 @@ def jail_prefix(run: str, fork_server: int | str) -> str:
 
 
 def remove_jails(run: str, fork_server: int | str = "*") -> None:
-    """Delete the copy of the submission that a fork server has left behind. By default, delete all copies of the run."""
-    for cell in Path(tempfile.gettempdir()).glob(f"{jail_prefix(run, fork_server)}*"):
-        remove_tree(cell)
+    """Delete the copy of the submission that a fork server left behind. By default, delete all copies of the run."""
+    for jail in Path(tempfile.gettempdir()).glob(f"{jail_prefix(run, fork_server)}*"):
+        remove_tree(jail)
 
 
 def kill_leftovers(run: str, *folders: Path) -> Leftovers:

@@ -15,7 +15,7 @@ start of tests, so that tests which run side by side seldom reach this limit.
 Linux prefers a thread that mostly sleeps to one that computes. So a server that handles long messages can starve while
 the harness's delays stay short. For this case, the harness also asks how long each server has waited for a core.
 
-Linux also reports "steal": processor time that the hypervisor gave to other virtual machines. If too much time is
+Linux also reports "steal": CPU time that the hypervisor gave to other virtual machines. If too much time is
 stolen, the machine counts as busy, too. The same holds if tasks wait for the disk most of the time: then servers can be
 slow because they write to their logs. The "pressure" is the share of time in which tasks waited for a core. It is only
 reported, and has no effect on verdicts: it reaches 100 % long before tests start to fail.
@@ -70,17 +70,17 @@ Both times are sums over its threads and its whole life. Only servers that are a
 Beside the other tests of `lab test`, the ratio is up to 8 for our solution in Go, and up to 4 for a textbook Paxos.
 """
 MAX_STEAL_FRACTION: Final = 0.2
-"""The highest acceptable share of processor time that other virtual machines take, measured over one second."""
+"""The highest acceptable share of CPU time that other virtual machines take, measured over one second."""
 MAX_IO_STALL_FRACTION: Final = 0.5
 """The highest acceptable share of time in which some task waits for the disk, measured over one second."""
 MAX_SERVER_CPU_FRACTION: Final = 0.7
 """If the test's own servers used more than this share of the processors during a delay, they caused the delay.
 
-The harness's own processor time is subtracted from the total before the share is computed. The reason is that a server
+The harness's own CPU time is subtracted from the total before the share is computed. The reason is that a server
 can also keep the harness busy, for example with a long reply.
 """
 MAX_HARNESS_CPU_SECONDS: Final = 0.05
-"""A delay does not count if the harness itself used more processor time than this meanwhile, in seconds.
+"""A delay does not count if the harness itself used more CPU time than this meanwhile, in seconds.
 
 A server can give the harness so much work that the harness's threads wait for each other. Such a delay is not the
 machine's fault. This rule does not hide a busy machine, because that delays the harness in its idle moments, too.
@@ -124,11 +124,11 @@ class Counters(NamedTuple):
     """The system's counters in seconds, or 0 if the system does not have them."""
 
     clock: float
-    stolen: float
-    """The processor time that the hypervisor gave to other virtual machines."""
-    pressed: float
+    steal_seconds: float
+    """The CPU time that the hypervisor gave to other virtual machines."""
+    cpu_wait_seconds: float
     """The time for which some task waited for a core."""
-    stalled: float
+    io_wait_seconds: float
     """The time for which some task waited for the disk."""
     disks: float
     """The time for which disks had requests to work on."""
@@ -175,7 +175,7 @@ class LoadMonitor:
 
         `lag` and `own_lag` are delays of the harness, in seconds. Other programs caused `lag`, and the test's own
         servers caused `own_lag`. `steal`, `pressure` and `stall` are shares of the time, from 0 (never) to 1 (always).
-        They come from the fields `stolen`, `pressed` and `stalled` of `Counters`.
+        They come from the fields `steal_seconds`, `cpu_wait_seconds` and `io_wait_seconds` of `Counters`.
         """
         self._lags = deque[float](maxlen=MEAN_LAG_SAMPLES)
         """The latest delays. A delay counts as 0 if the test's servers or the harness itself caused it."""
@@ -243,7 +243,7 @@ class LoadMonitor:
     def _add_tick(self, took: float, harness_time: float, server_time: float) -> None:
         """Add the measurement of a sleep that lasted `took` seconds.
 
-        The other arguments are the processor time that the harness and the test's own servers used meanwhile.
+        The other arguments are the CPU time that the harness and the test's own servers used meanwhile.
         """
         lag = took - SAMPLE_INTERVAL
         available_time = cores() * took - harness_time
@@ -258,14 +258,14 @@ class LoadMonitor:
     def _add_counters(self, before: Counters, now: Counters) -> None:
         """Add the measurement of one window, from the counters at its start and at its end."""
         seconds = now.clock - before.clock
-        self.steal = max(self.steal, (now.stolen - before.stolen) / seconds / (os.cpu_count() or 1))
-        self.pressure = max(self.pressure, min(1.0, (now.pressed - before.pressed) / seconds))
+        self.steal = max(self.steal, (now.steal_seconds - before.steal_seconds) / seconds / (os.cpu_count() or 1))
+        self.pressure = max(self.pressure, min(1.0, (now.cpu_wait_seconds - before.cpu_wait_seconds) / seconds))
         # Linux also counts threads as stalled if they wait for each other at a page of memory. The disks are idle then.
         # So count no more time than the disks have really worked.
-        stalled = min(now.stalled - before.stalled, now.disks - before.disks)
-        self.stall = max(self.stall, min(1.0, stalled / seconds))
+        io_wait_seconds = min(now.io_wait_seconds - before.io_wait_seconds, now.disks - before.disks)
+        self.stall = max(self.stall, min(1.0, io_wait_seconds / seconds))
 
-    def complaint(self) -> str:
+    def overload_reason(self) -> str:
         """Return a message that says why the machine was too busy for a verdict, or an empty string if it was not.
 
         If the test's own servers kept the disk busy or used up the memory for TCP, the verdict counts anyway.
@@ -301,7 +301,7 @@ class LoadMonitor:
             reasons.append(f"tasks waited for a core {self.pressure:.0%} of the time")
         return "; ".join(reasons)
 
-    def blame(self) -> str:
+    def self_inflicted_reason(self) -> str:
         """Return a message if the test's own servers kept the machine busy. Otherwise return an empty string."""
         if self.own_lag > MAX_LAG:
             return (
@@ -379,10 +379,10 @@ def _wait_until(condition: Callable[[], bool]) -> bool:
 
 def read_counters() -> Counters:
     """Read the system's counters. Only Linux has them, and pressure must be enabled in its kernel."""
-    stolen = 0.0
+    steal_seconds = 0.0
     with contextlib.suppress(OSError, IndexError, ValueError):
-        stolen = int(_field(_read("/proc/stat"), STEAL_FIELD)) / os.sysconf("SC_CLK_TCK")
-    return Counters(time.monotonic(), stolen, _pressure("cpu"), _pressure("io"), _busy_seconds_of_disks())
+        steal_seconds = int(_field(_read("/proc/stat"), STEAL_FIELD)) / os.sysconf("SC_CLK_TCK")
+    return Counters(time.monotonic(), steal_seconds, _pressure("cpu"), _pressure("io"), _busy_seconds_of_disks())
 
 
 def memory_kills() -> int:

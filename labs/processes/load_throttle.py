@@ -21,9 +21,9 @@ LOADAVG_PATH: Final = Path("/proc/loadavg")
 TASKS_FIELD: Final = 3
 """The index of a field such as "2/345" in this file: the number of runnable tasks, and of all tasks."""
 MAX_RUNNABLE_PER_CORE: Final = 2
-"""The machine is crowded if more tasks than this are ready to run, for each processor."""
+"""The machine is overloaded if more tasks than this are ready to run, for each processor."""
 BUSY_CPU_PERCENT: Final = 90
-"""The machine counts as crowded only if the processors are also busy for at least this percentage of the time.
+"""The machine counts as overloaded only if the processors are also busy for at least this percentage of the time.
 
 The number of tasks alone can mislead: a container may see only its own processors, but the tasks of the whole machine.
 """
@@ -38,10 +38,10 @@ MAX_WAIT_SECONDS: Final = 10.0
 
 
 class LoadThrottle:
-    """Delays the runs of one worker while the machine is crowded.
+    """Delays the runs of one worker while the machine is overloaded.
 
-    Other programs may keep the machine crowded for ever, and a submission has a time limit. So if a wait did not help,
-    the next one is half as long. On a machine that stays crowded, all waits together take about twice
+    Other programs may keep the machine busy for ever, and a submission has a time limit. So if a wait did not help,
+    the next one is half as long. On a machine that stays overloaded, all waits together take about twice
     `MAX_WAIT_SECONDS`.
     """
 
@@ -49,7 +49,7 @@ class LoadThrottle:
         self._seconds = MAX_WAIT_SECONDS
 
     def wait(self) -> None:
-        """Wait until the machine is not crowded, or until the time is up."""
+        """Wait until the machine is not overloaded, or until the time is up."""
         deadline = time.monotonic() + self._seconds
         while is_overloaded():
             if time.monotonic() >= deadline:

@@ -93,29 +93,29 @@ def append(log: Path, text: str) -> None:
         file.write(text)
 
 
-def read_tail(log: Path, most: int) -> str:
-    """Return the end of a log, at most `most` bytes. The whole log may be huge: a server can make it a sparse file."""
+def read_tail(log: Path, max_bytes: int) -> str:
+    """Return the end of a log, at most `max_bytes` bytes. The log may be huge: a server can make it sparse."""
     with log.open("rb") as file:
         size = file.seek(0, os.SEEK_END)
-        file.seek(max(0, size - most))
-        return file.read(most).decode(errors="replace")
+        file.seek(max(0, size - max_bytes))
+        return file.read(max_bytes).decode(errors="replace")
 
 
-def shorten(log: Path, most: int) -> int:
-    """Remove the middle of a log that has more than `most` bytes, and write a note. Return the number of bytes removed.
+def shorten(log: Path, max_bytes: int) -> int:
+    """Remove the middle of a log of more than `max_bytes` bytes, and write a note. Return the number of bytes removed.
 
     The server keeps writing to the same file. It appends, so its new lines come after the note. But lines that the
     server writes while this function runs may be lost, or come before the note.
     """
     size = size_of(log)
-    if size <= most:
+    if size <= max_bytes:
         return 0
     with log.open("rb+") as file:
         file.seek(size - TAIL_BYTES)
         _, _, end = file.read(TAIL_BYTES).partition(b"\n")  # keep only whole lines
         file.truncate(HEAD_BYTES)
         left_out = size - HEAD_BYTES - len(end)
-    note = f"\n--- {left_out} bytes were left out here: a log has at most {most // 1024} KiB\n"
+    note = f"\n--- {left_out} bytes were left out here: a log has at most {max_bytes // 1024} KiB\n"
     with open(log, "ab") as file:
         file.write(note.encode() + end)
     return left_out

@@ -125,7 +125,7 @@ class ProcessCluster(Cluster):
         """The taps, by (src, dst). Those of dead servers are kept: they have counted requests, and may hold some."""
         self._began = time.monotonic()
         self.processors = CpuTimeMeter()
-        """The processor time that the servers have used."""
+        """The CPU time that the servers have used."""
         self.traffic = NO_DISK_IO
         """In the sandbox, how much the servers that have ended have used the disk."""
         self.max_replies: float = MAX_TOTAL_REPLY_BYTES
@@ -149,7 +149,7 @@ class ProcessCluster(Cluster):
 
     def _checks(self) -> list[Callable[[], Awaitable[None]]]:
         """Return the checks that run regularly during the test."""
-        return [self._logs.look]
+        return [self._logs.poll]
 
     async def __aenter__(self) -> Self:
         # Each check has its own task, because a server can delay some of them, for example by locking its log.
@@ -195,7 +195,7 @@ class ProcessCluster(Cluster):
         try:
             await self._fork_server.end(self.net)
         finally:
-            if self._is_trusted and self._logs.most_written() > logs.MAX_OUTPUT_BYTES:
+            if self._is_trusted and self._logs.max_bytes_written() > logs.MAX_OUTPUT_BYTES:
                 self.remark = (
                     f"a server printed more than {logs.MAX_OUTPUT_BYTES // 2**20} MiB, which fails a test in grading"
                 )
@@ -248,7 +248,7 @@ class ProcessCluster(Cluster):
         self._spawned.add(task)
         return task
 
-    def processor_time(self) -> float:
+    def cpu_time(self) -> float:
         return self.processors.seconds() + time.process_time()
 
     # --- servers -----------------------------------------------------------------------------------------------------
@@ -319,7 +319,7 @@ class ProcessCluster(Cluster):
             self._logs.follow(name)
             self.record("crash", name, text=process.how or "")
             if self._disk_after_death(name):
-                self._bury(name, process)  # a server has to stop when its disk has failed
+                self._reap(name, process)  # a server has to stop when its disk has failed
         except Exception as error:  # stop the other servers, because they may still have links to the dead one's port
             if not self._stopped:
                 self._stopped = partial(copy.copy, error)
@@ -377,7 +377,7 @@ class ProcessCluster(Cluster):
         for dst in destinations:
             await self._tapped.pop((name, dst)).close()
 
-    def bury(self) -> dict[str, str]:
+    def reap(self) -> dict[str, str]:
         """From now on, treat servers that ended by themselves as if the test had killed them.
 
         Return a message about each of these servers.
@@ -385,12 +385,12 @@ class ProcessCluster(Cluster):
         messages = {}
         for name, server in self._servers.items():
             process = server.process
-            if process is not None and process.has_ended_by_itself():
+            if process is not None and process.has_exited_unexpectedly():
                 messages[name] = self._describe_death(name, server)
-                self._bury(name, process)
+                self._reap(name, process)
         return messages
 
-    def _bury(self, name: str, process: ServerProcess) -> None:
+    def _reap(self, name: str, process: ServerProcess) -> None:
         """Treat a server that has ended by itself as if the test had killed it."""
         process.killed = True
         self._servers[name].endpoint = None
@@ -444,7 +444,7 @@ class ProcessCluster(Cluster):
             raise self._stopped()
         for name, server in self._servers.items():
             process = server.process
-            if process is not None and process.has_ended_by_itself():
+            if process is not None and process.has_exited_unexpectedly():
                 error = ServerSuspected if process.code == -signal.SIGKILL else ServerStopped
                 raise attach(error(self._describe_death(name, server)), Subject(servers=(name,)))
 

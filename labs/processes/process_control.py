@@ -180,7 +180,7 @@ def unique_loopback_address() -> str:
 
 def lower_limits(limits: Mapping[int, int]) -> None:
     """Set these limits of the kernel for this process, unless they are lower already. This cannot be undone."""
-    for kind, most in limits.items():
+    for kind, wanted in limits.items():
         _, hard = resource.getrlimit(kind)
-        limit = most if hard == resource.RLIM_INFINITY else min(most, hard)
+        limit = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
         resource.setrlimit(kind, (limit, limit))

@@ -1,4 +1,4 @@
-"""Measure the memory and the processor time of processes."""
+"""Measure the memory and the CPU time of processes."""
 
 import contextlib
 import glob
@@ -16,7 +16,7 @@ MEMORY_FIELDS: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
 STATUS_FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY_FIELDS)}|Threads|Uid):\s*(\d+)".encode(), re.MULTILINE)
 """The fields of a process's status that are needed here."""
 CPUCLOCK_SCHED: Final = 2
-"""The kind of clock that counts the exact processor time."""
+"""The kind of clock that counts the exact CPU time."""
 CLOCK_KIND_BITS: Final = 3
 """In the id of a process's clock, this many low bits hold the kind of clock. The others hold the inverted pid."""
 
@@ -51,7 +51,7 @@ class SchedulerTimes(NamedTuple):
 def scheduler_times_of(process: int) -> SchedulerTimes:
     """Return the times of a process since its start. They are 0 if it has ended, or if this system lacks them.
 
-    They are also 0 if it has a lower priority than the harness, as a greedy server in the sandbox. It is meant to wait.
+    They are also 0 if it has a lower priority than the harness, as a CPU hog in the sandbox. It is meant to wait.
     """
     with contextlib.suppress(OSError):
         if os.getpriority(os.PRIO_PROCESS, process) > os.getpriority(os.PRIO_PROCESS, 0):
@@ -66,17 +66,17 @@ def scheduler_times_of(process: int) -> SchedulerTimes:
 
 
 class CpuTimeMeter:
-    """Measures the processor time of servers. Several threads may ask for it."""
+    """Measures the CPU time of servers. Several threads may ask for it."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._used: dict[int, float] = {}
-        """The processor time of each running process, by process id."""
+        """The CPU time of each running process, by process id."""
         self._used_by_ended = 0.0
-        """The processor time of all processes that have ended."""
+        """The CPU time of all processes that have ended."""
 
     def seconds(self) -> float:
-        """Return the processor time that all processes have used so far."""
+        """Return the CPU time that all processes have used so far."""
         with self._lock:
             for process in list(self._used):
                 try:
@@ -98,5 +98,5 @@ class CpuTimeMeter:
 
 
 def cpu_clock_of(process: int) -> int:
-    """Return the clock that counts the processor time of all threads of a process, as clock_getcpuclockid(3) does."""
+    """Return the clock that counts the CPU time of all threads of a process, as clock_getcpuclockid(3) does."""
     return (~process << CLOCK_KIND_BITS) | CPUCLOCK_SCHED

@@ -75,7 +75,7 @@ class Tap:
         `is_right` says whether `dst` listens at this address, and not another process.
         """
         self.faults: Faults = NONE
-        """The odds of each fault. They can be changed at any time, and apply to all requests that arrive afterwards."""
+        """The probability of each fault. A change, at any time, applies to all requests that arrive afterwards."""
         self.counts = True
         """Whether requests are counted. They are not counted if the tap only records or checks messages."""
         self.seen = 0
@@ -129,9 +129,9 @@ class Tap:
         elif self.waiting > MAX_PENDING_BYTES:
             call.lost("lose request")
         elif not call.is_caught():
-            self._carry_out(call)
+            self._apply(call)
 
-    def _carry_out(self, call: "TappedCall") -> None:
+    def _apply(self, call: "TappedCall") -> None:
         """Choose random faults for a request. Then lose it, or send it on: maybe late, and maybe more than once."""
         call.fate = NORMAL_DELIVERY if self.faults == NONE else self.faults.draw(self.random)
         call.silent = self.faults.silent
@@ -322,7 +322,7 @@ class TappedMessage(Message):
 
     def _pass_on(self) -> None:
         if self._reply is None:
-            self._tap._carry_out(self._call)
+            self._tap._apply(self._call)
         else:
             self._call.forward(self._reply)
 

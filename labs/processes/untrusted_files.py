@@ -19,8 +19,8 @@ class TamperedFile(AssertionError):
     """The harness cannot write or delete a file, because a server has tampered with the folder."""
 
 
-def read(path: Path, most: int) -> bytes:
-    """Return up to `most` bytes of a regular file.
+def read(path: Path, max_bytes: int) -> bytes:
+    """Return up to `max_bytes` bytes of a regular file.
 
     Raises `FileNotFoundError` if nothing is at `path`, and `ValueError` if it cannot be opened as a regular file.
     """
@@ -34,7 +34,7 @@ def read(path: Path, most: int) -> bytes:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             raise ValueError(f"{path} is not a regular file")
         with os.fdopen(descriptor, "rb", closefd=False) as file:
-            return file.read(most)
+            return file.read(max_bytes)
     finally:
         os.close(descriptor)
 

@@ -3,5 +3,5 @@
 * `grammar`: The table of commands: how a command is written, found, completed and explained.
 * `loop`: Reads commands, from a terminal or from standard input, until the user leaves.
 
-`lab debug` and `lab up` each have their own list of commands, and decide how to carry them out. They share the rest.
+`lab debug` and `lab up` each have their own list of commands, and decide how to run them. They share the rest.
 """

@@ -42,7 +42,7 @@ async def run_repl(
     the exit status.
     """
     if not is_interactive():
-        return await carry_out_input(do, prompt, needs_quit and not sys.stdin.isatty())
+        return await execute_input(do, prompt, needs_quit and not sys.stdin.isatty())
     runs_folder().mkdir(parents=True, exist_ok=True)
     session: PromptSession[str] = PromptSession(
         history=FileHistory(str(runs_folder() / history)),
@@ -62,7 +62,7 @@ async def run_repl(
             await do(line)
 
 
-async def carry_out_input(do: Callable[[str], Awaitable[bool]], prompt: Callable[[], str], needs_quit: bool) -> int:
+async def execute_input(do: Callable[[str], Awaitable[bool]], prompt: Callable[[], str], needs_quit: bool) -> int:
     """Carry out all lines of standard input, and print each line. Returns 1 if one of them failed, or 0."""
     status = EXIT_PASSED
     lines = lines_of_input(needs_quit)

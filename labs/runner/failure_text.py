@@ -37,7 +37,7 @@ def format_full(console: Console, failure: Failure, is_simplified: bool) -> list
     if not failure.story:
         for name, tail in failure.logs.items():
             rows += _section(console, [f"{name} wrote", tail])
-    rows += [*_section(console, failure.table), *_rows(console, failure.again)]
+    rows += [*_section(console, failure.table), *_rows(console, failure.rerun_note)]
     if is_simplified:
         rows += _rows(console, f"This is a simpler run than that of seed {failure.seed}, whose message differs.", "dim")
     return [*rows, Text(f"files   {display_path(Path(failure.folder))}")]

@@ -60,7 +60,7 @@ class ProcessRunner:
         self.options = options
         self._recording_runs = 0
         """How many failed tests have run again to record all messages."""
-        self._room = launcher.most_kept
+        self._room = launcher.max_kept_bytes
         """How many more bytes of files this runner may keep."""
         self._lock = lock
         self._launcher = launcher
@@ -133,7 +133,7 @@ class ProcessRunner:
             return report
         order = [item.episode] if item.episode else self._learned
         tally = episode_selection.run_episodes(order, item.grade.episodes, run_episode, MAX_EPISODE_ATTEMPTS)
-        if item.episode and report.status == "passed" and not tally.played:
+        if item.episode and report.status == "passed" and not tally.ran:
             return WorldReport.not_arisen(item, self.options, "process", seed, folder)
         return replace(report, starved=starved, tally=tally)
 
@@ -174,7 +174,7 @@ class ProcessRunner:
         failure.search = self.search(item, failure) if status == "failed" else ""
         lacks_messages = explains and self.options.record is None and not self._records_all(item)
         if status == "failed" and lacks_messages and self.has_hung:
-            failure.again = "To see all messages between the servers, add --trace to the replay command."
+            failure.rerun_note = "To see all messages between the servers, add --trace to the replay command."
         elif status == "failed" and lacks_messages and self._recording_runs < MAX_RECORDING_RERUNS:
             self._recording_runs += 1
             failure = self._recorded(item, seed, folder, failure)
@@ -205,11 +205,11 @@ class ProcessRunner:
             return again
         outcome = {"passed": "passed", "failed": "failed in another way"}.get(status, "gave no verdict")
         place = display_path(folder / events.RERUN_FOLDER)
-        failure.again = f"It ran once more to record all messages, and {outcome}. That run is in {place}"
+        failure.rerun_note = f"It ran once more to record all messages, and {outcome}. That run is in {place}"
         return failure
 
     def _once(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
-        """Run the test once. Its files count towards the limit `Launcher.most_kept`, even after an exception."""
+        """Run the test once. Its files count towards `Launcher.max_kept_bytes`, even after an exception."""
         try:
             return run(self._run_in_cluster(item, seed, folder, failure, tap_all))
         finally:
@@ -266,7 +266,7 @@ class ProcessRunner:
         return status
 
     def _keep_if_there_is_room(self, folder: Path) -> None:
-        """Keep the files of a run if they still fit into `Launcher.most_kept`. Otherwise, replace them by a note."""
+        """Keep the files of a run if they fit into `Launcher.max_kept_bytes`. Otherwise, replace them by a note."""
         files = [path for path in folder.rglob("*") if path.is_file()]
         size = sum(file.stat().st_size for file in files)
         if size <= self._room:

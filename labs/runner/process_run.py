@@ -125,7 +125,7 @@ class ProcessRun:
     def _failed(self, error: Exception) -> Status:
         """Add the last details to the failure. Return "failed", or "inconclusive" if a busy machine may be to blame."""
         cluster, failure = self._cluster, self._failure
-        complaint = "" if _always_counts(error) else self._busyness.complaint()
+        complaint = "" if _always_counts(error) else self._busyness.overload_reason()
         # A busy machine is no excuse if the history is not linearizable, so check that now. A lab's own check of the
         # history (`rules.check`) cannot be used for this: it may depend on times, or expect that the test has finished.
         if complaint and not cluster.rules.check:
@@ -136,7 +136,7 @@ class ProcessRun:
                 failure.finding = describe(NotLinearizable(verdict), cluster)
         if complaint and failure.cause == "not loaded":  # the import may only have been slow
             failure.cause = ""
-        if blame := self._busyness.blame():
+        if blame := self._busyness.self_inflicted_reason():
             failure.message += f"\n{blame}"
         if complaint:
             failure.message = f"the machine was too busy for a verdict: {complaint}.\nThis happened: {failure.message}"
@@ -146,7 +146,7 @@ class ProcessRun:
         """Return the status of a crash: "inconclusive" if a busy machine or a full disk may have caused it."""
         lacks_space = isinstance(error, OSError) and error.errno in disk_space.DISK_FULL_ERRNOS
         is_full = lacks_space and (self._launcher.shares_disk or disk_space.is_full(self._folder))
-        is_excused = is_full or (self._busyness.complaint() and not isinstance(error, MemoryError))
+        is_excused = is_full or (self._busyness.overload_reason() and not isinstance(error, MemoryError))
         return "inconclusive" if is_excused else "error"
 
 

@@ -308,7 +308,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     attempt = blank_attempt(options, _graded(pyfuncitem), variant)
     _fill_in(attempt, report, time.monotonic() - started)
     is_whole_sweep = grade.episodes and not options.episode
-    if is_whole_sweep and report.status == "passed" and report.tally.played_few(grade.episodes):
+    if is_whole_sweep and report.status == "passed" and report.tally.ran_few(grade.episodes):
         attempt.remark = FEW_EPISODES_WARNING
     pyfuncitem.stash[ATTEMPT_KEY] = attempt
     if attempt.failure is not None:
@@ -327,7 +327,7 @@ def _fill_in(attempt: Attempt, report: WorldReport, seconds: float) -> None:
     attempt.starved = report.starved
     attempt.decision = report.decision
     attempt.repeat = report.repeat
-    attempt.episodes = (len(report.tally.played), report.tally.known)
+    attempt.episodes = (len(report.tally.ran), report.tally.known)
     attempt.missed_episodes = len(report.tally.missed)
 
 

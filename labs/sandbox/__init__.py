@@ -19,7 +19,7 @@
 * `connection_broker`: Opens each connection that a server asks for, but only to its own taps, to its disk and to
   itself.
 * `foreign_socket`: Uses a server's socket without blocking the other threads of the harness.
-* `resource_monitor`: Measures the servers' memory, disk space and processor time, and finds those that use too much.
+* `resource_monitor`: Measures the servers' memory, disk space and CPU time, and finds those that use too much.
 * `limits`: The limits for memory, disk space and other resources.
 * `landlock`, `seccomp`, `namespaces`, `users`: Each wraps one feature of Linux.
 * `linux_api`: The system calls that Python has no function for.

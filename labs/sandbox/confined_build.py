@@ -34,7 +34,7 @@ from labs.sandbox.toolchains import TOOLCHAINS_ENV_VAR, Toolchains, is_system_pa
 from labs.support.files import remove_tree
 
 MAX_CPU_SECONDS: Final = 300.0
-"""Seconds of processor time for all processes of a build. Waiting does not count, because the machine may be busy."""
+"""Seconds of CPU time for all processes of a build. Waiting does not count, because the machine may be busy."""
 BUILD_TIMEOUT: Final = 900.0
 """After this many seconds, we give up without a verdict."""
 CORES: Final = 2
@@ -84,55 +84,55 @@ class BuildResult(msgspec.Struct):
 
 def main() -> None:
     """Run the command."""
-    order = msgspec.json.decode(sys.stdin.readline(), type=BuildRequest)
-    os.environ["LAB_RUN"] = order.run
+    request = msgspec.json.decode(sys.stdin.readline(), type=BuildRequest)
+    os.environ["LAB_RUN"] = request.run
     process_control.become_subreaper()
     os.umask(0o022)
     os.nice(NICENESS)
     with suppress(OSError, ValueError):  # the machine may have fewer cores
         os.sched_setaffinity(0, random.sample(sorted(os.sched_getaffinity(0)), CORES))
-    cell = Jail(order.settings, [])
+    jail = Jail(request.settings, [])
     try:
         try:
-            result = _build(cell, order)
+            result = _build(jail, request)
         except (ConfinementFailed, OSError) as error:
             result = BuildResult(problem=str(error))
         print(msgspec.json.encode(result).decode(), flush=True)
         sys.stdin.read()
     finally:
-        cell.remove()
+        jail.remove()
 
 
-def _build(cell: Jail, order: BuildRequest) -> BuildResult:
-    if "network" in cell.settings.layers:
+def _build(jail: Jail, request: BuildRequest) -> BuildResult:
+    if "network" in jail.settings.layers:
         namespaces.enter()  # tests may be running in the harness's network
-    tools = _set_up_path(cell, order.toolchains)
-    home = cell.make_folder(cell.home / "build")
-    code = shutil.copytree(order.source, home / "code")
+    tools = _set_up_path(jail, request.toolchains)
+    home = jail.make_folder(jail.home / "build")
+    code = shutil.copytree(request.source, home / "code")
     owner = home.stat()
-    if order.toolchains.cache:
+    if request.toolchains.cache:
         with suppress(OSError):  # the compiler rebuilds whatever is missing in its cache
-            shutil.copytree(order.toolchains.cache, home / ".cache")
+            shutil.copytree(request.toolchains.cache, home / ".cache")
     for path in home.rglob("*"):
         os.chown(path, owner.st_uid, owner.st_gid)
-    _try_compiler(cell, code, order)
-    words = go_build.with_relative_paths(order.words, code) if order.uses_kit else order.words
-    status, output = _run(cell, code, wrap_in_shell(words))
+    _try_compiler(jail, code, request)
+    words = go_build.with_relative_paths(request.words, code) if request.uses_kit else request.words
+    status, output = _run(jail, code, wrap_in_shell(words))
     _seal(home)
     # Make `home` readable, not `code`. The build could replace `code` by a link to any folder, but not `home`.
-    readable = (*order.toolchains.readable, str(tools), str(home))
+    readable = (*request.toolchains.readable, str(tools), str(home))
     return BuildResult(status, output, str(code), readable, os.environ["PATH"])
 
 
 # --- toolchains ------------------------------------------------------------------------------------------------------
 
 
-def _set_up_path(cell: Jail, toolchains: Toolchains) -> Path:
+def _set_up_path(jail: Jail, toolchains: Toolchains) -> Path:
     """Give the build a PATH that has only programs which it may run. Return a new folder with links to them."""
-    tools = cell.home / "tools"
+    tools = jail.home / "tools"
     (tools / "bin").mkdir(parents=True)
     copies = tools / "copies"
-    if "user" in cell.settings.layers and "processes" not in cell.settings.layers:
+    if "user" in jail.settings.layers and "processes" not in jail.settings.layers:
         for path in map(Path, toolchains.readable):  # copy what the build's user cannot reach, for example in /root
             if not all(folder.stat().st_mode & stat.S_IXOTH for folder in path.parents):
                 _copy(path, copies / path.relative_to("/"))
@@ -141,7 +141,7 @@ def _set_up_path(cell: Jail, toolchains: Toolchains) -> Path:
         (tools / "bin" / name).symlink_to(copy if copy.exists() else file)
     usable = [each for each in os.get_exec_path() if is_system_path(Path(each)) or each in toolchains.readable]
     os.environ["PATH"] = os.pathsep.join([str(tools / "bin"), *usable])
-    cell.settings.readable.append(str(tools))
+    jail.settings.readable.append(str(tools))
     return tools
 
 
@@ -153,13 +153,13 @@ def _copy(source: Path, target: Path) -> None:
         subprocess.call(["cp", "-anT", source, target], stderr=subprocess.DEVNULL)
 
 
-def _try_compiler(cell: Jail, code: Path, order: BuildRequest) -> None:
+def _try_compiler(jail: Jail, code: Path, request: BuildRequest) -> None:
     """Check that the build's program works in the sandbox. Raises `OSError` if it cannot even print its version."""
-    name = order.words[0]
-    file = order.toolchains.programs.get(name)
+    name = request.words[0]
+    file = request.toolchains.programs.get(name)
     if file and not is_system_path(Path(file)):
         script = 'cd; "$0" --version || "$0" version || "$0" -version'
-        status, output = _run(cell, code, ["/bin/sh", "-c", script, name])
+        status, output = _run(jail, code, ["/bin/sh", "-c", script, name])
         if status:
             raise OSError(
                 f"{name} does not work in the sandbox. Staff can add its files to {TOOLCHAINS_ENV_VAR}.\n{output}"
@@ -169,7 +169,7 @@ def _try_compiler(cell: Jail, code: Path, order: BuildRequest) -> None:
 # --- running ---------------------------------------------------------------------------------------------------------
 
 
-def _run(cell: Jail, code: Path, words: list[str]) -> tuple[int, str]:
+def _run(jail: Jail, code: Path, words: list[str]) -> tuple[int, str]:
     """Run a confined command, and return its exit status and its output. Then kill its remaining processes."""
     os.environ["PWD"] = str(code)
     tmp = code.parent / "tmp"
@@ -180,8 +180,8 @@ def _run(cell: Jail, code: Path, words: list[str]) -> tuple[int, str]:
     output = bytearray()
     try:
         log = Path(f"/proc/self/fd/{writing}")
-        started = cell.start(code.parent, log, lambda: execute(words, str(code)))
-        status, why = _watch(started.pid, code.parent, cell.settings.limits, reading, output)
+        started = jail.start(code.parent, log, lambda: execute(words, str(code)))
+        status, why = _watch(started.pid, code.parent, jail.settings.limits, reading, output)
     finally:
         process_control.kill_children(lambda _: True)
         os.close(writing)
@@ -245,14 +245,14 @@ def _excess(pids: list[int], limits: Limits) -> str:
 
 def _disk_excess(home: Path, limits: Limits) -> str:
     """Return a message if the files in `home` are too large, or else ""."""
-    most = DISK_FACTOR * limits.disk
+    max_bytes = DISK_FACTOR * limits.disk
     size = 0
     for parent, _, names in os.walk(home):
         for name in (".", *names):
             with suppress(OSError):
                 size += max(MIN_FILE_BYTES, os.lstat(os.path.join(parent, name)).st_size)
-        if size > most:
-            return f"it wrote more than {format_size(most)}"
+        if size > max_bytes:
+            return f"it wrote more than {format_size(max_bytes)}"
     return ""
 
 

@@ -42,8 +42,8 @@ class ConfinedServer(Server):
         super().__init__(role, arguments)
         self.socket: int | None = None
         """The inode of the socket that listens at `endpoint`. The server must not change it."""
-        self.gate: ConnectionBroker | None = None
-        """The gate decides which addresses the server may connect to."""
+        self.broker: ConnectionBroker | None = None
+        """The broker decides which addresses the server may connect to."""
         self.linked: dict[str, links.Endpoint] = {}
         """The address in each of the server's link files, by the name of the destination."""
         self.taps: set[links.Endpoint] = set()
@@ -59,8 +59,8 @@ class ConfinedServer(Server):
 
     def disconnect(self) -> None:
         super().disconnect()
-        if self.gate is not None:
-            self.gate.close()
+        if self.broker is not None:
+            self.broker.close()
 
 
 class ConfinedCluster(ProcessCluster):
@@ -73,7 +73,7 @@ class ConfinedCluster(ProcessCluster):
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
-        self._greed = resource_monitor.CpuHogDetector()
+        self._cpu_hog_detector = resource_monitor.CpuHogDetector()
 
     def _make_net(self) -> Path:
         # The servers may run as other users, who cannot enter the run's folder.
@@ -91,10 +91,10 @@ class ConfinedCluster(ProcessCluster):
         await super()._launch(name)
 
     def _ended(self, name: str, process: ServerProcess) -> None:
-        gate = self._servers[name].gate
+        broker = self._servers[name].broker
         self.traffic = self.traffic.plus(process.traffic)
-        if gate is not None:
-            self.traffic = self.traffic.plus(DiskIO(read=gate.read, written=0))
+        if broker is not None:
+            self.traffic = self.traffic.plus(DiskIO(read=broker.read, written=0))
         if not process.killed:
             self._note_import(name)
         super()._ended(name, process)
@@ -129,7 +129,9 @@ class ConfinedCluster(ProcessCluster):
 
     async def _listening(self, name: str, process: ServerProcess) -> links.Endpoint:
         if process.listener is not None:
-            self._servers[name].gate = ConnectionBroker(process.listener, process.pid, self._servers[name].may_connect)
+            self._servers[name].broker = ConnectionBroker(
+                process.listener, process.pid, self._servers[name].may_connect
+            )
         try:
             return await super()._listening(name, process)
         except NotInTime:
@@ -160,7 +162,7 @@ class ConfinedCluster(ProcessCluster):
     def _write_link(self, src: str, dst: str) -> None:
         """Write the link as a separate file. With hard links, a server could change the links of others.
 
-        `src` can change this file. That does no harm, because its gate allows only the connections to its own taps.
+        `src` can change this file. That does no harm, because its broker allows only the connections to its own taps.
         """
         server = self._servers.get(src)
         if server is None or not server.has_folder:  # `src` has not started yet, and gets its links when it does
@@ -226,7 +228,7 @@ class ConfinedCluster(ProcessCluster):
         too_slow = await self._measure(due, sandbox.limits) if due else []
         used = {name: self._usage(name, name in running) for name in trees}
         self.processors.add(all_processes)
-        if self._greed.is_lasting(self.processors.seconds()):
+        if self._cpu_hog_detector.is_sustained(self.processors.seconds()):
             self._lower_priority(running.values())
         offence = resource_monitor.find_limit_violation(used, sandbox.limits)
         if offence is not None:
@@ -264,7 +266,7 @@ class ConfinedCluster(ProcessCluster):
         return [name for name, search in searches.items() if not search.done()]
 
     def _search(self, server: ConfinedServer, processes: list[int]) -> "asyncio.Future[str]":
-        epolls = None if server.gate is None else server.gate.epolls
+        epolls = None if server.broker is None else server.broker.epolls
         return asyncio.get_running_loop().run_in_executor(None, resource_monitor.hidden_files, processes, epolls)
 
     def _usage(self, name: str, is_running: bool) -> resource_monitor.Usage:

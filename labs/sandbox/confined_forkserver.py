@@ -44,17 +44,17 @@ MAX_MISSED_CHECKS: Final = 8
 class ConfinedForkServer(ForkServer):
     """Forks confined servers, and pauses them while nobody checks their resources."""
 
-    def __init__(self, package: str, control: socket.socket, cell: Jail) -> None:
+    def __init__(self, package: str, control: socket.socket, jail: Jail) -> None:
         super().__init__(package, control)
-        self._cell = cell
+        self._jail = jail
         self._pause_at = 0.0
         """When the servers in the sandbox are paused, unless the harness has checked them by then."""
         self._pauses = 0
         """How often the servers were paused since the last check."""
 
-    def clear_up(self) -> None:
-        super().clear_up()
-        self._cell.remove()
+    def clean_up(self) -> None:
+        super().clean_up()
+        self._jail.remove()
 
     def _wait(self, timeout: float | None = None) -> list[int]:
         if not self._servers:
@@ -91,19 +91,19 @@ class ConfinedForkServer(ForkServer):
             self.send(id=command["id"], unconfined=str(error))
 
     def _start(self, command: dict[str, Any]) -> tuple[int, int | None]:
-        folder = self._cell.make_folder(Path(command["net"], command["name"]))
-        started = self._cell.start(folder, Path(command["log"]), partial(self._serve, command))
+        folder = self._jail.make_folder(Path(command["net"], command["name"]))
+        started = self._jail.start(folder, Path(command["log"]), partial(self._serve, command))
         if not self._servers:
             self._await_check()
         return started
 
     def _load(self, command: dict[str, Any]) -> None:
         if "argv" in command:
-            execute(command["argv"], self._cell.copy_of(command["folder"]))
+            execute(command["argv"], self._jail.copy_of(command["folder"]))
         mark = Path(command["net"], command["name"], IMPORTING_MARKER_FILE)
         with suppress(OSError):  # other servers may have filled the disk
             mark.touch()
-        if failure := import_lab(self._package, self._cell.settings.builds_on):
+        if failure := import_lab(self._package, self._jail.settings.builds_on):
             sys.exit(failure)
         with suppress(OSError):
             mark.unlink()
@@ -115,9 +115,9 @@ def main(fork_server: Callable[[str, socket.socket, Jail], ForkServer] = Confine
     process_control.become_subreaper()
     settings = msgspec.json.decode(settings_json, type=SandboxSettings)
     packages = [package, *settings.builds_on] if package else []
-    cell = Jail(settings, folders, packages)
+    jail = Jail(settings, folders, packages)
     with socket.socket(fileno=int(descriptor)) as control:
-        fork_server(package, control, cell).run()
+        fork_server(package, control, jail).run()
 
 
 if __name__ == "__main__":

@@ -33,7 +33,7 @@ class ConfinedLauncher(Launcher):
 
     cluster = ConfinedCluster
     is_trusted = False
-    most_kept = 512 * 1024**2
+    max_kept_bytes = 512 * 1024**2
     """The most bytes of logs, traces and histories that are kept. The reference solution needs about 120 MiB.
 
     Each of these files has its own limit, but all together could fill the disk.
@@ -92,8 +92,8 @@ class ConfinedLauncher(Launcher):
             source = Path(scratch, "code")
             build.copy.write(source)
             words = toolchains.real_command(build)
-            order = BuildRequest(self.fork_servers.run, settings, tools, str(source), words, build.uses_kit)
-            process.stdin.write(msgspec.json.encode(order) + b"\n")
+            request = BuildRequest(self.fork_servers.run, settings, tools, str(source), words, build.uses_kit)
+            process.stdin.write(msgspec.json.encode(request) + b"\n")
             process.stdin.flush()
             line = process.stdout.readline()
         return msgspec.json.decode(line, type=BuildResult) if line else BuildResult(problem="its process has ended")

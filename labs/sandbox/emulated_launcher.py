@@ -43,13 +43,13 @@ class _EmulatedForkServerClient(ForkServerClient):
 
 
 class _EmulatedForkServer(ForkServer):
-    def __init__(self, package: str, control: socket.socket, cell: Jail) -> None:
+    def __init__(self, package: str, control: socket.socket, jail: Jail) -> None:
         super().__init__(package, control)
-        self._cell = cell
+        self._jail = jail
 
-    def clear_up(self) -> None:
-        super().clear_up()
-        self._cell.remove()
+    def clean_up(self) -> None:
+        super().clean_up()
+        self._jail.remove()
 
     def _load(self, command: dict[str, Any]) -> None:
         folder = Path(command["net"], command["name"])
@@ -57,8 +57,8 @@ class _EmulatedForkServer(ForkServer):
         os.chdir(folder)
         os.environ.update(HOME=str(folder), TMPDIR=str(folder))
         super()._load(command)
-        self._cell.enter()
-        if failure := import_lab(self._package, self._cell.settings.builds_on):
+        self._jail.enter()
+        if failure := import_lab(self._package, self._jail.settings.builds_on):
             sys.exit(failure)
 
 

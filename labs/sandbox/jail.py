@@ -121,5 +121,5 @@ class Jail:
         sys.meta_path.insert(0, self._compiled)
 
     def remove(self) -> None:
-        """Delete all files of the cell."""
+        """Delete all files of the jail."""
         remove_tree(self.home)

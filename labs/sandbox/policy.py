@@ -111,7 +111,7 @@ class Sandbox(msgspec.Struct, frozen=True):
         return cls(findings.layers, limits, lends, str(results.absolute()), _of_other_labs(course))
 
     @property
-    def keeps_apart(self) -> bool:
+    def isolates_servers(self) -> bool:
         """Whether the servers of a test can reach no other programs on this machine."""
         return self.has("links") or self.has("network")
 

@@ -62,8 +62,8 @@ class ProbeTargets(NamedTuple):
 
 
 def _limits(_: ProbeTargets) -> str:
-    most_files, _hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if most_files > LIMITS.files:
+    max_files, _hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if max_files > LIMITS.files:
         raise LayerUnavailable("a process may open more files than it should")
     return "of each process"
 
@@ -165,11 +165,11 @@ def _confined(names: list[LayerName], checks: list[Callable[[ProbeTargets], str]
     if "user" in names and os.geteuid() != 0:
         raise LayerUnavailable("only root can run servers as other users")
     settings = SandboxSettings(names, LIMITS, [str(path) for path in outside.readable], solutions=[])
-    cell = Jail(settings, folders=[])
+    jail = Jail(settings, folders=[])
     try:
-        folder = cell.make_folder(cell.home / "server")
-        log = cell.home / "log"
-        started = cell.start(folder, log, partial(_run_checks, checks, outside))
+        folder = jail.make_folder(jail.home / "server")
+        log = jail.home / "log"
+        started = jail.start(folder, log, partial(_run_checks, checks, outside))
         try:
             answer = _answer(started, log)
             if "missing" in answer:
@@ -183,7 +183,7 @@ def _confined(names: list[LayerName], checks: list[Callable[[ProbeTargets], str]
                 os.kill(started.pid, signal.SIGKILL)
                 os.waitpid(started.pid, 0)
     finally:
-        cell.remove()
+        jail.remove()
 
 
 def _answer(started: ConfinedProcess, log: Path) -> dict[str, Any]:

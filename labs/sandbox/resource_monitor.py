@@ -1,4 +1,4 @@
-"""Measure the servers' memory, disk space and processor time, and find the server that has to be stopped.
+"""Measure the servers' memory, disk space and CPU time, and find the server that has to be stopped.
 
 The kernel limits each process separately. The limits for all servers together are checked by the harness. Control
 groups could do that too, but we can rarely create them.
@@ -60,15 +60,15 @@ MAX_WATCHES_PER_FILE: Final = 100
 MIN_FILE_BYTES: Final = 4096
 """Every file counts as at least this many bytes, even if it is empty."""
 REMEASURE_CPU_SECONDS: Final = 0.04
-"""A server is measured again when it has used this many seconds of processor time."""
+"""A server is measured again when it has used this many seconds of CPU time."""
 MAX_MEASUREMENT_AGE: Final = 4.0
 """After this many seconds, a server is measured again even if it only waits."""
 LOWEST_PRIORITY: Final = 19
 """The lowest priority of a process."""
 CPU_HOG_FRACTION: Final = 0.8
-"""Servers that use more than this share of all processors are greedy. No solution of the labs does that for long."""
+"""Servers that use more than this share of all cores are CPU hogs. No solution of the labs does that for long."""
 CPU_HOG_SECONDS: Final = 3.0
-"""After this many seconds, greedy servers get the lowest priority."""
+"""After this many seconds, CPU hogs get the lowest priority."""
 
 
 class Usage(NamedTuple):
@@ -85,28 +85,28 @@ class Usage(NamedTuple):
 class UsageMeter:
     """The latest measurement of one server.
 
-    A server needs processor time to fill memory or files. So while it only waits, it is rarely measured.
+    A server needs CPU time to fill memory or files. So while it only waits, it is rarely measured.
     """
 
     def __init__(self) -> None:
         self.usage = Usage()
         self._processes: list[int] = []
-        self._processor_time = 0.0
-        """The processor time that `_processes` had used when they were last measured."""
+        self._cpu_time = 0.0
+        """The CPU time that `_processes` had used when they were last measured."""
         self._measured_at = 0.0
 
     def is_due(self, processes: list[int]) -> bool:
         """Whether the server must be measured again. If so, the caller has to do that now, and to set `usage`."""
         try:
-            processor_time = sum(time.clock_gettime(cpu_clock_of(process)) for process in processes)
+            cpu_time = sum(time.clock_gettime(cpu_clock_of(process)) for process in processes)
         except OSError:  # a process has just ended
             return True
         now = time.monotonic()
-        is_idle = processes == self._processes and processor_time - self._processor_time < REMEASURE_CPU_SECONDS
+        is_idle = processes == self._processes and cpu_time - self._cpu_time < REMEASURE_CPU_SECONDS
         if is_idle and now - self._measured_at < MAX_MEASUREMENT_AGE:
             return False
         self._processes = processes
-        self._processor_time = processor_time
+        self._cpu_time = cpu_time
         self._measured_at = now
         return True
 
@@ -272,7 +272,7 @@ def _hidden_files(proc: str, epolls: "Iterable[select.epoll] | None") -> str:
         return "it mapped a socket, which then stays open without a descriptor"
     mapped -= opened
     if mapped:
-        mapped &= _deleted_maps(proc)  # the process may have unmapped and closed a file since the first look
+        mapped &= _deleted_maps(proc)  # the process may have unmapped and closed a file since the first scan
         mapped -= _deleted_maps("/proc/self")  # an update of the machine may have deleted libraries that we use, too
     if mapped:
         return "it hid a deleted file from the harness: it mapped the file and closed it"
@@ -371,11 +371,11 @@ class CpuHogDetector:
 
     def __init__(self) -> None:
         self._checked_at = self._modest_at = time.monotonic()
-        """The time of the latest check, and of the latest check at which the servers were not greedy."""
+        """The time of the latest check, and of the latest check at which the servers did not hog the CPU."""
         self._used_before = 0.0
 
-    def is_lasting(self, used: float) -> bool:
-        """Whether the servers have been greedy for too long. Call this regularly, with their processor time so far."""
+    def is_sustained(self, used: float) -> bool:
+        """Whether the servers have hogged the CPU for too long. Call this regularly, with their CPU time so far."""
         now = time.monotonic()
         if used - self._used_before < CPU_HOG_FRACTION * cores() * (now - self._checked_at):
             self._modest_at = now

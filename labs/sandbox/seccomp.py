@@ -5,7 +5,7 @@ syscall_allowlist.py lists the allowed calls. They include no local or datagram 
 keyrings or file locks.
 
 A server can start threads, but no processes, because the labs do not need any. So a server leaves no processes behind.
-This also makes measurements of processor time more exact: a short process could end before we measure it.
+This also makes measurements of CPU time more exact: a short process could end before we measure it.
 
 A server cannot wait until its files are on the disk. No lab needs that, because disks that survive a server's death are
 in the harness. A server that waits could keep the disk busy with a few bytes, and so disturb others.
@@ -326,7 +326,7 @@ def _ignore_options() -> list[bytes]:
     close files together with such a socket: they then have no descriptor any more, but still use disk space.
 
     With SO_REUSEADDR, a server could take the port of another submission's server between its `bind` and `listen`.
-    With SO_REUSEPORT, several servers could listen at one port, and the gate would see only one of them.
+    With SO_REUSEPORT, several servers could listen at one port, and the broker would see only one of them.
     """
     check_option = [
         _load_argument(2),

@@ -63,7 +63,7 @@ class Failure(msgspec.Struct):
     """A heading, and lines that tell what happened (`labs/story`). Only the failure that is shown first has them."""
     table: list[str] = []
     """A heading, and the rows of the lab's state table at the end. Only the failure that is shown first has them."""
-    again: str = ""
+    rerun_note: str = msgspec.field(default="", name="again")
     """A note about the second run, in which a failed test records all messages. Empty in the simulation.
 
     It says how the second run ended if it did not fail in the same way. If the test hung and so had no second run, the
@@ -104,7 +104,7 @@ class Failure(msgspec.Struct):
         catches = f"{CATCHES_PREFIX} {self.catches}" if self.catches else ""
         search = f"{SEED_SEARCH_HINT} {self.search}" if self.search else ""
         parts = [self.message, self.where, catches, self.stuck, *logs]
-        parts += [self.again, f"files:  {self.folder}", f"replay: {self.replay}", search]
+        parts += [self.rerun_note, f"files:  {self.folder}", f"replay: {self.replay}", search]
         return "\n".join(part for part in parts if part)
 
     @property

@@ -71,7 +71,7 @@ class Choice(msgspec.Struct, omit_defaults=True):
 class Choices:
     """Makes the choices of one run: at random or, if there is a schedule, according to it.
 
-    `instead` lists choices with a fixed outcome, which overrides both the random outcome and the schedule. With
+    `overrides` lists choices with a fixed outcome, which overrides both the random outcome and the schedule. With
     `by_method`, the choices of the schedule are matched by their `key`, and not by their `number`.
     """
 
@@ -79,7 +79,7 @@ class Choices:
         self,
         schedule: Iterable[Choice] | None,
         now: Callable[[], float],
-        instead: Iterable[Choice] = (),
+        overrides: Iterable[Choice] = (),
         by_method: bool = False,
     ) -> None:
         self.made: list[Choice] = []
@@ -88,7 +88,7 @@ class Choices:
         """The latest choice, even if its outcome was the simplest."""
         self._key_of = attrgetter("key") if by_method else attrgetter("of", "number")
         self._schedule = None if schedule is None else {self._key_of(choice): choice.value for choice in schedule}
-        self._instead = {self._key_of(choice): choice.value for choice in instead}
+        self._overrides = {self._key_of(choice): choice.value for choice in overrides}
         self._now = now
         self._counts: defaultdict[object, count[int]] = defaultdict(count)
 
@@ -108,8 +108,8 @@ class Choices:
         """Replace the random outcome of a choice if it is fixed. Record the choice, and return its outcome."""
         if self._schedule is not None:
             choice.value = self._schedule.get(self._key_of(choice), choice.simplest)
-        if self._instead:
-            choice.value = self._instead.get(self._key_of(choice), choice.value)
+        if self._overrides:
+            choice.value = self._overrides.get(self._key_of(choice), choice.value)
         self.latest = choice
         if choice.value != choice.simplest:
             self.made.append(choice)

@@ -95,10 +95,10 @@ def running_name() -> str:
     return "the test" if owner is None else str(owner.name)
 
 
-def forbid(what: str, instead: str) -> None:
+def forbid(what: str, alternative: str) -> None:
     """End the current run, if there is one, because its code did something that cannot be repeated."""
     if _active is not None and _in_run():
-        _active.loop.forbid(what, instead)
+        _active.loop.forbid(what, alternative)
 
 
 # --- audit events ----------------------------------------------------------------------------------------------------
@@ -117,9 +117,9 @@ _FORBIDDEN_AUDIT_EVENTS: Final = {
 
 def _audit(event: str, _arguments: tuple[Any, ...]) -> None:
     if _active is not None:
-        instead = _FORBIDDEN_AUDIT_EVENTS.get(event)
-        if instead is not None:
-            forbid(event, instead)
+        alternative = _FORBIDDEN_AUDIT_EVENTS.get(event)
+        if alternative is not None:
+            forbid(event, alternative)
         elif event.startswith("socket."):
             forbid(event, USE_CALL)
 
@@ -148,14 +148,14 @@ def _clock(original: Callable[..., Any], name: str, scale: int) -> Callable[...,
     return clock
 
 
-def _forbidden(original: Callable[..., Any], what: str, instead: str) -> Callable[..., Any]:
+def _forbidden(original: Callable[..., Any], what: str, alternative: str) -> Callable[..., Any]:
     """Return a replacement for `original` that ends the run, unless the module `logging` calls it."""
 
     def function(*arguments: Any, **options: Any) -> Any:
         if _active is not None:
             calling_module = sys._getframe(1).f_globals.get("__name__", "")
             if not calling_module.startswith("logging"):
-                forbid(what, instead)
+                forbid(what, alternative)
         return original(*arguments, **options)
 
     return function
@@ -319,10 +319,10 @@ def capture_output() -> None:
 
 
 @contextmanager
-def active(loop: SimLoop, test_output: Callable[[str], object], note_origins: bool = False) -> Iterator[None]:
+def active(loop: SimLoop, test_output: Callable[[str], object], record_origins: bool = False) -> Iterator[None]:
     """Watch a run on this loop. Forbidden calls and endless loops end the run. Printed text is added to the logs.
 
-    If `note_origins` is true, the error about a forgotten `await` names the line where the coroutine was created. This
+    If `record_origins` is set, the error about a forgotten `await` names the line where the coroutine was created. This
     makes a run 12 % slower.
     """
     global _active
@@ -331,7 +331,7 @@ def active(loop: SimLoop, test_output: Callable[[str], object], note_origins: bo
     old_depth = sys.get_coroutine_origin_tracking_depth()
     with installed():
         sys.stdout = sys.stderr = _output(old_errors)
-        sys.set_coroutine_origin_tracking_depth(1 if note_origins else 0)
+        sys.set_coroutine_origin_tracking_depth(1 if record_origins else 0)
         _active = _ActiveRun(loop, test_output)
         try:
             with _alarm(loop):

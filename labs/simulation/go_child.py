@@ -19,11 +19,11 @@ import psutil
 from labs.simulation import determinism_guard
 
 MAX_BUSY_CPU_SECONDS: Final = 5.0
-"""A server may use this many seconds of processor time without becoming idle. After that, it counts as hanging."""
+"""A server may use this many seconds of CPU time without becoming idle. After that, it counts as hanging."""
 MAX_LOOP_SEARCH_CPU_SECONDS: Final = 15.0
 """The same limit while the kit looks for the loop, which slows the loop down."""
 WATCHDOG_INTERVAL: Final = 0.25
-"""Real seconds between two looks of the watchdog, which checks whether the process hangs."""
+"""Real seconds between two polls of the watchdog, which checks whether the process hangs."""
 MAX_POLLS_ASLEEP: Final = 8
 """If the watchdog finds a process asleep this many times in a row, the process is blocked in a system call."""
 STACK_DUMP_TIMEOUT: Final = 10.0
@@ -108,11 +108,11 @@ class GoChild:
         self._unread = bytearray()
         self.is_searching = False
         """Whether the process has been asked to find a busy loop."""
-        self._next_look = 0.0
-        self._used_at_first_look: float | None = None
-        """The processor time of the process at the watchdog's first look since the process was last idle."""
-        self._used_at_last_look = 0.0
-        self._looks_asleep = 0
+        self._next_poll = 0.0
+        self._used_at_first_poll: float | None = None
+        """The CPU time of the process at the watchdog's first poll since the process was last idle."""
+        self._used_at_last_poll = 0.0
+        self._polls_asleep = 0
         self.note_idle()
 
     def send(self, frames: bytes) -> None:
@@ -127,14 +127,14 @@ class GoChild:
         while (received := self._take_frame()) is None:
             if self._poll.poll(1000 * WATCHDOG_INTERVAL):
                 self._read()
-            if perf_counter() >= self._next_look:
-                self._look()
+            if perf_counter() >= self._next_poll:
+                self._check_for_hang()
         return received
 
     def note_idle(self) -> None:
         """Tell the watchdog that all goroutines wait for something."""
-        self._next_look = perf_counter() + WATCHDOG_INTERVAL
-        self._used_at_first_look = None
+        self._next_poll = perf_counter() + WATCHDOG_INTERVAL
+        self._used_at_first_poll = None
 
     def _take_frame(self) -> Frame | None:
         """Remove the first frame from the unread bytes, and return it. Return None if it is not complete yet."""
@@ -156,25 +156,25 @@ class GoChild:
         if not piece:
             raise ChildExited
         self._unread += piece
-        self._looks_asleep = -1  # the next look does not count, because the process may be waiting for the harness
+        self._polls_asleep = -1  # the next poll does not count, because the process may be waiting for the harness
 
-    def _look(self) -> None:
+    def _check_for_hang(self) -> None:
         """Raise `ChildHung` if the process has slept or computed for too long."""
-        self._next_look = perf_counter() + WATCHDOG_INTERVAL
+        self._next_poll = perf_counter() + WATCHDOG_INTERVAL
         with suppress(psutil.Error):  # if the process has ended, `_read` will notice the end of its output
             process = psutil.Process(self._process.pid)
             times = process.cpu_times()
             used = times.user + times.system
-            if used == self._used_at_last_look and process.status() == psutil.STATUS_SLEEPING:
-                self._looks_asleep += 1
+            if used == self._used_at_last_poll and process.status() == psutil.STATUS_SLEEPING:
+                self._polls_asleep += 1
             else:
-                self._looks_asleep = 0
-            self._used_at_last_look = used
-            if self._used_at_first_look is None:
-                self._used_at_first_look = used
-            if self._looks_asleep >= MAX_POLLS_ASLEEP:
+                self._polls_asleep = 0
+            self._used_at_last_poll = used
+            if self._used_at_first_poll is None:
+                self._used_at_first_poll = used
+            if self._polls_asleep >= MAX_POLLS_ASLEEP:
                 raise ChildHung(is_asleep=True)
-            if used - self._used_at_first_look > (
+            if used - self._used_at_first_poll > (
                 MAX_LOOP_SEARCH_CPU_SECONDS if self.is_searching else MAX_BUSY_CPU_SECONDS
             ):
                 raise ChildHung(is_asleep=False)

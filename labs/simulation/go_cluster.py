@@ -86,7 +86,7 @@ class GoCluster(SimCluster):
         return Snapshot("paused" if name in self._paused else "running")
 
     async def _examine(self, name: str) -> Snapshot:
-        return self.look_into(name)
+        return self.snapshot_now(name)
 
     def _places_of(self, process: SimProcess) -> list[Task]:
         return self._processes[process.name].goroutines()

@@ -332,19 +332,19 @@ class GoProcess(SimProcess):
         last_lines = self._last_lines.splitlines()[-MAX_TAIL_LINES:]
         report = f"{reason}{goroutine_stacks.format_top_frames(goroutines or [])}\n"
         self.write(report)
-        self.end_by_itself(reason.partition("\n")[0], "\n".join([*last_lines, report]))
+        self.exit_unexpectedly(reason.partition("\n")[0], "\n".join([*last_lines, report]))
 
     def _refuse(self, kind: str, name: str, stack: str) -> None:
         """End the run because the server has used a file, a socket or another program.
 
         `kind` is a key of `_NONDETERMINISM_HINTS`.
         """
-        action, instead = _NONDETERMINISM_HINTS[kind]
-        self._forbid(action.format(name), instead, self._goroutines_in(stack))
+        action, alternative = _NONDETERMINISM_HINTS[kind]
+        self._forbid(action.format(name), alternative, self._goroutines_in(stack))
 
-    def _forbid(self, action: str, instead: str, goroutines: list[Task]) -> NoReturn:
+    def _forbid(self, action: str, alternative: str, goroutines: list[Task]) -> NoReturn:
         frames = goroutine_stacks.format_top_frames(goroutines)
-        message = f"{self.name} {action}{frames}\nA simulation cannot repeat that: {instead}."
+        message = f"{self.name} {action}{frames}\nA simulation cannot repeat that: {alternative}."
         self._halt(NotSimulated(message, goroutines[0].places[-1] if goroutines else None))
 
     def _report_hang(self, text: str, is_asleep: bool) -> None:

@@ -45,7 +45,7 @@ class SimJob(msgspec.Struct):
     """The header of these traces."""
     histories: list[int] = []
     """The outcomes of these seeds include the history of the run, even if it passed."""
-    longest_history: int | None = None
+    max_history_bytes: int | None = None
     """The history of a passed run is left out if it has more than about this many bytes, even for `histories`."""
     digests: bool = True
     """Whether every outcome needs a digest. A run without one is faster."""
@@ -53,9 +53,9 @@ class SimJob(msgspec.Struct):
     """Whether to run the first seed twice, to check that both runs are the same."""
     failed_twice: bool = True
     """Whether to run each seed that fails twice, for the same check. Only the second run saves a trace."""
-    note_choices: bool = False
+    record_choices: bool = False
     """Whether the outcomes include the random choices. With a schedule, they always do."""
-    note_origins: bool = False
+    record_origins: bool = False
     """Whether to remember where each coroutine was made. That is slow, but shows the line of a forgotten `await`."""
     schedule: list[Choice] | None = None
     """The random choices of the run to replay. A choice that is not listed gets its simplest outcome.
@@ -76,7 +76,7 @@ class SimJob(msgspec.Struct):
     coverage: list[str] = []
     """To measure coverage: the run's folder, and then the folders with the code."""
     episode: str = ""
-    """If the test is a sweep, the only episode to play. By default, each seed plays its share of the episodes."""
+    """If the test is a sweep, the only episode to run. By default, each seed runs its share of the episodes."""
     go: GoProgram | None = None
     """The servers, if they are written in Go."""
     stop_at: BusySince | None = None

@@ -135,9 +135,9 @@ class SimProcess:
             return
         text = user_traceback(error)
         self.write(text)
-        self.end_by_itself(encodable("".join(traceback.format_exception_only(error)).strip()), text)
+        self.exit_unexpectedly(encodable("".join(traceback.format_exception_only(error)).strip()), text)
 
-    def end_by_itself(self, reason: str, details: str) -> None:
+    def exit_unexpectedly(self, reason: str, details: str) -> None:
         """End the process although the test has not killed it.
 
         `reason` is a short text for the trace. `details` is the text for the test's failure, such as a traceback.

@@ -268,9 +268,9 @@ class SimCluster(Cluster):
         return output
 
     async def snapshot(self, name: str) -> Snapshot:
-        return self.look_into(name)
+        return self.snapshot_now(name)
 
-    def look_into(self, name: str) -> Snapshot:
+    def snapshot_now(self, name: str) -> Snapshot:
         """Like `snapshot`, but also works if the run cannot continue."""
         process = self.network.processes.get(name)
         if process is None or not process.alive:

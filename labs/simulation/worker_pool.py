@@ -233,7 +233,7 @@ class ChildProcess:
         self._unread.append(rest)
         return lines
 
-    def last_words(self) -> str:
+    def describe_exit(self) -> str:
         """Return a message about the end of the process: its exit status and what it printed."""
         assert self._process is not None
         assert self._errors is not None
@@ -310,7 +310,7 @@ class _WorkerProcess(ChildProcess):
         if limit is not None:
             message = f"this seed took more than {limit:g} s of real time, and the simulation was stopped"
         else:
-            message = self.last_words()
+            message = self.describe_exit()
         seed = self.todo[0]
         self.stop()
         return Outcome(seed, "error", message)

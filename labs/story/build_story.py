@@ -87,7 +87,7 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
 def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last: Line) -> list[Line]:
     """Return the lines that come before the `last` one, in any order."""
     needed = [fault for fault in verdict.faults if fault.is_needed and fault.time <= last.time]
-    calls, exact, ongoing = _chosen_calls(run, {verdict.turning, *(fault.call for fault in needed)})
+    calls, exact, ongoing = _chosen_calls(run, {verdict.decisive_call_id, *(fault.call for fault in needed)})
     servers = {*run.named, last.src, *(name for call in calls for name in (call.src, call.dst))}
     of_servers = faults.server_faults(run, servers if run.has_all_messages else servers | run.servers, calls)
     calls += faults.first_calls(run, of_servers, calls)

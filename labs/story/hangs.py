@@ -25,27 +25,33 @@ def unfinished_calls(run: TraceIndex) -> list[Call]:
 
 def _followed(run: TraceIndex) -> Iterator[Call]:
     """Yield the client's calls that repeat or wait, then those of the servers that it calls, and so on."""
-    party = run.groups.party
-    made = group_calls((call for call in run.calls if not run.is_under_way(call)), lambda call: party(call.src))
+    group_or_server = run.groups.group_or_server
+    made = group_calls(
+        (call for call in run.calls if not run.is_under_way(call)), lambda call: group_or_server(call.src)
+    )
     queue = [run.subject.asked] if run.waits_since else sorted(run.named or run.servers)
     if run.subject.instance is not None:  # any peer may be the proposer
         queue += sorted(run.servers)
     visited: set[str] = set()
-    waited_for = {party(name) for name in queue if party(name) == name or run.waits_since}
+    waited_for = {group_or_server(name) for name in queue if group_or_server(name) == name or run.waits_since}
     while queue:
         name = queue.pop(0)
-        if party(name) in visited:
+        if group_or_server(name) in visited:
             continue
-        visited.add(party(name))
-        calls = made.get(party(name), [])
-        if party(name) not in waited_for:  # the server answers, so its group still agrees
-            calls = [call for call in calls if not run.is_agreement(call) and party(call.dst) != party(name)]
+        visited.add(group_or_server(name))
+        calls = made.get(group_or_server(name), [])
+        if group_or_server(name) not in waited_for:  # the server answers, so its group still agrees
+            calls = [
+                call
+                for call in calls
+                if not run.is_agreement(call) and group_or_server(call.dst) != group_or_server(name)
+            ]
         for call in _going_on(run, calls):
             yield call
             if call.arrived_at and not run.is_agreement(call):
                 queue.append(call.dst)
             if not call.returned_at or run.events[call.returned_at].t > call.request.t + LATE_THRESHOLD_SECONDS:
-                waited_for.add(party(call.dst))
+                waited_for.add(group_or_server(call.dst))
 
 
 def answered_too_late(run: TraceIndex) -> list[Call]:
@@ -62,27 +68,27 @@ def stuck_server_inputs(run: TraceIndex, ongoing: Sequence[Call]) -> list[Call]:
     stuck = [name for name in (*reached[-1:], run.subject.asked, *run.subject.servers) if name in run.servers]
     if run.subject.view is not None:
         return []
-    party = run.groups.party
-    repeated = {(party(call.src), call.method) for call in ongoing}
+    group_or_server = run.groups.group_or_server
+    repeated = {(group_or_server(call.src), call.method) for call in ongoing}
     heard = last_calls_by_method(run, stuck[0], range(run.focus.end)) if stuck else []
-    news = [call for call in (*tries[-1:], *heard) if (party(call.src), call.method) not in repeated]
+    news = [call for call in (*tries[-1:], *heard) if (group_or_server(call.src), call.method) not in repeated]
     if not run.subject.key and (run.subject.instance is not None or not run.focus.compared):
         news += last_changes(run)
     asking = [call for call in ongoing if call.src in stuck[:1] or not run.is_agreement(call)]
-    for call in last_of_each(asking, lambda each: (party(each.src), each.method)):
+    for call in last_of_each(asking, lambda each: (group_or_server(each.src), each.method)):
         news += [each for each in _earlier_step(run, call) if not _repeats(run, run.equal_to(each))]
     return news + _abandoned(run, ongoing)
 
 
 def _abandoned(run: TraceIndex, ongoing: Sequence[Call]) -> list[Call]:
     """For each server that is still being asked, return the last request to it that was lost and never sent again."""
-    party = run.groups.party
-    asked = {party(call.dst) for call in ongoing if call.reply and not run.is_lookup(call)}
-    calls = [call for call in run.between_servers if party(call.dst) in asked - {party(call.src)}]
+    group_or_server = run.groups.group_or_server
+    asked = {group_or_server(call.dst) for call in ongoing if call.reply and not run.is_lookup(call)}
+    calls = [call for call in run.between_servers if group_or_server(call.dst) in asked - {group_or_server(call.src)}]
     calls = [call for call in calls if not run.is_agreement(call) and not run.is_lookup(call)]
-    copies = group_calls(calls, lambda call: (party(call.dst), call.method, repr(call.request.body))).values()
+    copies = group_calls(calls, lambda call: (group_or_server(call.dst), call.method, repr(call.request.body))).values()
     lost = [same[-1] for same in copies if all(call.lost == "request" for call in same)]
-    return last_of_each(lost, lambda call: party(call.dst))
+    return last_of_each(lost, lambda call: group_or_server(call.dst))
 
 
 def _earlier_step(run: TraceIndex, call: Call) -> list[Call]:
@@ -91,9 +97,12 @@ def _earlier_step(run: TraceIndex, call: Call) -> list[Call]:
     numbers = numbers_named(content(call.request), name)
     if not numbers or run.is_lookup(call):
         return []
-    party = run.groups.party
+    group_or_server = run.groups.group_or_server
     for other in reversed(run.between_servers):
-        is_incoming = party(other.dst) == party(call.src) != party(other.src) and other.method != call.method
+        is_incoming = (
+            group_or_server(other.dst) == group_or_server(call.src) != group_or_server(other.src)
+            and other.method != call.method
+        )
         if not is_incoming or not numbers & numbers_named(content(other.request), name):
             continue
         if name == "instance" or _numbers(other) <= _numbers(call) or _numbers(call) <= _numbers(other):

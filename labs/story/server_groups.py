@@ -38,7 +38,7 @@ class ServerGroups:
         """Return these servers and all other members of their groups."""
         return frozenset(member for name in names for member in self.group(name))
 
-    def party(self, name: str) -> str:
+    def group_or_server(self, name: str) -> str:
         """Return the name of a server's group if its members are replicas that act as one. Otherwise return `name`."""
         return stem(name) if name in self._replicas else name
 

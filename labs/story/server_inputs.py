@@ -46,15 +46,21 @@ def last_calls_by_method(run: TraceIndex, server: str, period: range) -> list[Ca
 
     A group of replicas counts as one server. Calls about another key, shard or instance do not count.
     """
-    party = run.groups.party
-    own = [call for call in run.between_servers if party(server) in (party(call.src), party(call.dst))]
+    group_or_server = run.groups.group_or_server
+    own = [
+        call
+        for call in run.between_servers
+        if group_or_server(server) in (group_or_server(call.src), group_or_server(call.dst))
+    ]
     own = [call for call in own if call.sent_at < period.stop]
     heard = list(_changes_in_log(run, own, period))
-    lookups = [call for call in own if run.is_lookup(call) and party(call.src) == party(server)]
+    lookups = [call for call in own if run.is_lookup(call) and group_or_server(call.src) == group_or_server(server)]
     heard += _role(lookups, period, is_in_log=bool(heard) and not run.focus.is_hang)
-    calls = [call for call in own if party(call.src) != party(call.dst) and not run.is_lookup(call)]
+    calls = [call for call in own if group_or_server(call.src) != group_or_server(call.dst) and not run.is_lookup(call)]
     calls = [call for call in calls if _counts(run, call)]
-    for kind in group_calls(calls, lambda call: (_kind(run, call), party(call.dst) == party(server))).values():
+    for kind in group_calls(
+        calls, lambda call: (_kind(run, call), group_or_server(call.dst) == group_or_server(server))
+    ).values():
         if not _is_routine(run, kind, server):
             with_key = [call for call in kind if run.topic(call) == "data"]  # a transfer may have many parts
             last = [kind[-1], *with_key[-1:], *([] if run.is_agreement(kind[-1]) else _reordered(kind, period))]
@@ -69,17 +75,23 @@ def between_retries(run: TraceIndex) -> Iterator[Call]:
 
     That data comes with a table of executed requests, which may have replaced the group's own.
     """
-    party = run.groups.party
+    group_or_server = run.groups.group_or_server
     for began in run.writes:
         tries = attempts(run.tries(began))
-        if run.subject.shard is None or len(tries) < 2 or party(tries[0].dst) != party(tries[1].dst):
+        if (
+            run.subject.shard is None
+            or len(tries) < 2
+            or group_or_server(tries[0].dst) != group_or_server(tries[1].dst)
+        ):
             continue
         first, retry = tries
         moves = []
         for call in run.between_servers:
-            is_move = call.reply and party(call.src) != party(call.dst) and not run.is_lookup(call)
+            is_move = call.reply and group_or_server(call.src) != group_or_server(call.dst) and not run.is_lookup(call)
             if is_move and first.sent_at < call.delivered_at < retry.delivered_at:
-                received = {party(call.dst): call.request, party(call.src): call.replies[0]}.get(party(retry.dst))
+                received = {group_or_server(call.dst): call.request, group_or_server(call.src): call.replies[0]}.get(
+                    group_or_server(retry.dst)
+                )
                 if received and has_table_of_clients(content(received)):
                     moves.append(call)
         yield from moves[-1:]

@@ -41,16 +41,16 @@ def parts_of(value: Any) -> dict[Any, Any]:
 
 
 def shortened(
-    value: Any, most: int, wanted: Sequence[str] = (), others: Sequence[Any] = (), known: str | None = None
+    value: Any, max_length: int, wanted: Sequence[str] = (), others: Sequence[Any] = (), known: str | None = None
 ) -> str:
-    """Format a value in about `most` characters.
+    """Format a value in about `max_length` characters.
 
     A part is always kept if it contains one of the `wanted` texts, or if it differs from the same part of the similar
     values in `others`. The remaining parts are added while they fit, single values first. A field that equals `known`,
     such as the sender's name, is added last.
     """
     text, parts = _compact(value), parts_of(value)
-    if len(text) <= most:
+    if len(text) <= max_length:
         return text
     if not parts:
         return _excerpt(text, [_compact(other) for other in others], wanted)
@@ -61,7 +61,7 @@ def shortened(
         rest.sort(key=lambda key: (parts[key] == known, bool(parts_of(parts[key]))))
     if isinstance(value, NamedMessage):  # its numbers are often a ballot, an instance or a view
         needed = {key: [] for key in parts if isinstance(key, str) and is_count(parts[key])} | needed
-    room = most - len(opening)
+    room = max_length - len(opening)
     kept: dict[Any, str] = {}
     for key in dict.fromkeys([*needed, *rest]):
         label = _label(value, key)

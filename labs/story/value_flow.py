@@ -63,10 +63,12 @@ def _path(run: TraceIndex, value: str) -> Iterator[Call]:
         yield from competing_proposal(run, last, value)
     if places and run.wrong_call and run.subject.shard is None:
         yield from last_value_sent_to(run, calls, run.wrong_call.dst, value)
-    party = run.groups.party
+    group_or_server = run.groups.group_or_server
     calls = [call for call in calls if call.src in run.servers and not run.is_agreement(call)]
-    calls = [call for call in calls if party(call.src) != party(call.dst)]
-    hops = group_calls(calls, lambda call: (party(call.src), party(call.dst), call.method, run.topic(call)))
+    calls = [call for call in calls if group_or_server(call.src) != group_or_server(call.dst)]
+    hops = group_calls(
+        calls, lambda call: (group_or_server(call.src), group_or_server(call.dst), call.method, run.topic(call))
+    )
     operations = [hop for hop in hops.values() if run.topic(hop[0]) == "subject"]
     for hop in operations[:1] + operations[-1:]:
         yield from [*attempts(hop), *[call for call in hop if call.arrived_at][:1]]
@@ -76,8 +78,10 @@ def _path(run: TraceIndex, value: str) -> Iterator[Call]:
 
 def _is_twin(run: TraceIndex, call: Call, others: Sequence[Call]) -> bool:
     """Whether another replica of the caller's group has made the same call, with no write in between."""
-    party = run.groups.party
-    twins = [other for other in others if other.src != call.src and party(other.src) == party(call.src)]
+    group_or_server = run.groups.group_or_server
+    twins = [
+        other for other in others if other.src != call.src and group_or_server(other.src) == group_or_server(call.src)
+    ]
     writes = [each.sent_at for at in run.writes for each in run.tries(at)[-1:]]
     twins = [other for other in twins if not any(call.sent_at < at < other.sent_at for at in writes)]
     return any((other.request.body, other.outcome) == (call.request.body, call.outcome) for other in twins)
@@ -102,12 +106,12 @@ def _origin(run: TraceIndex) -> Iterator[Call]:
         return
     server, before = wrong.dst, wrong.replied_at or run.focus.end
     during = [call for call in run.between_servers if call.src == server and wrong.sent_at < call.sent_at < before]
-    party, since = run.groups.party, max(run.writes, default=0)
+    group_or_server, since = run.groups.group_or_server, max(run.writes, default=0)
     heard = last_calls_by_method(run, server, range(since, before))
     copies = []
     while (copy := _wrong_copy(run, server, heard)) and _should_have_the_write(run, copy, server):
         copies.append(copy)
-        server = copy.src if party(copy.dst) == party(server) else copy.dst
+        server = copy.src if group_or_server(copy.dst) == group_or_server(server) else copy.dst
         heard = last_calls_by_method(run, server, range(since, copy.sent_at))
         heard = [call for call in heard if call.request.body != copy.request.body]  # as sent by another replica
     yield from [*copies[:1], *copies[-1:], *heard]
@@ -120,13 +124,19 @@ def _should_have_the_write(run: TraceIndex, copy: Call, receiver: str) -> bool:
 
     It is not if the copy is older, or if the receiver has executed the write itself and has passed no data on since.
     """
-    party = run.groups.party
+    group_or_server = run.groups.group_or_server
     for write in run.tries(max(run.writes))[-1:]:
         if copy.sent_at < write.sent_at:
             return False
         between = [call for call in run.between_servers if write.sent_at < call.sent_at < copy.sent_at]
-        back = [call for call in between if call.method == copy.method and party(call.src) != party(copy.src)]
-        return party(write.dst) != party(receiver) or any(run.topic(call) == "data" for call in back)
+        back = [
+            call
+            for call in between
+            if call.method == copy.method and group_or_server(call.src) != group_or_server(copy.src)
+        ]
+        return group_or_server(write.dst) != group_or_server(receiver) or any(
+            run.topic(call) == "data" for call in back
+        )
     return False
 
 
@@ -144,7 +154,7 @@ def _wrong_copy(run: TraceIndex, server: str, heard: Sequence[Call]) -> Call | N
         return None
     calls = [call for call in heard if call.reply and not run.is_lookup(call) and not run.is_agreement(call)]
     for call in sorted(calls, key=lambda call: (run.topic(call) != "data", -call.sent_at)):
-        is_pushed = run.groups.party(call.dst) == run.groups.party(server)
+        is_pushed = run.groups.group_or_server(call.dst) == run.groups.group_or_server(server)
         message = call.request if is_pushed else call.replies[0]
         stored = stored_value(message, run.subject.key)
         if stored is not None or has_empty_table(message):

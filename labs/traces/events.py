@@ -93,10 +93,10 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     """The line of the test that failed, as `at file:line: text`."""
     proof: list[int] = []
     """The ids of the operations that prove that the history is not linearizable."""
-    parting: str = ""
+    decisive_fault: str = msgspec.field(default="", name="parting")
     """Earlier releases wrote no `faults`, but this sentence about a fault without which the run passes."""
-    turning: int = 0
-    """The id of the call that `parting` is about, or 0."""
+    decisive_call_id: int = msgspec.field(default=0, name="turning")
+    """The id of the call that `decisive_fault` is about, or 0."""
     answers: list[LastAnswer] = []
     """The servers' replies to the state table's questions, which are asked after the test."""
     subject: Subject = Subject()

@@ -49,9 +49,9 @@ def to_json_value(value: Any) -> Any:
     return _Truncator().cut(value)
 
 
-def truncate_text(text: str, most: int) -> str:
-    """Return at most `most` characters of a text. If the text is longer, add its full length."""
-    return text if len(text) <= most else f"{text[:most]}… ({len(text)} characters)"
+def truncate_text(text: str, max_length: int) -> str:
+    """Return at most `max_length` characters of a text. If the text is longer, add its full length."""
+    return text if len(text) <= max_length else f"{text[:max_length]}… ({len(text)} characters)"
 
 
 def is_truncated(body: Any, large: bool = False) -> bool:

@@ -174,7 +174,7 @@ def printable(cell: Cell | None) -> Cell | None:
     )
 
 
-def truncate_line(text: str, most: int) -> str:
-    """Return a text as one line of at most `most` characters."""
-    text = printable_line(str(text)[: most + 1]).replace("\n", " ")
-    return text if len(text) <= most else f"{text[: most - 1]}…"
+def truncate_line(text: str, max_length: int) -> str:
+    """Return a text as one line of at most `max_length` characters."""
+    text = printable_line(str(text)[: max_length + 1]).replace("\n", " ")
+    return text if len(text) <= max_length else f"{text[: max_length - 1]}…"

@@ -293,8 +293,8 @@ class TableFeed:
                 return " ".join(sentence for sentence in sentences if sentence)
         return self.problem
 
-    def grid(self, most: int, story: Collection[str] = ()) -> Grid | None:
-        """Return the table as it is now, with at most `most` numbered columns. None if there is nothing to show."""
+    def grid(self, max_columns: int, story: Collection[str] = ()) -> Grid | None:
+        """Return the current table, with at most `max_columns` numbered columns. None if there is nothing to show."""
         table = self.table
         places = ((name, column) for name in self.involved(table._rows, story) for column in table.row(name))
         rows, columns = self.ordered(places)
@@ -303,7 +303,7 @@ class TableFeed:
         else:
             facts = [each for each in columns if isinstance(each, str)]
             numbers = [each for each in columns if isinstance(each, int)]
-            most_important = self.by_importance(rows, numbers)[:most]
+            most_important = self.by_importance(rows, numbers)[:max_columns]
             columns = [*facts, *sorted(most_important)]
         cells = [[printable(table.row(name).get(column)) for column in columns] for name in rows]
         shown: list[tuple[Column, Cell]] = []

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from labs.cluster.episode_selection import MAX_REPLACEMENTS, EpisodeCounts, EpisodeRun, run_episodes
 
 
-def played(order, size, seed=1, tries=2, arises_at=None, failing=""):
+def ran(order, size, seed=1, tries=2, arises_at=None, failing=""):
     """Return the tally and all runs. `arises_at` has the try in which an episode arises, if that is not the first."""
     runs = []
 
@@ -20,40 +20,40 @@ def played(order, size, seed=1, tries=2, arises_at=None, failing=""):
 
 
 def test_seeds_go_through_the_order_and_begin_again():
-    assert [played("abcde", 2, seed)[1] for seed in range(5)] == ["e", "ab", "cd", "e", "ab"]
-    assert played("", 2, seed=7) == (EpisodeCounts(), "")
+    assert [ran("abcde", 2, seed)[1] for seed in range(5)] == ["e", "ab", "cd", "e", "ab"]
+    assert ran("", 2, seed=7) == (EpisodeCounts(), "")
 
 
 def test_an_episode_gets_a_second_try_and_then_the_next_one_replaces_it():
-    assert played("abcde", 3, arises_at={"a": 2, "b": 3}) == (EpisodeCounts(5, set("acd"), {"b"}), "aabbcd")
+    assert ran("abcde", 3, arises_at={"a": 2, "b": 3}) == (EpisodeCounts(5, set("acd"), {"b"}), "aabbcd")
 
 
 def test_a_failure_ends_the_sweep_without_a_second_try():
-    assert played("abcde", 4, failing="b") == (EpisodeCounts(5, set("ab")), "ab")
-    assert played("abcde", 4, failing="b", arises_at={"b": 2}) == (EpisodeCounts(5, {"a"}, {"b"}), "ab")
+    assert ran("abcde", 4, failing="b") == (EpisodeCounts(5, set("ab")), "ab")
+    assert ran("abcde", 4, failing="b", arises_at={"b": 2}) == (EpisodeCounts(5, {"a"}, {"b"}), "ab")
 
 
 @given(st.lists(st.integers(1, 3), max_size=60), st.integers(1, 30))
 def test_only_episodes_that_arose_count_and_the_runs_have_a_limit(needed_tries, size):
     arises_at = {chr(ord("A") + number): each for number, each in enumerate(needed_tries)}
     order = "".join(arises_at)
-    tally, runs = played(order, size, arises_at=arises_at)
+    counts, runs = ran(order, size, arises_at=arises_at)
     tried = "".join(Counter(runs))
     assert order.startswith(tried)
-    assert tally.played == {name for name in tried if arises_at[name] <= 2}
-    assert tally.missed == set(tried) - tally.played
+    assert counts.ran == {name for name in tried if arises_at[name] <= 2}
+    assert counts.missed == set(tried) - counts.ran
     assert len(tried) <= size + MAX_REPLACEMENTS
-    assert len(tally.played) == size or tried == order[: size + MAX_REPLACEMENTS]
+    assert len(counts.ran) == size or tried == order[: size + MAX_REPLACEMENTS]
 
 
 def test_an_episode_that_arises_with_another_seed_is_no_longer_missed():
-    tally = EpisodeCounts(4, {"a"}, {"b", "c"})
-    tally.add(EpisodeCounts(4, {"b"}, {"a"}))
-    assert tally == EpisodeCounts(4, {"a", "b"}, {"c"})
+    counts = EpisodeCounts(4, {"a"}, {"b", "c"})
+    counts.add(EpisodeCounts(4, {"b"}, {"a"}))
+    assert counts == EpisodeCounts(4, {"a", "b"}, {"c"})
 
 
 def test_a_short_order_is_not_few_episodes_but_an_empty_one_is():
-    assert not EpisodeCounts(2, set("ab")).played_few(30)
-    assert not EpisodeCounts(50, set("ab"), set("cde")).played_few(4)
-    assert EpisodeCounts(50, set("ab"), set("cde")).played_few(5)
-    assert EpisodeCounts().played_few(30)
+    assert not EpisodeCounts(2, set("ab")).ran_few(30)
+    assert not EpisodeCounts(50, set("ab"), set("cde")).ran_few(4)
+    assert EpisodeCounts(50, set("ab"), set("cde")).ran_few(5)
+    assert EpisodeCounts().ran_few(30)

@@ -16,7 +16,7 @@ episodes = st.builds(
 
 
 @given(episodes)
-def test_a_name_is_enough_to_play_an_episode_whatever_a_request_is_called(episode):
+def test_a_name_is_enough_to_run_an_episode_whatever_a_request_is_called(episode):
     assert Episode.named(episode.name) == episode
     assert shlex.quote(episode.name) == episode.name
 

@@ -10,13 +10,13 @@ from rich.console import Console
 
 from labs.debugger.session import DebugSession
 from labs.debugger.shell import Shell
-from tests.debugger.test_worker_client import player_of
+from tests.debugger.test_worker_client import backend_of
 
 
 @pytest.fixture(scope="module")
 def shell() -> Iterator[Shell]:
-    with player_of("test_two_letters") as player:
-        yield Shell(DebugSession(player), Console(file=io.StringIO()), str)
+    with backend_of("test_two_letters") as backend:
+        yield Shell(DebugSession(backend), Console(file=io.StringIO()), str)
 
 
 def test_an_empty_line_repeats_the_last_command(shell: Shell) -> None:

@@ -61,9 +61,9 @@ class Runs:
         return Outcome(1, "passed", choices=list(choices))
 
 
-def shrunk(runs: Runs, most: int = 1000, made: list[Choice] = MADE) -> tuple[list[tuple[str, int]], Shrinker]:
+def shrunk(runs: Runs, max_runs: int = 1000, made: list[Choice] = MADE) -> tuple[list[tuple[str, int]], Shrinker]:
     """Shrink a failing run with these choices. Return the remaining choices, and the shrinker."""
-    shrinker = Shrinker(runs, Outcome(1, "failed", finding=FAILED, choices=made), most, 60.0)
+    shrinker = Shrinker(runs, Outcome(1, "failed", finding=FAILED, choices=made), max_runs, 60.0)
     left = [(choice.of, choice.number) for choice in shrinker.shrink().choices]
     return left, shrinker
 
@@ -109,7 +109,7 @@ def test_a_fault_is_made_simpler() -> None:
 
 
 def test_it_ends_after_the_maximum_number_of_runs() -> None:
-    left, shrinker = shrunk(Runs(lambda names, _: len(names) > 100), most=5)
+    left, shrinker = shrunk(Runs(lambda names, _: len(names) > 100), max_runs=5)
     assert len(left) > 101
     assert shrinker.runs == 5
     assert not shrinker.done

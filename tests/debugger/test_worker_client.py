@@ -22,25 +22,25 @@ def job(test: str = "test_two_letters", seed: int = 1, **fields) -> SimJob:
     return SimJob("echo_lab", str(HERE / "two_letters.py"), test, [seed], [str(ECHO)], limit=60.0, **fields)
 
 
-def player_of(test: str, seed: int = 1) -> DebugWorkerClient:
+def backend_of(test: str, seed: int = 1) -> DebugWorkerClient:
     return DebugWorkerClient(job(test, seed))
 
 
 @pytest.fixture(scope="module")
-def player() -> Iterator[DebugWorkerClient]:
-    with player_of("test_two_letters") as player:
-        yield player
+def backend() -> Iterator[DebugWorkerClient]:
+    with backend_of("test_two_letters") as backend:
+        yield backend
 
 
-def state(look: RunSnapshot, name: str) -> dict[str, str]:
-    (server,) = (each for each in look.servers if each.name == name)
+def state(snapshot: RunSnapshot, name: str) -> dict[str, str]:
+    (server,) = (each for each in snapshot.servers if each.name == name)
     return dict(server.fields)
 
 
-def test_recording_a_run_does_not_change_it(player: DebugWorkerClient) -> None:
-    recording = player.record([])
+def test_recording_a_run_does_not_change_it(backend: DebugWorkerClient) -> None:
+    recording = backend.record([])
     with SimWorker() as worker:
-        (outcome,) = worker.run(job(note_choices=True))
+        (outcome,) = worker.run(job(record_choices=True))
     assert recording.outcome.digest == outcome.digest
     assert recording.outcome.status == "passed"
     kinds = {event.kind for event in recording.events}
@@ -49,60 +49,60 @@ def test_recording_a_run_does_not_change_it(player: DebugWorkerClient) -> None:
     assert times == sorted(times)
 
 
-def test_the_state_at_a_moment_is_the_same_when_going_forward_and_back(player: DebugWorkerClient) -> None:
-    times = list(dict.fromkeys(event.t for event in player.record([]).events))
-    onward = [player.look([], time) for time in times]
-    assert [look.time for look in onward] == times
+def test_the_state_at_a_moment_is_the_same_when_going_forward_and_back(backend: DebugWorkerClient) -> None:
+    times = list(dict.fromkeys(event.t for event in backend.record([]).events))
+    onward = [backend.snapshot([], time) for time in times]
+    assert [snapshot.time for snapshot in onward] == times
     for at in reversed(range(0, len(times), 5)):
-        assert player.look([], times[at]) == onward[at]
-    texts = [state(look, "b").get("texts") for look in onward if len(look.servers) > 1]
+        assert backend.snapshot([], times[at]) == onward[at]
+    texts = [state(snapshot, "b").get("texts") for snapshot in onward if len(snapshot.servers) > 1]
     assert list(dict.fromkeys(texts)) == [None, "[]", '["from c"]', '["from c", "from a"]']
 
 
-def test_an_inspection_contains_servers_messages_tasks_and_timers(player: DebugWorkerClient) -> None:
-    session = DebugSession(player)
-    assert session.look.servers == []
+def test_an_inspection_contains_servers_messages_tasks_and_timers(backend: DebugWorkerClient) -> None:
+    session = DebugSession(backend)
+    assert session.snapshot.servers == []
     session.find(lambda event: event.kind == "request" and event.method == "Echo", "request")
-    look = session.look
-    (flight,) = look.flights[-1:]
+    snapshot = session.snapshot
+    (flight,) = snapshot.flights[-1:]
     assert (flight.what, flight.dst, flight.method) == ("request", "b", "Echo")
     assert flight.choice is not None
     assert flight.choice.of == f"delay of {flight.src} > b"
     assert flight.arrives == pytest.approx(flight.sent + flight.choice.value)
-    (caller,) = (server for server in look.servers if server.name == flight.src)
+    (caller,) = (server for server in snapshot.servers if server.name == flight.src)
     assert [task.name for task in caller.tasks] == ["Relay"]
     place = caller.tasks[0].places[-1]
     assert place.function == "on_relay"
     assert "await host.call(request.to" in place.text
     assert caller.calls[0].startswith("b: Echo")
     assert caller.role == "echo"
-    assert any("gives up waiting for b (Echo" in timer.what for timer in look.timers)
-    assert "test_two_letters" in [place.function for place in look.test[0].places]
+    assert any("gives up waiting for b (Echo" in timer.what for timer in snapshot.timers)
+    assert "test_two_letters" in [place.function for place in snapshot.test[0].places]
     session.find(lambda event: event.kind == "cut", "cut")
-    assert session.look.cuts == ["a cannot call b: the links are cut"]
+    assert session.snapshot.cuts == ["a cannot call b: the links are cut"]
     session.go(len(session.timeline))
-    assert all(server.state == "running" for server in session.look.servers)
+    assert all(server.state == "running" for server in session.snapshot.servers)
 
 
-def test_this_process_does_not_import_the_servers(player: DebugWorkerClient) -> None:
-    player.record([])
+def test_this_process_does_not_import_the_servers(backend: DebugWorkerClient) -> None:
+    backend.record([])
     assert not [name for name in sys.modules if "two_letters" in name]
 
 
-def test_a_run_with_a_chosen_delay_can_be_replayed(player: DebugWorkerClient) -> None:
-    late = player.record([Choice("delay of a > b", 0, 0.0, 0.3, 0.0002)]).outcome
+def test_a_run_with_a_chosen_delay_can_be_replayed(backend: DebugWorkerClient) -> None:
+    late = backend.record([Choice("delay of a > b", 0, 0.0, 0.3, 0.0002)]).outcome
     assert late.status == "passed"
-    assert late.digest != player.record([]).outcome.digest
+    assert late.digest != backend.record([]).outcome.digest
     with SimWorker() as worker:
         (again,) = worker.run(job(schedule=late.choices))
     assert again.digest == late.digest
 
 
-def test_the_user_can_choose_which_message_arrives_first(player: DebugWorkerClient) -> None:
-    session = DebugSession(player)
+def test_the_user_can_choose_which_message_arrives_first(backend: DebugWorkerClient) -> None:
+    session = DebugSession(backend)
     session.find(lambda event: event.kind == "request" and event.method == "Echo", "request")
     before = session.place, session.timeline.moments[: session.place]
-    flights = {flight.src: flight for flight in session.look.flights if flight.method == "Echo"}
+    flights = {flight.src: flight for flight in session.snapshot.flights if flight.method == "Echo"}
     assert flights["a"].arrives > flights["c"].arrives  # type: ignore[operator]
     session.deliver(f"#{flights['a'].id}")
     assert (session.place, session.timeline.moments[: session.place]) == before
@@ -110,20 +110,20 @@ def test_the_user_can_choose_which_message_arrives_first(player: DebugWorkerClie
     moment = session.timeline.at(session.place)
     assert moment is not None
     assert (moment.events[0].kind, moment.events[0].src, moment.events[0].dst) == ("arrive", "a", "b")
-    assert state(session.look, "b")["texts"] == '["from a"]'
+    assert state(session.snapshot, "b")["texts"] == '["from a"]'
     session.go(0)
     session.go(len(session.timeline))
-    assert state(session.look, "b")["texts"] == '["from a", "from c"]'
+    assert state(session.snapshot, "b")["texts"] == '["from a", "from c"]'
     session.undo()
     assert session.place == before[0]
     session.go(len(session.timeline))
-    assert state(session.look, "b")["texts"] == '["from c", "from a"]'
+    assert state(session.snapshot, "b")["texts"] == '["from c", "from a"]'
 
 
-def test_a_refused_change_keeps_the_earlier_change_of_the_same_message(player: DebugWorkerClient, monkeypatch) -> None:
-    session = DebugSession(player)
+def test_a_refused_change_keeps_the_earlier_change_of_the_same_message(backend: DebugWorkerClient, monkeypatch) -> None:
+    session = DebugSession(backend)
     session.find(lambda event: event.kind == "request" and event.method == "Echo", "request")
-    label = f"#{session.look.flights[-1].id}"
+    label = f"#{session.snapshot.flights[-1].id}"
     first = session.delay(label, 0.1)
     monkeypatch.setattr(type(session.timeline), "same_until", lambda *_: 0)
     with pytest.raises(CommandRefused, match="nothing was changed"):
@@ -132,10 +132,10 @@ def test_a_refused_change_keeps_the_earlier_change_of_the_same_message(player: D
 
 
 def test_a_dropped_message_never_arrives_and_its_call_times_out() -> None:
-    with player_of("test_first_letter_wins") as player:
-        session = DebugSession(player)
+    with backend_of("test_first_letter_wins") as backend:
+        session = DebugSession(backend)
         session.find(lambda event: event.kind == "request" and event.src == "a", "letter of a")
-        (flight,) = (each for each in session.look.flights if each.src == "a")
+        (flight,) = (each for each in session.snapshot.flights if each.src == "a")
         change = session.drop(str(flight.id))
         assert change.choice.value > INFINITE_DELAY
         assert session.timeline.outcome.status == "failed"
@@ -146,19 +146,19 @@ def test_a_dropped_message_never_arrives_and_its_call_times_out() -> None:
 
 
 def test_a_failed_import_is_reported() -> None:
-    with player_of("test_nothing") as player, pytest.raises(CommandRefused, match="has no attribute 'test_nothing'"):
-        player.record([])
+    with backend_of("test_nothing") as backend, pytest.raises(CommandRefused, match="has no attribute 'test_nothing'"):
+        backend.record([])
 
 
 def test_a_worker_that_ends_is_reported_and_replaced() -> None:
-    with player_of("test_ends_the_process") as player:
+    with backend_of("test_ends_the_process") as backend:
         for _ in range(2):
             with pytest.raises(CommandRefused, match=r"process ended \(exit status 7\)"):
-                player.record([])
+                backend.record([])
 
 
 def test_a_run_that_differs_each_time_is_refused() -> None:
-    with player_of("test_leaves_something_to_the_next_run") as player:
-        last = player.record([]).events[-1].t
+    with backend_of("test_leaves_something_to_the_next_run") as backend:
+        last = backend.record([]).events[-1].t
         with pytest.raises(CommandRefused, match="did not reach this moment"):
-            player.look([], last)
+            backend.snapshot([], last)

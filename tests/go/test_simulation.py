@@ -133,7 +133,7 @@ async def restless(cluster):
 
 
 def test_a_seed_repeats_with_contention_and_garbage_whether_or_not_it_is_recorded(run, tmp_path):
-    first = run(restless, note_choices=True)
+    first = run(restless, record_choices=True)
     assert first.status == "passed", first.message
     others = [run(restless), run(restless, folder=tmp_path), run(restless, schedule=first.choices)]
     assert {each.digest for each in others} == {first.digest}
@@ -146,7 +146,7 @@ def test_a_look_at_the_goroutines_changes_nothing(run):
             await cluster.start("viewserver", "work")
             for _ in range(30):
                 await cluster.sleep(0.03)
-                assert not looks or len(cluster.look_into("work").tasks) >= 6
+                assert not looks or len(cluster.snapshot_now("work").tasks) >= 6
                 await cluster.call("work", GetView())
             assert not (await cluster.snapshot("work")).tasks, "graded tests would take it for Python"
 
@@ -162,7 +162,7 @@ def test_a_race_around_an_unlock_is_found_and_is_a_recorded_choice(run, build):
         file = folder / "src/viewservice/tricks.go"
         file.write_text(file.read_text().replace("\tswitch name {", '\tlog.Print("doing ", name)\n\tswitch name {'))
 
-    outcomes = (run(races.test_counter, seed, note_choices=True) for seed in range(1, 21))
+    outcomes = (run(races.test_counter, seed, record_choices=True) for seed in range(1, 21))
     failed = next(each for each in outcomes if each.status == "failed")
     assert all(choice.of.startswith(f"{LOCK_PREFIX}vs in viewservice.ViewServer.") for choice in failed.choices)
     assert line_of("count").removesuffix(" in ") in {choice.place for choice in failed.choices}
@@ -178,7 +178,7 @@ def test_a_late_lock_in_a_helper_names_its_caller(run):
         for _ in range(100):
             await cluster.call("vs", Ping("count with a helper", 0))
 
-    (place,) = {choice.place for choice in run(scenario, note_choices=True).choices}
+    (place,) = {choice.place for choice in run(scenario, record_choices=True).choices}
     assert place.endswith(f", called from {line_of('count with a helper').removesuffix(' in ')}")
 
 

@@ -155,25 +155,25 @@ def answer(random: Random, operations: list[Operation]) -> None:
 def compare(history: list[Operation]) -> str:
     """Check that all results for a history agree with brute force. Return which check decided, and the result."""
     expected = is_linearizable(history)
-    fits_at_a_glance = likely_order_fits(history)
-    assert expected or not fits_at_a_glance, f"the check at a glance is wrong about {history}"
+    passes_fast_path = likely_order_fits(history)
+    assert expected or not passes_fast_path, f"the check at a glance is wrong about {history}"
     order = search(history, Budget(STEP_LIMIT))
     assert (order is not None) == expected, f"the search is wrong about {history}"
     assert order is None or explained(order, history), f"the search gave a wrong order of {history}: {order}"
     try:
-        flaw = find_violation(history)
+        violation = find_violation(history)
     except AmbiguousHistory:
         decided = "search"
     else:
         decided = "epochs"
-        assert (flaw is None) == expected, f"the epochs are wrong about {history}: {flaw}"
-        if flaw is None:
+        assert (violation is None) == expected, f"the epochs are wrong about {history}: {violation}"
+        if violation is None:
             order = legal_order(history)
             assert explained(order, history), f"the epochs gave a wrong order of {history}: {order}"
     verdict = check(history)
     assert verdict.ok == expected, f"the check is wrong about {history}"
     if expected:
-        return f"{decided}: linearizable, at a glance" if fits_at_a_glance else f"{decided}: linearizable"
+        return f"{decided}: linearizable, at a glance" if passes_fast_path else f"{decided}: linearizable"
     compare_explanation(history)
     if verdict.explanation.endswith(NO_SMALL_PROOF_TEXT):
         return f"{decided}: {verdict.anomaly}, which many contradict"

@@ -328,7 +328,7 @@ def test_a_history_keeps_the_order_of_simultaneous_events() -> None:
 # --- size ------------------------------------------------------------------------------------------------------------
 
 
-def correct_history(random: Random, clients: int, count: int, odds_of_get: float) -> Iterator[Operation]:
+def correct_history(random: Random, clients: int, count: int, get_fraction: float) -> Iterator[Operation]:
     """Yield a correct history, in which clients concurrently append tokens of 12 characters to one key, or read it."""
     effects = []
     for client in range(clients):
@@ -339,7 +339,7 @@ def correct_history(random: Random, clients: int, count: int, odds_of_get: float
             now = end + random.random() / 10
     value = ""
     for _, call, end, client, number in sorted(effects):
-        if random.random() < odds_of_get:
+        if random.random() < get_fraction:
             yield get(str(client), value, call, end)
         else:
             token = f"x {client} {number} y".ljust(12, ".")
@@ -347,9 +347,9 @@ def correct_history(random: Random, clients: int, count: int, odds_of_get: float
             yield append(str(client), token, call, end)
 
 
-@pytest.mark.parametrize(("clients", "odds_of_get"), [(3, 0.3), (10, 0.3), (10, 0.001), (50, 0.3)])
-def test_ten_thousand_operations_on_one_key_are_decided(clients: int, odds_of_get: float) -> None:
-    operations = list(correct_history(Random(1), clients, 10_000, odds_of_get))
+@pytest.mark.parametrize(("clients", "get_fraction"), [(3, 0.3), (10, 0.3), (10, 0.001), (50, 0.3)])
+def test_ten_thousand_operations_on_one_key_are_decided(clients: int, get_fraction: float) -> None:
+    operations = list(correct_history(Random(1), clients, 10_000, get_fraction))
     assert check(operations).ok
     last = max((each for each in operations if each.op == "get"), key=lambda each: each.call)
     assert last.result is not None

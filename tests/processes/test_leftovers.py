@@ -41,7 +41,7 @@ class Harness:
         assert self.process.stdout is not None
         assert self.process.stdout.readline() == "ready\n"
 
-    def clear_up(self) -> None:
+    def clean_up(self) -> None:
         """Kill all processes of the harness, even if the test has failed."""
         self.process.kill()
         self.process.communicate()
@@ -72,7 +72,7 @@ def start() -> Iterator[Start]:
 
     yield start
     for harness in started:
-        harness.clear_up()
+        harness.clean_up()
 
 
 @pytest.fixture
@@ -223,7 +223,7 @@ def wait_until_it_belongs(run: str) -> None:
 
 
 @pytest.mark.slow
-def test_a_sweep_kills_a_process_that_has_the_pid_of_an_older_one(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_cleanup_kills_a_process_that_has_the_pid_of_an_older_one(monkeypatch: pytest.MonkeyPatch) -> None:
     run = uuid.uuid4().hex
     straggler = subprocess.Popen(["sleep", "3600"], env=dict(os.environ, LAB_RUN=run))
     try:
@@ -239,7 +239,7 @@ def test_a_sweep_kills_a_process_that_has_the_pid_of_an_older_one(monkeypatch: p
         straggler.wait()
 
 
-def test_a_sweep_removes_the_copy_of_a_submission_whose_fork_server_was_killed() -> None:
+def test_the_cleanup_removes_the_copy_of_a_submission_whose_fork_server_was_killed() -> None:
     run = uuid.uuid4().hex
     own, other = (Path(tempfile.mkdtemp(prefix=jail_prefix(each, 1))) for each in (run, f"{run}-another"))
     (own / "code-0").mkdir()
@@ -249,7 +249,7 @@ def test_a_sweep_removes_the_copy_of_a_submission_whose_fork_server_was_killed()
 
 
 @pytest.mark.slow
-def test_a_sweep_removes_the_leftovers_that_it_counts(tmp_path: Path) -> None:
+def test_the_cleanup_removes_the_leftovers_that_it_counts(tmp_path: Path) -> None:
     run = uuid.uuid4().hex
     straggler = subprocess.Popen(["sleep", "3600"], env=dict(os.environ, LAB_RUN=run))
     bystander = subprocess.Popen(["sleep", "3600"], env=dict(os.environ, LAB_RUN=run + "-another"))

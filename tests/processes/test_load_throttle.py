@@ -1,4 +1,4 @@
-"""A test in real processes waits while the processors are crowded, but not forever."""
+"""A test in real processes waits while the processors are overloaded, but not forever."""
 
 import os
 from types import SimpleNamespace
@@ -11,7 +11,7 @@ from labs.processes.load_throttle import MAX_WAIT_SECONDS, LoadThrottle
 
 
 @pytest.mark.parametrize(
-    ("load", "busy", "is_crowded"),
+    ("load", "busy", "is_overloaded"),
     [
         ("9.1 5.0 2.2 10/412 777\n", 100.0, True),
         ("9.1 5.0 2.2 9/412 777\n", 100.0, False),  # two other tasks for each processor
@@ -20,18 +20,20 @@ from labs.processes.load_throttle import MAX_WAIT_SECONDS, LoadThrottle
         (None, 100.0, False),
     ],
 )
-def test_a_machine_is_crowded_if_many_tasks_wait_for_its_busy_processors(monkeypatch, tmp_path, load, busy, is_crowded):
+def test_a_machine_is_overloaded_if_many_tasks_wait_for_its_busy_processors(
+    monkeypatch, tmp_path, load, busy, is_overloaded
+):
     if load is not None:
         (tmp_path / "loadavg").write_text(load)
     monkeypatch.setattr(load_throttle, "LOADAVG_PATH", tmp_path / "loadavg")
     monkeypatch.setattr(os, "cpu_count", lambda: 4)
     monkeypatch.setattr(psutil, "cpu_percent", lambda: busy)
-    assert load_throttle.is_overloaded() == is_crowded
+    assert load_throttle.is_overloaded() == is_overloaded
 
 
 @pytest.fixture
 def machine(monkeypatch):
-    """Make a machine with a virtual clock, which is crowded until `calm_from`."""
+    """Make a machine with a virtual clock, which is overloaded until `calm_from`."""
     machine = SimpleNamespace(now=0.0, calm_from=0.0)
 
     def sleep(seconds):
@@ -50,17 +52,17 @@ def test_the_wait_ends_with_the_crowding_or_after_a_while(machine, calm_from, en
     assert ends <= machine.now <= ends + 0.6
 
 
-def test_a_machine_that_stays_crowded_costs_little_time(machine):
+def test_a_machine_that_stays_overloaded_costs_little_time(machine):
     machine.calm_from = 10_000
-    room = LoadThrottle()
+    throttle = LoadThrottle()
     for _ in range(200):
-        room.wait()
+        throttle.wait()
     assert machine.now < 2 * MAX_WAIT_SECONDS + 200 * 0.1 + 5
 
 
 def test_after_a_calm_moment_the_whole_wait_is_allowed_again(machine):
-    room = LoadThrottle()
-    for crowded_for in (100, 100, 100, 0, 9):
-        machine.calm_from = machine.now + crowded_for
-        room.wait()
+    throttle = LoadThrottle()
+    for overloaded_for in (100, 100, 100, 0, 9):
+        machine.calm_from = machine.now + overloaded_for
+        throttle.wait()
     assert machine.now >= machine.calm_from

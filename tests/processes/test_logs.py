@@ -97,7 +97,7 @@ async def test_the_event_loop_never_waits_for_a_log(cluster: ProcessCluster, mon
     """A server can lock its log for seconds, by writing to it from a mapped file that is not in memory."""
     changes: list[tuple[str, int]] = []
 
-    def change(_: Path, text: str = "shortened", most: int = 0) -> int:
+    def change(_: Path, text: str = "shortened", max_bytes: int = 0) -> int:
         changes.append((text.split()[-1], threading.get_ident()))
         return 0
 

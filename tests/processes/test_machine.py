@@ -32,7 +32,7 @@ measures.wait()
 print("measuring", flush=True)
 input()
 watch.stop()
-print(watch.complaint())
+print(watch.overload_reason())
 """
 
 
@@ -60,7 +60,7 @@ def test_a_blocked_event_loop_is_no_delay() -> None:
 def test_a_busy_disk_is_reported() -> None:
     seen = LoadMonitor()
     seen._add_counters(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
-    assert "the disk 90%" in seen.complaint()
+    assert "the disk 90%" in seen.overload_reason()
 
 
 @pytest.mark.parametrize("after", [7, 8])
@@ -72,7 +72,7 @@ def test_a_process_that_was_killed_for_lack_of_memory_is_reported(monkeypatch: p
     seen.start()
     counters["/proc/vmstat"] = b"pgfault 99\noom_kill %d\nnuma_hit 5\n" % after
     seen.stop()
-    assert ("out of memory" in seen.complaint()) == (after == 8)
+    assert ("out of memory" in seen.overload_reason()) == (after == 8)
 
 
 @pytest.mark.parametrize("pressure", [b"yes", b"no"])
@@ -83,7 +83,7 @@ def test_a_lack_of_memory_for_tcp_is_reported(monkeypatch: pytest.MonkeyPatch, p
     seen.start()
     time.sleep(2 * load_monitor.SAMPLE_INTERVAL)
     seen.stop()
-    assert ("memory for TCP" in seen.complaint()) == (pressure == b"yes")
+    assert ("memory for TCP" in seen.overload_reason()) == (pressure == b"yes")
 
 
 @pytest.mark.parametrize(
@@ -99,14 +99,14 @@ def test_a_lack_of_memory_for_tcp_is_no_excuse_if_the_own_connections_hold_it(
     seen = LoadMonitor(has_own_network=has_own_network)
     for _ in range(2):
         seen._check_tcp_memory()
-    assert ("memory for TCP" in seen.complaint()) == is_excused
-    assert ("in their connections" in seen.blame()) != is_excused
+    assert ("memory for TCP" in seen.overload_reason()) == is_excused
+    assert ("in their connections" in seen.self_inflicted_reason()) != is_excused
 
 
 def test_a_long_delay_is_reported() -> None:
     seen = LoadMonitor()
     seen._add_tick(took=3 * MAX_LAG, harness_time=0.0, server_time=0.0)
-    assert re.search(r"had to wait \d+\.\d\d s", seen.complaint())
+    assert re.search(r"had to wait \d+\.\d\d s", seen.overload_reason())
 
 
 @pytest.mark.parametrize(
@@ -126,7 +126,7 @@ def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, 
     seen = LoadMonitor()
     for took in (load_monitor.SAMPLE_INTERVAL + delay for delay in delays):
         seen._add_tick(took, harness_time=0.0, server_time=own * took * cores())
-    assert seen.complaint().startswith("on average, the harness had to wait") == (is_excused and is_linux)
+    assert seen.overload_reason().startswith("on average, the harness had to wait") == (is_excused and is_linux)
 
 
 @pytest.mark.parametrize(
@@ -146,7 +146,7 @@ def test_a_server_that_starves_is_reported_even_if_the_harness_does_not(running,
         seen._add_tick(took, harness_time=0.0, server_time=own * took * cores())
     seen._stopped.set()  # so that the real delays of this machine are not measured
     seen._watch()
-    assert seen.complaint().startswith("a server had to wait") == is_excused
+    assert seen.overload_reason().startswith("a server had to wait") == is_excused
 
 
 @pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this system does not count the waits for a core")
@@ -180,16 +180,16 @@ input()
     assert with_low_priority == (0, 0) or os.nice(0) == 19
 
 
-def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cpu_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 2)
     seen = LoadMonitor()
     seen._add_counters(Counters(10.0, 5.0, 3.0, 0.0, 0.0), Counters(11.0, 5.3, 3.9, 0.0, 0.0))
     assert seen.steal == pytest.approx(0.15)
     assert seen.pressure == pytest.approx(0.9)
-    assert not seen.complaint(), "pressure alone does no harm"
+    assert not seen.overload_reason(), "pressure alone does no harm"
     seen._add_counters(Counters(11.0, 5.3, 3.9, 0.0, 0.0), Counters(12.0, 6.3, 4.0, 0.0, 0.0))
-    assert "50% of the processors' time went to other virtual machines" in seen.complaint()
-    assert "90%" in seen.complaint()
+    assert "50% of the processors' time went to other virtual machines" in seen.overload_reason()
+    assert "90%" in seen.overload_reason()
 
 
 @pytest.mark.parametrize("answer", [{"side_effect": FileNotFoundError}, {"return_value": b"another format"}])
@@ -204,38 +204,38 @@ def test_delays_caused_by_the_servers_themselves_are_no_excuse() -> None:
     """If the servers themselves keep the machine busy, even for a moment, the machine is not to blame."""
     seen = LoadMonitor()
     seen._add_tick(took=2 * MAX_LAG, harness_time=0.0, server_time=0.9 * 2 * MAX_LAG * cores())
-    assert not seen.complaint()
-    assert "These servers themselves kept the machine busy" in seen.blame()
+    assert not seen.overload_reason()
+    assert "These servers themselves kept the machine busy" in seen.self_inflicted_reason()
     seen._add_tick(took=2 * MAX_LAG, harness_time=0.0, server_time=0.1 * 2 * MAX_LAG * cores())
-    assert seen.complaint()
+    assert seen.overload_reason()
 
 
 def test_a_disk_that_the_servers_themselves_keep_busy_is_no_excuse() -> None:
     seen = LoadMonitor()
     seen._add_counters(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
     seen.traffic = lambda: DiskIO(0, MAX_DISK_IO_BYTES)
-    assert seen.complaint()
-    assert not seen.blame()
+    assert seen.overload_reason()
+    assert not seen.self_inflicted_reason()
     seen.traffic = lambda: DiskIO(0, 100 * 2**20)
-    assert not seen.complaint()
-    assert "these servers themselves read and wrote 100.0 MiB on its disk" in seen.blame()
+    assert not seen.overload_reason()
+    assert "these servers themselves read and wrote 100.0 MiB on its disk" in seen.self_inflicted_reason()
 
 
 def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
     """A server can send a long reply, and keep the processors busy while the harness reads it."""
     seen = LoadMonitor()
     seen._add_tick(took=3.0, harness_time=2.0, server_time=0.9 * (3.0 * cores() - 2.0))
-    assert not seen.complaint()
-    assert seen.blame()
+    assert not seen.overload_reason()
+    assert seen.self_inflicted_reason()
 
 
 def test_work_of_the_harness_s_other_threads_is_no_excuse() -> None:
     """A server can make these threads work, for example with many calls of `connect`."""
     seen = LoadMonitor()
     seen._add_tick(took=2 * MAX_LAG, harness_time=MAX_LAG, server_time=0.0)
-    assert not seen.complaint()
+    assert not seen.overload_reason()
     seen._add_tick(took=2 * MAX_LAG, harness_time=0.01, server_time=0.0)
-    assert seen.complaint()
+    assert seen.overload_reason()
 
 
 @pytest.mark.parametrize(("call", "number"), [("bind", errno.EADDRINUSE), ("connect", errno.EADDRNOTAVAIL)])
@@ -267,23 +267,23 @@ def test_a_few_free_ports_are_not_enough(monkeypatch: pytest.MonkeyPatch) -> Non
 def test_servers_cannot_make_the_disk_seem_busy_with_small_reads() -> None:
     seen = LoadMonitor(traffic=lambda: DiskIO(MAX_DISK_READ_BYTES, 0))
     seen.stall = 0.9
-    assert "waited for the disk" in seen.complaint()
+    assert "waited for the disk" in seen.overload_reason()
     seen.traffic = lambda: DiskIO(2**20, 0)
-    assert (seen.complaint(), "themselves read and wrote 1.0 MiB" in seen.blame()) == ("", True)
+    assert (seen.overload_reason(), "themselves read and wrote 1.0 MiB" in seen.self_inflicted_reason()) == ("", True)
     seen.lag = 2 * MAX_LAG
-    assert "the harness had to wait" in seen.complaint()
+    assert "the harness had to wait" in seen.overload_reason()
 
 
 def test_tasks_that_wait_while_the_disks_are_idle_are_no_excuse() -> None:
     """A server can let its threads wait for each other at one page, and Linux counts this as waiting for the disk."""
     seen = LoadMonitor()
     seen._add_counters(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 7.01))
-    assert not seen.complaint()
+    assert not seen.overload_reason()
 
 
 def test_a_busy_disk_excuses_nothing_if_servers_in_the_sandbox_have_their_folders_there() -> None:
     seen = LoadMonitor(ignores_disk=True)
     seen.stall = 0.9
-    assert not seen.complaint()
+    assert not seen.overload_reason()
     seen.lag = 2 * MAX_LAG
-    assert seen.complaint()
+    assert seen.overload_reason()

@@ -69,7 +69,7 @@ def bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Bench:
     monkeypatch.setattr(LoadThrottle, "wait", lambda _: None)
     monkeypatch.setattr(stack_snapshots, "SNAPSHOT_TIMEOUT", 60.0)
     monkeypatch.setattr(
-        LoadMonitor, "complaint", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
+        LoadMonitor, "overload_reason", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
     )
     return bench
 
@@ -135,7 +135,7 @@ def test_the_time_to_save_the_history_does_not_make_the_machine_busy(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     done: list[str] = []
-    monkeypatch.setattr(LoadMonitor, "complaint", lambda _: done.append("judged"))
+    monkeypatch.setattr(LoadMonitor, "overload_reason", lambda _: done.append("judged"))
     monkeypatch.setattr(History, "write", lambda *_: done.append("saved"))
 
     async def reads_and_fails(cluster: Cluster) -> None:
@@ -395,7 +395,7 @@ def test_a_failed_test_is_run_again_to_record_all_messages(bench: Bench) -> None
     assert (report.status, report.runs, report.failed_seeds) == ("failed", 1, [1])
     assert report.failure
     assert Path(report.failure.folder) == bench.folder / "test_x" / "recorded"
-    assert not report.failure.again, "the second run failed in the same way, so there is nothing to report"
+    assert not report.failure.rerun_note, "the second run failed in the same way, so there is nothing to report"
     assert not report.failure.search
     header, events = trace_of(Path(report.failure.folder))
     assert header.complete
@@ -408,8 +408,8 @@ def test_a_failure_counts_even_if_the_recorded_run_passes(bench: Bench) -> None:
     assert (report.status, report.runs, report.failed_seeds) == ("failed", 1, [1])
     assert report.failure
     assert Path(report.failure.folder) == bench.folder / "test_x"
-    assert "and passed" in report.failure.again
-    assert report.failure.again in report.failure.text()
+    assert "and passed" in report.failure.rerun_note
+    assert report.failure.rerun_note in report.failure.text()
     assert "::test_x --world sim --for 2m --submission " in report.failure.search
     assert report.failure.search in report.failure.text()
 
@@ -419,7 +419,7 @@ def test_a_test_that_hangs_is_not_run_again(bench: Bench, monkeypatch: pytest.Mo
     report = bench.run(lambda cluster: cluster.sleep(1000), within=0.01, record=None)
     assert report.status == "failed"
     assert report.failure
-    assert "--trace" in report.failure.again
+    assert "--trace" in report.failure.rerun_note
     assert not (bench.folder / "test_x" / "recorded").exists()
 
 
@@ -427,7 +427,7 @@ def test_only_a_few_failed_tests_are_run_again(bench: Bench, monkeypatch: pytest
     monkeypatch.setattr(in_processes, "MAX_RECORDING_RERUNS", 0)
     report = bench.run(fails, record=None)
     assert report.failure
-    assert report.failure.again == ""
+    assert report.failure.rerun_note == ""
     assert not (bench.folder / "test_x" / "recorded").exists()
 
 

@@ -48,9 +48,9 @@ CLONE3: Final = 435
 LANDLOCK: Final = (444, 445, 446)
 
 CPU_GROUPS: Final = Path("/sys/fs/cgroup/cpu")
-"""Control groups of version 1. They are needed to limit the processor time of a container."""
+"""Control groups of version 1. They are needed to limit the CPU time of a container."""
 PERIOD: Final = 100_000
-"""The period, in microseconds, for which the kernel limits the processor time of a group."""
+"""The period, in microseconds, for which the kernel limits the CPU time of a group."""
 LOOK_EVERY: Final = 0.2
 """Seconds between two checks of the memory that a container uses."""
 
@@ -187,11 +187,11 @@ def _refuse(place: Place) -> None:
     seccomp.load(b"".join([*steps, seccomp.ALLOW]))
 
 
-# --- limits of processor time and memory -----------------------------------------------------------------------------
+# --- limits of CPU time and memory -----------------------------------------------------------------------------------
 
 
 def _own_group() -> Path:
-    """Return this process's control group for processor time."""
+    """Return this process's control group for CPU time."""
     lines = Path("/proc/self/cgroup").read_text().splitlines()
     return CPU_GROUPS / next(line for line in lines if ":cpu" in line).rpartition(":/")[2]
 

@@ -618,7 +618,7 @@ def test_the_harness_keeps_no_file_of_a_server(offered: Offered) -> None:
 
 
 @pytest.mark.slow
-def test_processor_time_is_measured_and_servers_get_a_low_priority() -> None:
+def test_cpu_time_is_measured_and_servers_get_a_low_priority() -> None:
     busy = subprocess.Popen([sys.executable, "-c", "while True: pass"], start_new_session=True)
     beside = subprocess.Popen(["sleep", "60"])  # unlike `busy`, this process is in the session of the test
     try:

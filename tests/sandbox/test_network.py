@@ -125,7 +125,7 @@ async def test_no_connection_carries_requests_over_a_cut_link(cluster: ConfinedC
 
 @pytest.mark.slow
 async def test_two_servers_cannot_listen_at_the_same_port(cluster: ConfinedCluster) -> None:
-    """The rogue servers set SO_REUSEPORT. If it had an effect, the gate would see only one of the two."""
+    """The rogue servers set SO_REUSEPORT. If it had an effect, the broker would see only one of the two."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     assert "already in use" in await cluster.call("b", Listen(port(cluster, "a")))
@@ -530,15 +530,15 @@ async def test_a_server_cannot_bypass_a_tap(cluster: ConfinedCluster) -> None:
 
 
 @pytest.mark.slow
-async def test_what_the_gate_reads_from_the_disk_counts_for_its_server(
+async def test_what_the_broker_reads_from_the_disk_counts_for_its_server(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The address for `connect` can lie in a mapped file. The harness then has to wait for the disk, not the server."""
     monkeypatch.setattr(resource, "getrusage", lambda _: Mock(ru_inblock=2**21))
     await cluster.start("rogue", "a")
-    its_gate = cluster._servers["a"].gate
+    its_broker = cluster._servers["a"].broker
     assert await cluster.call("a", Dial(port(cluster, "a"))) == "answered"
-    await cluster.until(lambda: its_gate is not None and its_gate.read > 0, SOON, "the gate to finish")
+    await cluster.until(lambda: its_broker is not None and its_broker.read > 0, SOON, "the broker to finish")
     await cluster.kill("a")
     assert cluster.traffic.read >= 2**30
 

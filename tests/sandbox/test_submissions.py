@@ -257,7 +257,7 @@ def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, gra
 
 
 @pytest.mark.parametrize(
-    ("greed", "limits", "why"),
+    ("hog_code", "limits", "why"),
     [
         ("[open(str(n), 'w').write('x' * 10**7) for n in range(14)]", "disk=100MiB", "it had files of"),
         ("[print('x' * 10**6) for _ in range(20)]", "output=8MiB", "it wrote .* of output"),
@@ -265,10 +265,10 @@ def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, gra
     ],
 )
 @pytest.mark.slow
-def test_an_import_has_the_same_limits(greed, limits, why, workshop, offered):
+def test_an_import_has_the_same_limits(hog_code, limits, why, workshop, offered):
     submission = make_submission(workshop)
     with (submission / "lab1_pbservice/roles.py").open("a") as roles:
-        roles.write(f"\n{greed}\n__import__('time').sleep(8)\n")
+        roles.write(f"\n{hog_code}\n__import__('time').sleep(8)\n")
     assert re.search(f"was stopped by the sandbox: {why}", why_stopped(submission, limits, offered))
 
 

@@ -24,7 +24,7 @@ def digests() -> dict[str, str]:
             assert outcome.status == "passed", outcome.message
             by_run[f"{scenario.__name__} {seed}"] = outcome.digest
     for seed in SEEDS:
-        choices = run(break_everything, "echo_lab", seed, note_choices=True).choices
+        choices = run(break_everything, "echo_lab", seed, record_choices=True).choices
         outcome = run(break_everything, "echo_lab", seed, schedule=choices[::2])
         assert outcome.status == "passed", outcome.message
         by_run[f"half of break_everything {seed}"] = outcome.digest

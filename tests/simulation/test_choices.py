@@ -73,7 +73,7 @@ def test_the_simplest_fate_has_only_faults_that_always_happen(faults: Faults, fa
 
 def test_recorded_choices_replay_exactly_the_same_run() -> None:
     before = passes(break_everything)
-    noted = passes(break_everything, note_choices=True)
+    noted = passes(break_everything, record_choices=True)
     assert before.choices == []
     assert noted.digest == before.digest
     assert {choice.of.split()[0] for choice in noted.choices} == {"delay", "fate"}
@@ -111,7 +111,7 @@ def test_one_fault_of_many_can_be_kept() -> None:
     async def scenario(cluster: SimCluster) -> None:
         heard[:] = await relays(cluster)
 
-    noted = passes(scenario, note_choices=True)
+    noted = passes(scenario, record_choices=True)
     losses = [choice for choice in noted.choices if choice.of == "fate of a > b"]
     assert heard.count("failed") == len(losses) > 1
     passes(scenario, schedule=[losses[1]])
@@ -144,7 +144,7 @@ def test_a_schedule_can_contain_a_single_action_of_a_storm() -> None:
         assert len(dead) == sum(blow[1] == "kill" for blow in actions)
         assert all(cluster.link(src, dst).up for src in "abcde" for dst in "abcde")
 
-    noted = passes(scenario, seed=3, note_choices=True)
+    noted = passes(scenario, seed=3, record_choices=True)
     blows = [choice for choice in noted.choices if choice.of == "storm"]
     assert [blow.value for blow in blows] == [each[1:] for each in actions]
     assert sum(blow[1] == "kill" for blow in actions) == 2
@@ -161,7 +161,7 @@ def test_choices_of_the_test_itself_can_be_replayed() -> None:
         await asyncio.sleep(0)
         assert "y" not in done, "".join(done)
 
-    failed = play(scenario, note_choices=True)
+    failed = play(scenario, record_choices=True)
     assert failed.status == "failed"
     needed = [choice for choice in failed.choices if choice.value == "y"][:1]
     assert f"{needed[0].value}" in play(scenario, schedule=needed).message

@@ -26,7 +26,7 @@ def test_each_file_has_its_mistake() -> None:
 
 @pytest.mark.parametrize("file", MISTAKES)
 def test_the_reference_passes(file: str) -> None:
-    outcome = Schedule.read(FOLDER / file).play(inherited_course())
+    outcome = Schedule.read(FOLDER / file).replay(inherited_course())
     assert outcome.status == "passed", outcome.message
 
 
@@ -34,7 +34,7 @@ def test_the_reference_passes(file: str) -> None:
 def test_the_mistake_fails(file: str, tmp_path: Path) -> None:
     schedule = Schedule.read(FOLDER / file)
     planted(schedule.item(inherited_course()).suite.package, MISTAKES[file], tmp_path)
-    outcome = schedule.play(inherited_course(), tmp_path)
+    outcome = schedule.replay(inherited_course(), tmp_path)
     assert outcome.status == "failed", (
         f"the mistake passes {file} now. The README beside it explains how to create the file again"
     )

@@ -182,7 +182,7 @@ async def test_completed_calls_are_not_reported(cluster: SimCluster) -> None:
     await cluster.start("echo", "b")
     assert await cluster.call("a", Relay("b", "x")) == "x"
     assert await cluster.call("a", Relay("b", "x", seconds=5.0, timeout=1.0)) == "failed"
-    assert cluster.look_into("a").calls == []
+    assert cluster.snapshot_now("a").calls == []
 
 
 def test_other_failures_have_no_such_report() -> None:

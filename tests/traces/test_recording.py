@@ -210,8 +210,8 @@ def test_the_trace_contains_everything_that_the_script_did(events: list[Event]) 
     assert [(event.src, event.text) for event in all_of("crash")] == [("b", "exit status 1")]
     assert [(event.src, event.dst) for event in all_of("cut")] == [("a", "b"), ("a", "a"), ("b", "a")]
     # The last tap holds requests back.
-    odds = ["all requests lost", "all replies lost", "all requests duplicated", "no faults", "", "no faults"]
-    assert [event.text for event in all_of("tap")] == odds
+    faults = ["all requests lost", "all replies lost", "all requests duplicated", "no faults", "", "no faults"]
+    assert [event.text for event in all_of("tap")] == faults
     (call,), (answer,) = all_of("call"), all_of("answer")
     assert (call.src, call.id, call.method, answer.id) == ("ck-1", 1, "append", 1)
     assert call.body == {"key": "k", "value": "v" * 500 + "… (1000 characters)"}

@@ -225,7 +225,7 @@ def why_unsafe() -> str:
         sandbox = _sandbox()
     except BadUsage as error:
         return str(error)
-    if not sandbox.keeps_apart:
+    if not sandbox.isolates_servers:
         return (
             "Submissions could send jobs to the Dask scheduler, because the sandbox there has neither the layer links "
             "nor network. In Docker, --cap-add SYS_PTRACE adds links."

@@ -92,16 +92,16 @@ def _check_options(files: Sequence[Path], options: LinearizableOptions) -> None:
 
 
 def _within_memory(file: Path, options: LinearizableOptions) -> FileResult:
-    """Like `_judge_file`, but raise `BadUsage` if the memory is not enough."""
+    """Like `_check_file`, but raise `BadUsage` if the memory is not enough."""
     with contextlib.suppress(MemoryError), gc_disabled():
-        return _judge_file(file, options)
+        return _check_file(file, options)
     # The memory ran out. Report that here and not in an `except` block, where the exception would still keep all
     # variables of the check in memory.
     advice = "Split the history by key, limit the search with --steps N, or allow more memory"
     raise BadUsage(f"{file}: out of memory. {advice}")
 
 
-def _judge_file(file: Path, options: LinearizableOptions) -> FileResult:
+def _check_file(file: Path, options: LinearizableOptions) -> FileResult:
     """Check one history. Print the result, unless it is wanted as JSON."""
 
     def print_lines(lines: Iterable[str]) -> None:
@@ -155,7 +155,7 @@ def recheck_run(course: Course, run: str, json: bool, steps: int | None) -> int:
         name = str(file.parent.relative_to(folder.resolve()))
         try:
             history = _load(file).operations if file.stat().st_size else []
-            verdict = verdicts[name] = _judge_saved(course, file, history, math.inf if steps is None else steps)
+            verdict = verdicts[name] = _check_saved(course, file, history, math.inf if steps is None else steps)
         except BadUsage as error:
             unreadable[name] = str(error)
             continue
@@ -186,7 +186,7 @@ def _has_own_check(history: Path) -> bool:
     return history.with_name(saved_calls.FILE).is_file()
 
 
-def _judge_saved(course: Course, file: Path, operations: list[Operation], steps: float) -> Verdict:
+def _check_saved(course: Course, file: Path, operations: list[Operation], steps: float) -> Verdict:
     """Check a history of a run as its test did. Raises `BadUsage`."""
     if _has_own_check(file):
         why = saved_calls.recheck(course, file)

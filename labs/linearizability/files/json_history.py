@@ -55,10 +55,10 @@ def read_fast_path(data: bytes) -> RecordedHistory | None:
         return None  # some lines are blank, or do not contain exactly one operation
     for each in operations:
         if each.op == "get":
-            is_usual = (each.result is None) == (each.return_ is None)
+            fits_fast_path = (each.result is None) == (each.return_ is None)
         else:
-            is_usual = each.op in ("put", "append") and each.value is not None and each.result is None
-        if not is_usual or each.expected is not None or each.reads or each.writes:
+            fits_fast_path = each.op in ("put", "append") and each.value is not None and each.result is None
+        if not fits_fast_path or each.expected is not None or each.reads or each.writes:
             return None
         if each.return_ is not None and each.return_ < each.call:
             return None

@@ -88,31 +88,31 @@ def explain(
     """
     operations: list[Operation] = list(ranked(history))
     # Each `BoundedChecker` has a limit of steps. `locator` finds the wrong answer, `prover` finds the operations that
-    # contradict it, and `judge` does the rest.
-    judge = prover = BoundedChecker()
+    # contradict it, and `checker` does the rest.
+    checker = prover = BoundedChecker()
     if progress is None:
-        answer = _first_unexplained(operations, judge)
+        answer = _first_unexplained(operations, checker)
     else:
         steps = progress.steps + len(operations) + EXTRA_STEPS
         locator = BoundedChecker(MAX_TOTAL_STEPS + 2 * steps, at_once=MAX_STEPS_PER_SEARCH + 2 * steps)
         answer = _first_unexplained(operations, locator, progress.time)
         if is_quick:
             steps = progress.steps // QUICK_DIVISOR + len(operations) + EXTRA_STEPS
-            judge = BoundedChecker(2 * steps, at_once=steps)
+            checker = BoundedChecker(2 * steps, at_once=steps)
             prover = BoundedChecker(steps, at_once=steps // 2)
     known = history_until(operations, return_time(answer))
-    flaw = _proof(known) or _smallest(answer, known, judge, prover)
-    expected = expected_value(flaw.answer, known, judge)
-    wrong = _describe_answer(flaw.answer, expected)
-    if expected is not None and not _accounts_for(flaw, expected):
-        if better := _proof_by_writer(flaw, expected, known, judge):
-            flaw = better
+    violation = _proof(known) or _smallest(answer, known, checker, prover)
+    expected = expected_value(violation.answer, known, checker)
+    wrong = _describe_answer(violation.answer, expected)
+    if expected is not None and not _accounts_for(violation, expected):
+        if better := _proof_by_writer(violation, expected, known, checker):
+            violation = better
         else:
-            result, _ = contrast(flaw.answer.result or "", expected.value)
-            wrong = f"{describe(flaw.answer)} gave {result}, which cannot be"
-    text = f"{flaw.anomaly}: {wrong}, {flaw.because}"
-    named = tuple(original(each) for each in (flaw.answer, *flaw.others))
-    return Explanation(flaw.anomaly, text, named)
+            result, _ = contrast(violation.answer.result or "", expected.value)
+            wrong = f"{describe(violation.answer)} gave {result}, which cannot be"
+    text = f"{violation.anomaly}: {wrong}, {violation.because}"
+    named = tuple(original(each) for each in (violation.answer, *violation.others))
+    return Explanation(violation.anomaly, text, named)
 
 
 def order_before(answer: Operation, history: Iterable[Operation]) -> list[Operation] | None:
@@ -196,7 +196,7 @@ def without_answer(operation: Operation) -> Operation:
 
 
 def _first_unexplained(
-    operations: list[Operation], judge: BoundedChecker, right_until: float | None = None
+    operations: list[Operation], checker: BoundedChecker, right_until: float | None = None
 ) -> Operation:
     """Return the first answer at which the history stops being linearizable.
 
@@ -219,10 +219,10 @@ def _first_unexplained(
         """
         known = history_until(operations, returns[last])
         try:
-            flaw = find_violation(known)
+            violation = find_violation(known)
         except AmbiguousHistory:
-            return last if judge.refutes(known) else None
-        return None if flaw is None else bisect_left(returns, return_time(flaw.answer))
+            return last if checker.refutes(known) else None
+        return None if violation is None else bisect_left(returns, return_time(violation.answer))
 
     low, high = 0, len(answers) - 1  # the answer is in this range
     if right_until is not None:
@@ -252,14 +252,14 @@ def _proof(operations: list[Operation]) -> Violation | None:
 # --- what was expected instead ---------------------------------------------------------------------------------------
 
 
-def expected_value(answer: Operation, known: Sequence[Operation], judge: BoundedChecker) -> ExpectedValue | None:
+def expected_value(answer: Operation, known: Sequence[Operation], checker: BoundedChecker) -> ExpectedValue | None:
     """Return a value that would have been a correct answer, or None if no such value is found.
 
     The value is derived from all other operations up to the time of this answer.
     """
     pending = without_answer(answer)  # a cas may have written a value that others saw, even if its answer is wrong
     others = [each for each in history_until(known, return_time(answer)) if each is not answer]
-    order = judge.order([*others, pending])
+    order = checker.order([*others, pending])
     if order is None:
         return None
     value = ""
@@ -279,38 +279,44 @@ def expected_value(answer: Operation, known: Sequence[Operation], judge: Bounded
     # Put a failed cas in the place of the answer. It means "the key did not hold `value`". If no order explains that,
     # then `value` is the only possible one.
     failed_cas = replace(answer, op="cas", expected=value, value="", result="no")
-    return ExpectedValue(value, is_only=judge.refutes([*others, failed_cas]), writes=tuple(writes))
+    return ExpectedValue(value, is_only=checker.refutes([*others, failed_cas]), writes=tuple(writes))
 
 
-def _accounts_for(flaw: Violation, expected: ExpectedValue) -> bool:
+def _accounts_for(violation: Violation, expected: ExpectedValue) -> bool:
     """Return whether the reason fits the expected value.
 
     After Put("1") and Put("2"), either of them proves that "" is wrong. But only the second is a reason to expect "2".
     """
-    if flaw.answer.op != "get" or not flaw.others or flaw.anomaly in ("applied twice", "value from nowhere"):
+    if (
+        violation.answer.op != "get"
+        or not violation.others
+        or violation.anomaly in ("applied twice", "value from nowhere")
+    ):
         return True  # the reason is only about the result
     writes = {id(original(each)) for each in expected.writes}
-    reads = [each.result for each in flaw.others if each.op == "get"]
+    reads = [each.result for each in violation.others if each.op == "get"]
     was_read = any(result == expected.value or (result and expected.value.startswith(result)) for result in reads)
-    return was_read or any(id(original(each)) in writes for each in flaw.others)
+    return was_read or any(id(original(each)) in writes for each in violation.others)
 
 
 def _proof_by_writer(
-    flaw: Violation, expected: ExpectedValue, known: Sequence[Operation], judge: BoundedChecker
+    violation: Violation, expected: ExpectedValue, known: Sequence[Operation], checker: BoundedChecker
 ) -> Violation | None:
     """Return a proof that names the first write of the expected value, or None if that write proves nothing."""
-    answer = flaw.answer
+    answer = violation.answer
     if not expected.writes or return_time(expected.writes[0]) >= answer.call:
         return None
     write = expected.writes[0]
     others = [each for each in known if each is not answer]
     candidates: list[tuple[tuple[Operation, ...], str]] = [((write,), "before")]
-    overwritten = [each for each in flaw.others if each.op != "get" and return_time(each) < write.call]
+    overwritten = [each for each in violation.others if each.op != "get" and return_time(each) < write.call]
     candidates += [((write, each), f"since {describe(each)}") for each in overwritten]
     for witnesses, when in candidates:
         kept = [number for number, each in enumerate(others) if any(each is witness for witness in witnesses)]
-        if judge.refutes([answer, *relaxed(others, kept)]):
-            return Violation(flaw.anomaly, answer, f"because {describe(write)} had been answered {when}", witnesses)
+        if checker.refutes([answer, *relaxed(others, kept)]):
+            return Violation(
+                violation.anomaly, answer, f"because {describe(write)} had been answered {when}", witnesses
+            )
     return None
 
 
@@ -332,10 +338,10 @@ def _describe_answer(answer: Operation, expected: ExpectedValue | None) -> str:
 # --- the smallest proof ----------------------------------------------------------------------------------------------
 
 
-def _smallest(answer: Operation, known: list[Operation], judge: BoundedChecker, prover: BoundedChecker) -> Violation:
+def _smallest(answer: Operation, known: list[Operation], checker: BoundedChecker, prover: BoundedChecker) -> Violation:
     """Find a few operations that the answer contradicts. This is needed if `unique_writes` could not decide.
 
-    Finding these operations uses the steps of `prover`. Naming the kind of mistake uses the steps of `judge`.
+    Finding these operations uses the steps of `prover`. Naming the kind of mistake uses the steps of `checker`.
     """
     others = [each for each in known if each is not answer and (each.op != "get" or each.return_ is not None)]
 
@@ -348,11 +354,11 @@ def _smallest(answer: Operation, known: list[Operation], judge: BoundedChecker, 
 
     kept = _needed(answer, others, contradicts)
     if kept is None:
-        return Violation(_kind(answer, (), known, judge), answer, NO_SMALL_PROOF_TEXT)
+        return Violation(_kind(answer, (), known, checker), answer, NO_SMALL_PROOF_TEXT)
     if not kept:
-        return _made_of_too_much(answer, others, judge)
+        return _made_of_too_much(answer, others, checker)
     witnesses = sorted((others[number] for number in kept), key=lambda each: each.call)
-    return Violation(_kind(answer, witnesses, known, judge), answer, _because(answer, witnesses), tuple(witnesses))
+    return Violation(_kind(answer, witnesses, known, checker), answer, _because(answer, witnesses), tuple(witnesses))
 
 
 def relaxed(operations: Sequence[Operation], kept: Collection[int]) -> list[Operation]:
@@ -436,7 +442,7 @@ def _needed(
     return None
 
 
-def _made_of_too_much(answer: Operation, others: list[Operation], judge: BoundedChecker) -> Violation:
+def _made_of_too_much(answer: Operation, others: list[Operation], checker: BoundedChecker) -> Violation:
     """Explain an answer whose value no order of the writes can produce. Each write may take effect only once."""
     seen_value = answer.expected if answer.op == "cas" else answer.result
     if answer.result == "no" and answer.op == "cas":
@@ -446,7 +452,7 @@ def _made_of_too_much(answer: Operation, others: list[Operation], judge: Bounded
         if not write.value or write.value not in (seen_value or ""):
             continue
         with_second_copy = relaxed([*others, write], kept=())
-        if judge.allows([answer, *with_second_copy]):
+        if checker.allows([answer, *with_second_copy]):
             same = tuple(each for each in writes if (each.op, each.value) == (write.op, write.value))
             times = {1: "once", 2: "twice"}.get(len(same), f"{len(same)} times")
             named = same if len(same) <= MAX_NAMED_OPERATIONS else (write,)
@@ -455,7 +461,9 @@ def _made_of_too_much(answer: Operation, others: list[Operation], judge: Bounded
     return Violation("value from nowhere", answer, "because no order of the writes gives that")
 
 
-def _kind(answer: Operation, witnesses: Sequence[Operation], known: list[Operation], judge: BoundedChecker) -> Anomaly:
+def _kind(
+    answer: Operation, witnesses: Sequence[Operation], known: list[Operation], checker: BoundedChecker
+) -> Anomaly:
     """Return the kind of mistake.
 
     Change the history a little, and check whether it becomes linearizable. If this works without one of the writes,
@@ -464,16 +472,16 @@ def _kind(answer: Operation, witnesses: Sequence[Operation], known: list[Operati
     """
 
     def explains_loss(write: Operation) -> bool:
-        return judge.allows([each for each in known if each is not write])
+        return checker.allows([each for each in known if each is not write])
 
     if any(each.op == "append" and explains_loss(each) for each in witnesses):
         return "lost write"
-    if judge.allows([replace(each, call=-math.inf) if each is answer else each for each in known]):
+    if checker.allows([replace(each, call=-math.inf) if each is answer else each for each in known]):
         return "stale read"
     if any(each.op in ("put", "cas") and explains_loss(each) for each in witnesses):
         return "lost write"
     for write in witnesses:
-        if write.op != "get" and judge.allows([*known, replace(write, return_=None, result=None)]):
+        if write.op != "get" and checker.allows([*known, replace(write, return_=None, result=None)]):
             return "applied twice"
     return "order broken"
 

@@ -88,15 +88,15 @@ class Violation(NamedTuple):
 def find_violation(history: Iterable[Operation]) -> Violation | None:
     """Return a mistake in this history of one key, or None if it is linearizable. Raises `AmbiguousHistory`."""
     operations = list(history)
-    if flaw := _far_too_long(operations):
-        return flaw
+    if violation := _far_too_long(operations):
+        return violation
     try:
         divided = _divide(operations)
     except AmbiguousHistory:
-        flaw = _impossible(operations)
-        if flaw is None:
+        violation = _impossible(operations)
+        if violation is None:
             raise
-        return flaw
+        return violation
     if isinstance(divided, Violation):
         return divided
     blocks: list[Block] = []

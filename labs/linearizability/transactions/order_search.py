@@ -74,7 +74,7 @@ class KeyValues:
         # It is a dead end if the step has overwritten the last copy of a value that must still be read.
         return all(self.supply[each] != 0 or self.demand[each] == 0 for each in lost)
 
-    def take_back(self) -> None:
+    def undo(self) -> None:
         """Undo the last step."""
         step, old = self.placed.popitem()
         self._count(step, old, 1)
@@ -173,7 +173,7 @@ def require_order(operations: Sequence[Operation], budget: Budget, work: Budget)
     while untried:
         step, window, depth = untried.pop()
         while len(store.placed) > depth:
-            store.take_back()
+            store.undo()
             budget.left -= 1
         work.left -= 1
         if budget.left < 0 or work.left < 0:
