@@ -49,13 +49,13 @@ MAX_TIMER_DELAY: Final = 0.02
 class MachineCheck:
     """One line of the doctor's report."""
 
-    what: str
+    name: str
     """The name of the check, such as "Memory"."""
     found: str
     """The result of the check, in words."""
-    good: bool
+    ok: bool
     """False if a part of the harness will not work because of this result."""
-    follows: str = ""
+    consequence: str = ""
     """The consequence for a run, if there is one."""
 
 
@@ -78,17 +78,17 @@ def run_checks(announce: ProgressCallback = ignore_progress) -> list[MachineChec
     ]
 
 
-def conclusion(facts: list[MachineCheck]) -> str:
+def conclusion(checks: list[MachineCheck]) -> str:
     """Say in one sentence whether the labs will work here."""
-    lacking = [fact.what for fact in facts if fact.what in REQUIRED_CHECKS and not fact.good]
+    lacking = [check.name for check in checks if check.name in REQUIRED_CHECKS and not check.ok]
     if lacking:
         return "The labs need more than this machine has: " + ", ".join(lacking)
     return "Everything that you need for the labs is here."
 
 
-def _fact(what: str, found: str, good: bool, if_bad: str) -> MachineCheck:
-    """Make a `MachineCheck`. `if_bad` is the consequence, which is only shown if `good` is false."""
-    return MachineCheck(what, found, good, "" if good else if_bad)
+def _check(name: str, found: str, ok: bool, if_bad: str) -> MachineCheck:
+    """Make a `MachineCheck`. `if_bad` is the consequence, which is only shown if `ok` is false."""
+    return MachineCheck(name, found, ok, "" if ok else if_bad)
 
 
 def _python() -> MachineCheck:
@@ -99,26 +99,28 @@ def _python() -> MachineCheck:
 def _system() -> MachineCheck:
     name = f"{platform.system()} {platform.release()}, {platform.machine()}"
     advice = "if the harness is killed with SIGKILL, its servers keep running: look for them and kill them"
-    return _fact("System", name, platforms.LINUX, advice)
+    return _check("System", name, platforms.LINUX, advice)
 
 
 def _cores() -> MachineCheck:
     usable = available_resources.cores()
-    return _fact("Cores", f"{usable:g}", usable > 1, "use --patience 2 in the process world")
+    return _check("Cores", f"{usable:g}", usable > 1, "use --patience 2 in the process world")
 
 
 def _memory() -> MachineCheck:
     total = available_resources.memory()
     free = min(total, psutil.virtual_memory().available)
     found = f"{free / GIB:.1f} of {total / GIB:.1f} GiB free"
-    return _fact("Memory", found, free > MIN_FREE_MEMORY_BYTES, "use fewer workers (-n)")
+    return _check("Memory", found, free > MIN_FREE_MEMORY_BYTES, "use fewer workers (-n)")
 
 
 def _files() -> MachineCheck:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    most = sys.maxsize if hard == resource.RLIM_INFINITY else hard
-    most_in_words = "no limit" if most == sys.maxsize else str(most)
-    return _fact("Open files", f"{soft} ({most_in_words} at most)", most >= MIN_OPEN_FILES, "use fewer workers (-n)")
+    max_files = sys.maxsize if hard == resource.RLIM_INFINITY else hard
+    max_files_text = "no limit" if max_files == sys.maxsize else str(max_files)
+    return _check(
+        "Open files", f"{soft} ({max_files_text} at most)", max_files >= MIN_OPEN_FILES, "use fewer workers (-n)"
+    )
 
 
 def _folder(folder: Path) -> list[MachineCheck]:
@@ -147,7 +149,7 @@ def _runtimes() -> MachineCheck:
     installed = ", ".join(version for version in versions if version)
     missing = [program for program in RUNTIMES if shutil.which(program) is None]
     consequence = f"submissions whose lab.toml needs {' or '.join(missing)} cannot be run"
-    return _fact("Other languages", installed or "none", not missing, consequence)
+    return _check("Other languages", installed or "none", not missing, consequence)
 
 
 def _go() -> list[MachineCheck]:
@@ -157,7 +159,7 @@ def _go() -> list[MachineCheck]:
         return []
     missing = go_submission.missing_compiler(mine, chosen_in=mine)
     version = installation.version_text(mine).replace("go", "go ") or "not installed"
-    return [_fact("Go", version, not missing, f"install {missing}")]
+    return [_check("Go", version, not missing, f"install {missing}")]
 
 
 def _go_simulation(announce: ProgressCallback) -> list[MachineCheck]:
@@ -218,7 +220,7 @@ def _timers() -> MachineCheck:
         delays.append(time.perf_counter() - started - millisecond)
     typical, worst = statistics.median(delays), max(delays)
     found = f"a sleep of 1 ms ends {typical * 1000:.2f} ms late, {worst * 1000:.2f} ms at worst"
-    return _fact("Timers", found, worst < MAX_TIMER_DELAY, "this machine is busy or slow: use --patience 2")
+    return _check("Timers", found, worst < MAX_TIMER_DELAY, "this machine is busy or slow: use --patience 2")
 
 
 def _pressure() -> MachineCheck:
@@ -236,4 +238,4 @@ def _pressure() -> MachineCheck:
         waiting = f"tasks wait {waiting_share:.0%} of the time"
     found = f"{stolen_share:.0%} stolen by other virtual machines, {waiting}"
     consequence = "tests that fail here are repeated, and may be inconclusive"
-    return _fact("Load", found, stolen_share <= load_monitor.MAX_STEAL_FRACTION, consequence)
+    return _check("Load", found, stolen_share <= load_monitor.MAX_STEAL_FRACTION, consequence)

@@ -11,9 +11,9 @@ from labs.course.submission import SubmissionCommand
 
 
 def without_artifacts(command: SubmissionCommand, code: Path) -> source_copy.SourceFiles:
-    """Return a submission's files without the products of its build. `code` is the folder in which it was built.
+    """Return a submission's files without the artifacts of its build. `code` is the folder in which it was built.
 
-    Compiled files and those in `.gitignore` are suspected to be products. But the build may need such a file, for
+    Compiled files and those in `.gitignore` are suspected to be artifacts. But the build may need such a file, for
     example a library. So a suspect is left out only if a build without it makes it again.
     """
     copy = source_copy.read(command)
@@ -28,12 +28,12 @@ def without_artifacts(command: SubmissionCommand, code: Path) -> source_copy.Sou
     # First build without all suspects. If that fails, leave out only those that the build has written.
     for left_out in (suspects, suspects & written):
         if left_out.isdisjoint(_with_parents(written)):
-            break  # the build has written none of these paths, so they are not its products
+            break  # the build has written none of these paths, so they are not its artifacts
         after_build = _made_from(command, copy.without(left_out))
         if after_build is not None:
-            products = left_out & after_build
-            needed = _with_parents(copy.files.keys() - products)
-            return copy.without(products - needed)
+            artifacts = left_out & after_build
+            needed = _with_parents(copy.files.keys() - artifacts)
+            return copy.without(artifacts - needed)
     return copy
 
 

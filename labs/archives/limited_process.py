@@ -17,7 +17,7 @@ from labs.support.text import printable_line, truncate_middle
 T = TypeVar("T")
 
 MAX_CPU_SECONDS: Final = 30
-"""The limit on the processor time of the process."""
+"""The limit on the CPU time of the process."""
 MAX_EXTRA_MEMORY_BYTES: Final = 2**30
 """The bytes that the process may add to the memory that it inherits."""
 WALL_CLOCK_TIMEOUT: Final = 600

@@ -459,8 +459,8 @@ class _TreeBuilder:
         self._file_count += 1 + len(list(new_folders))  # a folder also takes space
         self._bytes += len(data)
         if self._file_count > MAX_FILES or self._bytes > MAX_UNPACKED_BYTES:
-            most = f"{MAX_FILES:,} files and folders or {MAX_UNPACKED_BYTES // 2**20} MiB"
-            raise SubmissionRefused(f"it has more than {most}", "hand in only the lab's folder")
+            limits = f"{MAX_FILES:,} files and folders or {MAX_UNPACKED_BYTES // 2**20} MiB"
+            raise SubmissionRefused(f"it has more than {limits}", "hand in only the lab's folder")
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(data)
         path.chmod(0o755 if item.mode & stat.S_IXUSR else 0o644)

@@ -25,34 +25,34 @@ class GradingCost(NamedTuple):
     """What it has cost to grade one submission."""
 
     seconds: float
-    processor_seconds: float
+    cpu_seconds: float
     test_seconds: float
     """The sum of the durations of its tests."""
     lost_points: float
 
     def class_minutes(self, cores: int) -> float:
-        """Compute the time for a class. Either the processors limit it, or the number of tests that run at once."""
-        core_seconds = max(self.processor_seconds, self.test_seconds / SUBMISSIONS_PER_CORE)
+        """Compute the time for a class. Either the CPUs limit it, or the number of tests that run at once."""
+        core_seconds = max(self.cpu_seconds, self.test_seconds / SUBMISSIONS_PER_CORE)
         return CLASS_SIZE * core_seconds / cores / 60
 
 
 def measure(options: BenchmarkOptions) -> list[Metric]:
     """Grade one submission of each lab in each round."""
     course = read_course("")
-    figures = []
+    results = []
     for lab in course.main_labs[:1] if options.small else course.main_labs:
         tests = SMALL_TEST if options.small else lab.name
         options.say(f"grading {tests}")
         costs = [_grade(course, lab, tests) for _ in range(options.rounds)]
-        figures += [
+        results += [
             Metric(f"{tests}: one submission", "s", [cost.seconds for cost in costs]),
-            Metric(f"  its processor time in {tests}", "s", [cost.processor_seconds for cost in costs]),
+            Metric(f"  its processor time in {tests}", "s", [cost.cpu_seconds for cost in costs]),
             Metric(f"  points lost in {tests}", "points", [cost.lost_points for cost in costs], at_most=0),
         ]
         for cores in CORE_COUNTS:
             title = f"  computed: {CLASS_SIZE} of {tests} on {cores} cores"
-            figures.append(Metric(title, "min", [cost.class_minutes(cores) for cost in costs]))
-    return figures
+            results.append(Metric(title, "min", [cost.class_minutes(cores) for cost in costs]))
+    return results
 
 
 def _grade(course: Course, lab: Lab, tests: str) -> GradingCost:
@@ -64,7 +64,7 @@ def _grade(course: Course, lab: Lab, tests: str) -> GradingCost:
         run = time_command(["grade", str(submission), "--lab", tests, "--out", str(out)])
         (grade,) = json.loads((out / "results.json").read_bytes())["submissions"]
     test_seconds = sum(test["seconds"] for test in grade["tests"])
-    return GradingCost(run.seconds, run.processor_seconds, test_seconds, grade["max_points"] - grade["points"])
+    return GradingCost(run.seconds, run.cpu_seconds, test_seconds, grade["max_points"] - grade["points"])
 
 
 main = command("capacity", __doc__ or "", measure, rounds=1)

@@ -136,51 +136,51 @@ def measure(options: BenchmarkOptions) -> list[Metric]:
     """Check each history with the whole checker, and some of them also with its search alone."""
     count = 1000 if options.small else 100_000
     operations: list[Operation] = []
-    figures: list[Metric] = []
+    results: list[Metric] = []
 
-    def add_figure(title: str, action: Callable[[], object], limit: float | None = None) -> None:
+    def add_metric(title: str, action: Callable[[], object], limit: float | None = None) -> None:
         options.say(title)
-        figures.append(Metric(title, "ms", _milliseconds(action, options.rounds), at_most=limit))
+        results.append(Metric(title, "ms", _milliseconds(action, options.rounds), at_most=limit))
 
     for title, keys, gets, puts in WORKLOADS:
         operations = list(linearizable_history(Random(keys), clients=50, count=count, keys=keys, gets=gets, puts=puts))
-        add_figure(
+        add_metric(
             f"{count:,} operations, 50 clients, {keys:,} keys, {title}", partial(check, operations), TARGET_CHECK_MS
         )
     data = b"\n".join(map(msgspec.json.encode, operations))
-    add_figure(f"to read these {count:,} from JSON lines", partial(read, data))
+    add_metric(f"to read these {count:,} from JSON lines", partial(read, data))
     with tempfile.NamedTemporaryFile(suffix=".jsonl") as file:
         file.write(data)
         file.flush()
         words = [sys.executable, "-m", "labs", "linearizable", file.name]
         options.say("lab linearizable")
-        values = [_processor_ms(words) for _ in range(options.rounds)]
-        figures.append(Metric("the same from a file, by lab linearizable", "ms", values, at_most=TARGET_FILE_MS))
+        values = [_cpu_ms(words) for _ in range(options.rounds)]
+        results.append(Metric("the same from a file, by lab linearizable", "ms", values, at_most=TARGET_FILE_MS))
     for clients in (3, 10):
         operations = list(linearizable_history(Random(clients), clients, count // 10, keys=1, gets=0.3, puts=0.0))
         size = f"{len(operations):,} operations, {clients} clients, one key"
-        add_figure(f"{size}, checked", partial(check, operations))
-        add_figure(f"{size}, by search", partial(_search, operations))
+        add_metric(f"{size}, checked", partial(check, operations))
+        add_metric(f"{size}, by search", partial(_search, operations))
     for clients, swaps in ((10, 0.0), (5, 0.2)):
         for length in (count // 10, count):
             operations = list(transactions(Random(1), clients, length, keys=10, swaps=swaps))
-            add_figure(
+            add_metric(
                 f"{length:,} transactions, {clients} clients, 10 keys, {swaps:.0%} swaps", partial(check, operations)
             )
     for length in (count // 10, count):
         operations = list(list_appends(Random(1), clients=10, count=length))
-        add_figure(f"{length:,} list-append transactions, 10 clients", partial(check, operations))
-    shorter, longer = figures[-2:]
+        add_metric(f"{length:,} list-append transactions, 10 clients", partial(check, operations))
+    shorter, longer = results[-2:]
     ratios = [long / short for short, long in zip(shorter.values, longer.values, strict=True)]
-    figures.append(
+    results.append(
         Metric("ten times as many list-append transactions take", "times", ratios, at_most=MAX_GROWTH_FACTOR)
     )
     porcupine_files = sorted(PORCUPINE_FOLDER.glob("c*.txt")) if PORCUPINE_FOLDER else []
     for path in porcupine_files:
         operations = read(path.read_bytes())
-        add_figure(f"{path.name}, checked", partial(check, operations), PORCUPINE_MS.get(path.name))
-        add_figure(f"{path.name}, by search", partial(_search, operations))
-    return figures
+        add_metric(f"{path.name}, checked", partial(check, operations), PORCUPINE_MS.get(path.name))
+        add_metric(f"{path.name}, by search", partial(_search, operations))
+    return results
 
 
 def _search(operations: list[Operation]) -> bool:
@@ -189,7 +189,7 @@ def _search(operations: list[Operation]) -> bool:
 
 
 def _milliseconds(action: Callable[[], object], rounds: int) -> list[float]:
-    """Return the processor time of an action in milliseconds, for each round."""
+    """Return the CPU time of an action in milliseconds, for each round."""
     gc.collect()
     values = []
     for _ in range(rounds):
@@ -202,8 +202,8 @@ def _milliseconds(action: Callable[[], object], rounds: int) -> list[float]:
     return values
 
 
-def _processor_ms(words: list[str]) -> float:
-    """Return the processor time of a command in milliseconds. It includes the start of Python."""
+def _cpu_ms(words: list[str]) -> float:
+    """Return the CPU time of a command in milliseconds. It includes the start of Python."""
     before = os.times()
     subprocess.run(words, stdout=subprocess.DEVNULL, check=True)
     after = os.times()

@@ -19,7 +19,7 @@ class CommandCost(NamedTuple):
     """What a command has used, together with the processes that it has started."""
 
     seconds: float
-    processor_seconds: float
+    cpu_seconds: float
     peak_mib: float
     """The most memory that any one of the processes has had."""
 

@@ -38,10 +38,10 @@ PUTS_TITLE: Final = f"puts with {CLERKS} clerks"
 LATENCY_TITLE: Final = "latency of a put with one clerk"
 RESTART_TITLE: Final = f"restart of a server with {RESTART_KEYS:,} keys"
 TARGETS: Final = {f"{LATENCY_TITLE}, times that of etcd": 1.0, RESTART_TITLE: 2.0}
-"""The greatest value that each of these figures should have."""
+"""The greatest value that each of these metrics should have."""
 
 MetricValues = defaultdict[tuple[str, str], list[float]]
-"""The measured values. Each key is a pair of a figure's title and its unit."""
+"""The measured values. Each key is a pair of a metric's title and its unit."""
 
 
 def measure(options: BenchmarkOptions) -> list[Metric]:

@@ -17,7 +17,7 @@ TARGET_SECONDS_PER_STUDENT: Final = 0.1
 
 def measure(options: BenchmarkOptions) -> list[Metric]:
     """Measure the time and memory for each size of the class."""
-    figures = []
+    results = []
     sizes = [3] if options.small else [300, 3000]
     for size in sizes:
         options.say(f"{size} students")
@@ -28,11 +28,11 @@ def measure(options: BenchmarkOptions) -> list[Metric]:
             runs = [time_command(words, statuses=[EXIT_PASSED]) for _ in range(options.rounds)]
         seconds = [run.seconds for run in runs]
         memory = [run.peak_mib for run in runs]
-        figures.append(
+        results.append(
             Metric(f"dry run for {size:,} students", "s", seconds, at_most=size * TARGET_SECONDS_PER_STUDENT)
         )
-        figures.append(Metric(f"  memory for {size:,} students", "MiB", memory))
-    return figures
+        results.append(Metric(f"  memory for {size:,} students", "MiB", memory))
+    return results
 
 
 def _make_class(folder: Path, size: int) -> None:

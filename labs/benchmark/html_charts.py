@@ -64,7 +64,7 @@ class Axis:
 
 @dataclass(frozen=True, slots=True)
 class Plot:
-    """A figure with a line for each series."""
+    """A chart with a line for each series."""
 
     title: str
     below: str
@@ -141,13 +141,13 @@ def page(*reports: dict[str, Any]) -> str:
         title=f"Measured: {', '.join(report['service'] for report in reports)}",
         reports=[(report, _plots(report)) for report in reports],
         number=number,
-        reach=format_range,
+        format_range=format_range,
         short=_short,
     )
 
 
 def _plots(report: dict[str, Any]) -> list[Plot]:
-    """Make the plots of a key/value service under load. A report with single figures has none."""
+    """Make the plots of a key/value service under load. A report with single metrics has none."""
     if "figures" in report:
         return []
     rows: list[dict[str, Any]] = report["rows"]
@@ -175,11 +175,11 @@ def _memory_plot(curve: Sequence[dict[str, Any]]) -> Plot:
     return Plot("memory of a server, MB", "operations on the same keys", lines, logarithmic=False)
 
 
-def _lines(rows: Sequence[dict[str, Any]], figure: str) -> list[PlotLine]:
-    """Make a line for each system. Its x is the number of clerks, and its y is the field `figure` of the rows."""
+def _lines(rows: Sequence[dict[str, Any]], metric: str) -> list[PlotLine]:
+    """Make a line for each system. Its x is the number of clerks, and its y is the field `metric` of the rows."""
     lines: dict[str, PlotLine] = {}
     for row in rows:
         name = row["system"]
         line = lines.setdefault(name, PlotLine(name, []))
-        line.points.append((row["clerks"], row[figure]))
+        line.points.append((row["clerks"], row[metric]))
     return list(lines.values())

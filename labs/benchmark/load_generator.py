@@ -131,7 +131,7 @@ class Sample:
     """The 99th percentile of the latency."""
     slowest_ms: float
     cpu_us: float
-    """Microseconds of processor time for each operation, in all processes including the clerks."""
+    """Microseconds of CPU time for each operation, in all processes including the clerks."""
     messages: float | None
     """Requests and replies for each operation, between all processes. None if they are not counted."""
     server_megabytes: float
@@ -192,9 +192,9 @@ async def sample(system: System, request: RunLoad, number: int) -> Sample:
     """Make one measurement of one system. `number` is the number of the round."""
     pids = [*system.servers(), *system.clients()]
     requests_before = await system.requests()
-    cpu_before = _processor_seconds(pids)
+    cpu_before = _cpu_seconds(pids)
     done = await system.run(request)
-    cpu_seconds = _processor_seconds(pids) - cpu_before
+    cpu_seconds = _cpu_seconds(pids) - cpu_before
     requests_after = await system.requests()
     operations = done.operations + request.keys  # the load begins by writing every key once
     messages = None
@@ -216,7 +216,7 @@ async def sample(system: System, request: RunLoad, number: int) -> Sample:
     )
 
 
-def _processor_seconds(pids: Sequence[int]) -> float:
+def _cpu_seconds(pids: Sequence[int]) -> float:
     times = [psutil.Process(pid).cpu_times() for pid in pids]
     return sum(each.user + each.system for each in times)
 
@@ -294,7 +294,7 @@ def machine() -> dict[str, Any]:
     """Describe the machine."""
     load = os.getloadavg()[0]
     return {
-        "processor": _processor(),
+        "processor": _cpu_model(),
         "cores": os.cpu_count(),
         "gigabytes": round(psutil.virtual_memory().total / 1e9, 1),
         "system": platform.platform(),
@@ -304,7 +304,7 @@ def machine() -> dict[str, Any]:
     }
 
 
-def _processor() -> str:
+def _cpu_model() -> str:
     try:
         lines = Path("/proc/cpuinfo").read_text().splitlines()
     except OSError:

@@ -29,7 +29,7 @@ class Metric:
     """A measured quantity, with a value for each round."""
 
     what: str
-    """The title of the figure."""
+    """The title of the metric."""
     unit: str
     values: Sequence[float]
     at_least: float | None = None
@@ -90,9 +90,9 @@ def command(name: str, doc: str, measure: Callable[[BenchmarkOptions], list[Metr
     @click.option("--html", "html_file", type=NEW_FILE, metavar="FILE")
     def run(rounds: int, peers: bool, small: bool, json_file: Path | None, html_file: Path | None) -> None:
         facts = machine()
-        figures = measure(BenchmarkOptions(rounds, peers, small, partial(click.echo, err=True)))
+        metrics = measure(BenchmarkOptions(rounds, peers, small, partial(click.echo, err=True)))
         console = Console(width=TABLE_WIDTH)
-        console.print(tabulate(figures))
+        console.print(tabulate(metrics))
         console.print(", ".join(f"{key} {value}" for key, value in facts.items()))
         report = {
             "version": 1,
@@ -100,7 +100,7 @@ def command(name: str, doc: str, measure: Callable[[BenchmarkOptions], list[Metr
             "taken": time.strftime("%Y-%m-%d %H:%M"),
             "machine": facts,
             "plan": {"rounds": rounds},
-            "figures": [figure.as_json() for figure in figures],
+            "figures": [metric.as_json() for metric in metrics],
         }
         if json_file is not None:
             json_file.write_bytes(msgspec.json.format(json.dumps(report).encode(), indent=1))
@@ -110,12 +110,12 @@ def command(name: str, doc: str, measure: Callable[[BenchmarkOptions], list[Metr
     return run
 
 
-def tabulate(figures: Sequence[Metric]) -> Table:
+def tabulate(metrics: Sequence[Metric]) -> Table:
     """Make the table for the terminal."""
     table = Table("", "median", "range", "unit", "target")
     for column in table.columns[1:3]:
         column.justify = "right"
-    for figure in figures:
-        value_range = html_charts.format_range(min(figure.values), max(figure.values))
-        table.add_row(figure.what, html_charts.number(figure.median), value_range, figure.unit, figure.target)
+    for metric in metrics:
+        value_range = html_charts.format_range(min(metric.values), max(metric.values))
+        table.add_row(metric.what, html_charts.number(metric.median), value_range, metric.unit, metric.target)
     return table

@@ -80,9 +80,9 @@ async def _measure(fork_server: ForkServerClient, options: BenchmarkOptions) -> 
             finally:
                 cluster.untap(follower)
 
-        # Find a follower. Under load, the leader does the most work, so take the server with the least processor time.
+        # Find a follower. Under load, the leader does the most work, so take the server with the least CPU time.
         await run(CLERKS)
-        follower = min(KVPAXOS.servers, key=lambda name: _processor_seconds(cluster.pid(name)))
+        follower = min(KVPAXOS.servers, key=lambda name: _cpu_seconds(cluster.pid(name)))
         for number in range(options.rounds):
             options.say(f"round {number + 1} of {options.rounds}")
             usual_memory = (await run(CLERKS)).server_megabytes
@@ -90,16 +90,16 @@ async def _measure(fork_server: ForkServerClient, options: BenchmarkOptions) -> 
             memory_growth.append(overloaded.server_megabytes - usual_memory)
             await compare("with a paused follower", paused)
             await compare(f"with a follower to which messages take {1000 * SLOW_FOLLOWER_DELAY:g} ms", slow)
-    figures = [
+    results = [
         Metric(f"{title}, of the throughput of {CLERKS} clerks", "times", values, at_least=MIN_THROUGHPUT_RATIO)
         for title, values in throughput_shares.items()
     ]
     memory_title = f"memory of a server with {OVERLOAD_CLERKS:,} clerks, more than usual"
-    figures.append(Metric(memory_title, "MB", memory_growth, at_most=MAX_MEMORY_GROWTH_MB))
-    return figures
+    results.append(Metric(memory_title, "MB", memory_growth, at_most=MAX_MEMORY_GROWTH_MB))
+    return results
 
 
-def _processor_seconds(pid: int) -> float:
+def _cpu_seconds(pid: int) -> float:
     times = psutil.Process(pid).cpu_times()
     return times.user + times.system
 

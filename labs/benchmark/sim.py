@@ -51,7 +51,7 @@ async def _start(cluster: Cluster) -> Clerk:
 
 
 def measure(options: BenchmarkOptions) -> list[Metric]:
-    """Measure the seeds, calls, operations and virtual seconds per second of processor time."""
+    """Measure the seeds, calls, operations and virtual seconds per second of CPU time."""
     seeds = 5 if options.small else SEEDS
     rates: dict[str, list[float]] = {name: [] for name in BASIC_TESTS}
     calls, operations, virtual = [], [], []
@@ -99,7 +99,7 @@ def _run_busy() -> Outcome:
 
 
 def _seconds_since(began: float) -> float:
-    """Return the processor time since `began`, in seconds. Other programs affect it less than wall time."""
+    """Return the CPU time since `began`, in seconds. Other programs affect it less than wall time."""
     return max(time.process_time() - began, MIN_MEASURED_SECONDS)
 
 

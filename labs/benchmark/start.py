@@ -20,7 +20,7 @@ SERVERS: Final = 12
 RESTART_TITLE: Final = "restart, median"
 LAB3_TITLE: Final = "a cluster of lab 3 with 12 servers, side by side"
 TARGETS_MS: Final = {RESTART_TITLE: 25.0, LAB3_TITLE: 150.0}
-"""For the figures with these titles, the most milliseconds that they should take."""
+"""For the metrics with these titles, the most milliseconds that they should take."""
 
 
 def measure(options: BenchmarkOptions) -> list[Metric]:
@@ -56,7 +56,7 @@ async def _whole_cluster(fork_server: ForkServerClient, _restarts: int) -> dict[
 
 
 async def _view_servers(fork_server: ForkServerClient, restarts: int) -> dict[str, float]:
-    """Measure how long view servers take to start, to restart and to end. Return the seconds for each figure."""
+    """Measure how long view servers take to start, to restart and to end. Return the seconds for each metric."""
     role = "viewserver"
     began = time.perf_counter()
     await fork_server.open()

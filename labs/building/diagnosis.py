@@ -158,14 +158,14 @@ def explain_role_mismatch(output: str) -> str:
 
 
 def explain_crlf_script(copy: SourceFiles, words: Sequence[str], output: str) -> str:
-    """Name a script of this failed build that has Windows line ends, or return ""."""
+    """Name a script of this failed build that has Windows line endings, or return ""."""
     mentioned = " ".join([*words, output])
     for name, content in copy.scripts(words).items():
         if b"\r\n" not in content:
             continue
-        needs_unix_line_ends = content.startswith(b"#!") or name.suffix == ".sh"
+        needs_unix_line_endings = content.startswith(b"#!") or name.suffix == ".sh"
         shows_carriage_return = re.search(r"\w\\r\W", output)
-        if (needs_unix_line_ends and name.name in mentioned) or shows_carriage_return:
+        if (needs_unix_line_endings and name.name in mentioned) or shows_carriage_return:
             return crlf_message(name)
     return ""
 

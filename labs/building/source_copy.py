@@ -1,7 +1,7 @@
 """The copy of a submission with which a build begins.
 
-A submission may contain the products of an earlier build, such as `main.o`. The new build must not use these instead of
-the source. But a library that comes without source must stay. So we leave out only files that are certainly products.
+A submission may contain artifacts of an earlier build, such as `main.o`. The new build must not use these instead of
+the source. But a library that comes without source must stay. So we leave out only what is certainly an artifact.
 Other compiled files get an older time than all source files, so a build that has a rule for them makes them again. The
 remaining files keep the order of their times, because `make` depends on it.
 """
@@ -26,7 +26,7 @@ _MTIME_STEP: Final = 10
 _COMPILED_MTIME: Final = -1
 """The time that `read` gives to compiled files."""
 _BUILD_FOLDER_MARKERS: Final = frozenset({"CACHEDIR.TAG", "CMakeCache.txt", "meson-private", "maven-status"})
-"""Build tools put one of these into the folder of their products. See https://bford.info/cachedir."""
+"""Build tools put one of these into the folder of their artifacts. See https://bford.info/cachedir."""
 _CMAKE_STATE: Final = frozenset({"CMakeCache.txt", "CMakeFiles"})
 _SOURCE_SUFFIXES: Final = frozenset({".c", ".cc", ".cpp", ".cxx", ".java", ".kt", ".scala", ".rs", ".hs", ".ml"})
 _BINARY_MAGIC: Final = re.compile(
@@ -55,7 +55,7 @@ class SourceFiles:
     files: dict[Path, SourceFile] = field(default_factory=dict)
     folders: list[Path] = field(default_factory=list)
     left_out: list[Path] = field(default_factory=list)
-    """The paths that the copy lacks: old products of builds, and symbolic links, which the grader does not take."""
+    """The paths that the copy lacks: old artifacts of builds, and symbolic links, which the grader does not take."""
 
     @property
     def empty_folders(self) -> set[Path]:
@@ -116,7 +116,7 @@ def read(command: SubmissionCommand) -> SourceFiles:
         _add_folder(copy, command.folder, Path())
     except OSError as error:
         raise BadUsage(f"cannot read {error.filename}: {error.strerror}") from None
-    for name in _products(copy.files, command.words[0]):
+    for name in _artifacts(copy.files, command.words[0]):
         del copy.files[name]
         copy.left_out.append(name)
     words = [word.encode() for word in command.build]
@@ -124,7 +124,7 @@ def read(command: SubmissionCommand) -> SourceFiles:
     commands = b" ".join([*words, *scripts]).decode("latin-1")
     entered = {Path(name) for name in re.findall(r"\bcd +([\w./-]+)", commands)}
     created = {Path(name) for name in re.findall(r"\bmkdir(?: -p)? +([\w./-]+)", commands)}
-    # A command such as `cd build && cmake ..` needs its folder, although the old products in it are left out.
+    # A command such as `cd build && cmake ..` needs its folder, although the old artifacts in it are left out.
     copy.folders += sorted((entered - created).intersection(copy.left_out))
     return copy
 
@@ -158,7 +158,7 @@ def _add_folder(copy: SourceFiles, top: Path, folder: Path) -> None:
             copy.files[name] = SourceFile(content, is_executable, time)
 
 
-def _products(files: dict[Path, SourceFile], program: str) -> set[Path]:
+def _artifacts(files: dict[Path, SourceFile], program: str) -> set[Path]:
     """Return the files that an earlier build has certainly made.
 
     These are the servers' `program`, compiled files whose source is there, compiled headers, and the `.d` files in
@@ -167,18 +167,18 @@ def _products(files: dict[Path, SourceFile], program: str) -> set[Path]:
     # Cargo checks the files in these folders against a list, so none of them may be missing.
     sealed = {name.parent for name in files if name.name == ".cargo-checksum.json"}
     source_stems = {_stem(name) for name in files if name.suffix in _SOURCE_SUFFIXES}
-    products = set()
+    artifacts = set()
     for name, file in files.items():
         if is_compiled(name, file.content) and sealed.isdisjoint(name.parents):
             is_compiled_header = name.suffix in (".gch", ".pch")
             has_source = name.suffix in ("", ".o", ".obj", ".class") and _stem(name) in source_stems
             if is_compiled_header or has_source:
-                products.add(name)
+                artifacts.add(name)
         if name.suffix == ".d" and re.match(rb"\S+\.o\b.*:", file.content):
-            products.add(name)
+            artifacts.add(name)
     if "/" in program and Path(program) in files and not files[Path(program)].is_script:
-        products.add(Path(program))
-    return products
+        artifacts.add(Path(program))
+    return artifacts
 
 
 def _stem(name: Path) -> str:

@@ -258,7 +258,7 @@ def doctor(course: Course) -> int:
     table = Table("", "Found", "Consequence")
     findings = run_checks(click.echo)
     for finding in findings:
-        table.add_row(finding.what, Text(finding.found, "green" if finding.good else "yellow"), Text(finding.follows))
+        table.add_row(finding.name, Text(finding.found, "green" if finding.ok else "yellow"), Text(finding.consequence))
     Console().print(table)
     click.echo(conclusion(findings))
     return EXIT_PASSED

@@ -31,7 +31,7 @@ _TASK_BUG: Final = re.compile(f"{PREFIX}(.{{1,999}})")
 
 
 def with_error_summary(traceback: str) -> str:
-    """Put a summary before a Python traceback from `own_lines`. Return any other text unchanged."""
+    """Put a summary before a Python traceback from `filter_traceback`. Return any other text unchanged."""
     _, heading, last = traceback.rpartition("Traceback (most recent call last):\n")
     error, frames = _ERROR.search(last), _FRAME.findall(last)
     if not (heading and error and frames):

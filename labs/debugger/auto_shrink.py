@@ -40,7 +40,7 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
     """
     course = options.course
     try:
-        item = select_one(course, str(course.locate(test))).playing(failure.episode)
+        item = select_one(course, str(course.locate(test))).for_episode(failure.episode)
         job = job_of(course, item, failure.seed, options.submission, options.patience)
     except BadUsage:
         return None

@@ -70,7 +70,7 @@ def debug(
     job = job_of(course, debugged.item, debugged.seed, submission, debugged.patience)
     if debugged.schedule is None:
         episode = episode or _failing_episode(debugged.item, job)
-        debugged = replace(debugged, item=debugged.item.playing(episode))
+        debugged = replace(debugged, item=debugged.item.for_episode(episode))
     elif episode not in (None, debugged.item.episode):
         raise BadUsage(f"{schedule} is a run of another episode. Leave --episode out")
     console = Console(highlight=False, markup=False, soft_wrap=not sys.stdout.isatty())

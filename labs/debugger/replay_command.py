@@ -57,7 +57,7 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
             console.print(f"search  {item.search(options)}")
         return EXIT_PASSED
     logs = [f"\n{name} wrote\n{tail}" for name, tail in failure.logs.items()]
-    stuck = f"\n{failure.stuck}" if failure.stuck else ""
+    stuck = f"\n{failure.hang_report}" if failure.hang_report else ""
     parts = [f"{outcome.status}: {failure.message}", failure.where, stuck, *logs]
     console.print("\n".join(part for part in parts if part))
     if out is not None:

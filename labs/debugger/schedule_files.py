@@ -107,7 +107,7 @@ class Schedule(msgspec.Struct):
 
     def item(self, course: Course) -> GradedItem:
         """Return the graded test. Raises `BadUsage` if it no longer exists."""
-        return select_one(course, f"{self.file or self.suite}::{self.test}").playing(self.episode)
+        return select_one(course, f"{self.file or self.suite}::{self.test}").for_episode(self.episode)
 
     def replay(self, course: Course, submission: Path | None = None, folder: Path | None = None) -> Outcome:
         """Run the test with this schedule. If there is a `folder`, save the trace below it. Raises `BadUsage`."""

@@ -60,7 +60,7 @@ def shrink(
     After Ctrl-C, the smallest run so far is saved. Return the exit status: 0 if the search ended without an error.
     Raises `BadUsage`.
     """
-    item = select_one(course, test).playing(episode)
+    item = select_one(course, test).for_episode(episode)
     job = job_of(course, item, seed, submission, patience)
     if out is None:
         out = runs_folder() / "shrunk.json"
@@ -76,7 +76,7 @@ def shrink(
                 f"{item.name} with seed {seed} has {first.status}, so there is no failure to shrink."
                 f" Run the tests to find a seed that fails{details}"
             )
-        item = item.playing(first.episode)
+        item = item.for_episode(first.episode)
         job = replace(job, episode=item.episode)
         trial = partial(run, worker, replace(job, by_method=True))
         if trial(first.choices).digest != first.digest:

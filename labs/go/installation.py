@@ -109,7 +109,9 @@ def _answer(
             timeout=GO_ENV_TIMEOUT,
         )
         values = json.loads(output)
-        version, system, processor, root, build_cache, temporary_folder = (values[name] for name in _GO_ENV_VARIABLES)
+        version, system, architecture, root, build_cache, temporary_folder = (
+            values[name] for name in _GO_ENV_VARIABLES
+        )
     except subprocess.CalledProcessError as error:
         return f"`go env` fails: {printable(truncate_middle(error.stderr.decode(errors='replace').strip()))}"
     except (OSError, subprocess.TimeoutExpired, ValueError, KeyError) as error:
@@ -117,5 +119,5 @@ def _answer(
     release = re.search(r"go1\.(\d+)[\w.]*", version)  # some distributions add their name or their experiments
     if release is None:
         return "`go env` names no version"
-    platform = f"{system}/{processor}"
+    platform = f"{system}/{architecture}"
     return GoInstallation(release[0], int(release[1]), platform, Path(root), build_cache, temporary_folder)

@@ -29,6 +29,6 @@ def environment(seed: int, now: int = START_TIME_NS, lives: int = 0) -> dict[str
         "LAB_NOW": str(now),
         "LAB_LIVES": str(lives),
         "GOMAXPROCS": "1",
-        "GODEBUG": "asyncpreemptoff=1,cpu.all=off",  # the processor's AES would change the order of maps
+        "GODEBUG": "asyncpreemptoff=1,cpu.all=off",  # the CPU's AES would change the order of maps
         "TZ": "UTC",
     }

@@ -23,6 +23,6 @@ How it works, and why:
 * A hand-in is identified by the hash of its files and by what the platform says of it. All hand-ins are kept.
 * Archives are not trusted: only plain files and folders are written, within limits, and links are left out.
 * Tests mostly wait, so many submissions are graded at the same time. Starting several test processes for a submission
-  takes extra processor time, so this is only done if there are few submissions.
+  takes extra CPU time, so this is only done if there are few submissions.
 * A test without a verdict, because the machine was too busy, runs again at the end while no other test runs.
 """

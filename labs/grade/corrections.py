@@ -1,4 +1,4 @@
-"""Corrections by hand: from the options of `lab regrade`, or from a table."""
+"""Manual corrections: from the options of `lab regrade`, or from a table."""
 
 import math
 import re

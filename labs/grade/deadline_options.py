@@ -46,7 +46,7 @@ class DeadlineOptions:
         if self.late_days is not None:
             if not re.fullmatch(r"none|[0-9]{1,4}", self.late_days):
                 raise BadUsage(f"--late-days needs a whole number or none, and not {self.late_days!r}")
-            deadline = replace(deadline, most_days=None if self.late_days == "none" else int(self.late_days))
+            deadline = replace(deadline, max_late_days=None if self.late_days == "none" else int(self.late_days))
         if self != DeadlineOptions():
             require_due_date(deadline)
         return deadline

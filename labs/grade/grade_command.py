@@ -236,9 +236,9 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
     """
     _check_removed(journal.ledger, journal, request.commands)
     console = make_console()
-    earlier_calls = len(journal.efforts)
+    earlier_calls = len(journal.grading_stats)
     earlier_runs = dict(journal.runs)
-    grader = Grader(request.out, journal, request.plan.or_as_before(journal), _ResultSaver(journal, request))
+    grader = Grader(request.out, journal, request.plan.with_saved_defaults(journal), _ResultSaver(journal, request))
     interrupted = False
     with interruptible():
         try:
@@ -247,10 +247,10 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
             interrupted = True
         except BadUsage:
             if journal.runs != earlier_runs:  # a cluster has failed midway, and the grades so far stay
-                publish(console, request.commands, journal, journal.efforts[earlier_calls:], request.gradescope)
+                publish(console, request.commands, journal, journal.grading_stats[earlier_calls:], request.gradescope)
             raise
-        efforts = journal.efforts[earlier_calls:]
-        status = publish(console, request.commands, journal, efforts, request.gradescope, bool(request.roster))
+        grading_stats = journal.grading_stats[earlier_calls:]
+        status = publish(console, request.commands, journal, grading_stats, request.gradescope, bool(request.roster))
     if interrupted:
         console.print(Text("interrupted: the same command goes on from here", "red"))
     return EXIT_INTERRUPTED if interrupted else status
@@ -371,7 +371,7 @@ def _remember_options(journal: Journal, request: GradeOptions, sources: list[Pat
     """Record the options that later commands need not repeat, and the places that servers must not read."""
     if request.column and request.column != journal.column:
         journal.add(ColumnChosen(request.column, now()))
-    limits = request.plan.or_as_before(journal).chosen
+    limits = request.plan.with_saved_defaults(journal).chosen
     if limits and limits != journal.limits:
         journal.add(limits)
     journal.add_places()

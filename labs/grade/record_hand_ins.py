@@ -64,7 +64,7 @@ def facts(
 
     after = ledger.after(*new)
     collected = time_hints.collect_time_hints(ledger, after, received, earlier_list is not None, time)
-    if new or collected.clues or collected.extensions or _awaited(after) != _awaited(after.after(collected)):
+    if new or collected.hints or collected.extensions or _awaited(after) != _awaited(after.after(collected)):
         new.append(collected)
     return new
 
@@ -172,7 +172,7 @@ def _to_correct(ledger: Ledger, works: list[Work], time: str) -> list[str]:
 
 def _first_source(work: Work, student: Student) -> str:
     """Return the first of the student's sources whose last hand-in is this work, or ""."""
-    for source, last_hand_in in student.places.items():
+    for source, last_hand_in in student.last_work_by_source.items():
         if hand_ins.are_same(last_hand_in, work):
             return source
     return ""
@@ -230,7 +230,9 @@ def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Le
         number = ledger.number_of(new) or len(student.history) + 1
         text = f"hand-in {number} ({new.label}) {objection.reason}"
         print(printable_line(f"{new.id}: {text}. Hand-in {student.number} ({student.work.label}) still counts"))
-        if new.source not in student.places or not hand_ins.are_same(student.places[new.source], new):
+        if new.source not in student.last_work_by_source or not hand_ins.are_same(
+            student.last_work_by_source[new.source], new
+        ):
             fact.works.append(new)
         if not objection.is_certain:
             fact.questions[new.id] = text

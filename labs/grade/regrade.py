@@ -51,7 +51,7 @@ class RegradeOptions:
     """Give the stored results today's points, instead of running tests."""
     teams: tuple[str, ...] = ()
     corrections: Path | None = None
-    """A table with corrections by hand."""
+    """A table with manual corrections."""
     tests: Path | None = None
     """Hidden tests to add, or the new place of the folder's hidden tests."""
     hand_ins: bool = False
@@ -112,7 +112,9 @@ def regrade(request: RegradeOptions) -> int:
         return _run_again(journal, journal.header, request, old)
 
 
-def _apply(journal: Journal, facts: list[Fact], request: RegradeOptions, efforts: Sequence[GradingStats] = ()) -> int:
+def _apply(
+    journal: Journal, facts: list[Fact], request: RegradeOptions, grading_stats: Sequence[GradingStats] = ()
+) -> int:
     """Add facts, unless this is a dry run, and show what they change. Return the exit status."""
     if request.dry_run:
         after = journal.ledger.after(*facts)
@@ -120,7 +122,7 @@ def _apply(journal: Journal, facts: list[Fact], request: RegradeOptions, efforts
     for fact in facts:
         journal.add(fact)
     journal.add_places()
-    return publish(make_console(), request.commands, journal, efforts)
+    return publish(make_console(), request.commands, journal, grading_stats)
 
 
 def _preview(before: compute_grades.Ledger, after: compute_grades.Ledger, grades: dict[str, Grade]) -> int:
@@ -185,7 +187,7 @@ def _date(journal: Journal, request: RegradeOptions, names: NameResolver) -> int
     for name in dict.fromkeys(shown):
         times = times_of(ledger, ledger.students[name]) or "no extension, and no work"
         print(printable_line(f"{name}: {times}"))
-    _mention_partners("No extension", extended, journal.grades)
+    _mention_teammates("No extension", extended, journal.grades)
     return _with_table(table, _apply(journal, [deadline, dated], request))
 
 
@@ -220,10 +222,10 @@ def _with_table(table: adjustment_table.StaffTable | None, status: int) -> int:
     return EXIT_INCONCLUSIVE if table.doubts else status
 
 
-def _mention_partners(heading: str, students: list[str], grades: Mapping[str, Grade]) -> None:
+def _mention_teammates(heading: str, students: list[str], grades: Mapping[str, Grade]) -> None:
     """Print the partners of these students who are not among `students`, after `heading`."""
-    if partners := [name for name in with_teammates(students, grades) if name not in students]:
-        print(printable(f"{heading}, although in the same team: {', '.join(partners)}. For whole teams, use --team"))
+    if teammates := [name for name in with_teammates(students, grades) if name not in students]:
+        print(printable(f"{heading}, although in the same team: {', '.join(teammates)}. For whole teams, use --team"))
 
 
 def _reweight(journal: Journal, stored: JournalHeader, request: RegradeOptions) -> int:
@@ -262,7 +264,7 @@ def _correct(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade]
         raise BadUsage(
             "a correction by hand needs all of --student ID (or --team NAME), --add POINTS and --reason TEXT"
         )
-    _mention_partners("Not corrected", [each.student for each in adjustments], old)
+    _mention_teammates("Not corrected", [each.student for each in adjustments], old)
     fact = decisions.correction(journal.ledger, adjustments, now(), confirms=table is None)
     return _with_table(table, _apply(journal, [fact], request))
 
@@ -318,7 +320,9 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
     console = make_console()
     with interruptible():
         try:
-            efforts = Grader(request.out, journal, request.plan.or_as_before(journal), results).run(console)
+            grading_stats = Grader(request.out, journal, request.plan.with_saved_defaults(journal), results).run(
+                console
+            )
         except KeyboardInterrupt:
             message = "interrupted: the same command goes on from here. Until it has finished, no grade changes"
             console.print(Text(message, "red"))
@@ -351,7 +355,7 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
                 print(points_scale.outdated_scale_message(stored, request.commands))
     title = "These would change" if request.dry_run else "These have changed"
     _show_results(old, compute_grades.grades(journal.ledger.after(fact)), wanted, title)
-    return _apply(journal, [fact], request, efforts)
+    return _apply(journal, [fact], request, grading_stats)
 
 
 def _load_error(old: Grade, new: WorkResults) -> str:

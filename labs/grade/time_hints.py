@@ -18,7 +18,7 @@ from labs.support.text import shown_part
 def collect_time_hints(
     before: Ledger, after: Ledger, submissions: list[Submission], has_roster_option: bool, time: float
 ) -> Collected:
-    """Return the new clues and extensions in the submissions that one `lab grade` has found.
+    """Return the new hints and extensions in the submissions that one `lab grade` has found.
 
     The ledger `after` has the hand-ins of these submissions, and `before` is the ledger from before this command.
 
@@ -39,13 +39,13 @@ def collect_time_hints(
         number = hand_ins.number_of(work, student.history)
         if not (number and submission.digest):
             continue
-        old_clues = student.clues.get(number, TimeHints())
-        clues = _with_submission(old_clues, submission, student, number)
+        old_hints = student.hints.get(number, TimeHints())
+        hints = _with_submission(old_hints, submission, student, number)
         is_from_earlier_release = _is_from_earlier_release(before.students.get(entry.id), number)
         if entry.listed_time and not entry.upload.time and (has_roster_option or is_from_earlier_release):
-            clues = _with_list(clues, entry.listed_time, student, number, may_count=not is_from_earlier_release)
-        if clues != old_clues:
-            fact.clues[entry.id] = {number: clues}
+            hints = _with_list(hints, entry.listed_time, student, number, may_count=not is_from_earlier_release)
+        if hints != old_hints:
+            fact.hints[entry.id] = {number: hints}
     return fact
 
 
@@ -64,10 +64,10 @@ def _is_from_earlier_release(student: Student | None, number: int) -> bool:
     return student.history[number - 1].other_labs is None  # earlier releases did not record this field
 
 
-def _with_submission(clues: TimeHints, submission: Submission, student: Student, number: int) -> TimeHints:
-    """Return `clues` with what the download and the student's Git repository say about hand-in `number`.
+def _with_submission(hints: TimeHints, submission: Submission, student: Student, number: int) -> TimeHints:
+    """Return `hints` with what the download and the student's Git repository say about hand-in `number`.
 
-    If `clues` already has the time of a commit, that time stays: the hand-in had the same files then.
+    If `hints` already has the time of a commit, that time stays: the hand-in had the same files then.
     """
     upload = submission.entry.upload
     unreadable = f"its last commit ({submission.commit_error})" if submission.commit_error else ""
@@ -75,16 +75,16 @@ def _with_submission(clues: TimeHints, submission: Submission, student: Student,
         unreadable = f"the time {shown_part(upload.unread_time)!r} in the download"
     time_in_download = "" if student.history[number - 1].time else upload.time
     return replace(
-        clues,
-        commit=clues.commit or submission.commit,
-        in_download=clues.in_download or time_in_download,
+        hints,
+        commit=hints.commit or submission.commit,
+        in_download=hints.in_download or time_in_download,
         unreadable=unreadable,
-        other_uploads=tuple(sorted({*clues.other_uploads, *upload.other_times})),
+        other_uploads=tuple(sorted({*hints.other_uploads, *upload.other_times})),
     )
 
 
-def _with_list(clues: TimeHints, written: str, student: Student, number: int, may_count: bool) -> TimeHints:
-    """Return `clues` with the time that is `written` in the student's row of the class list.
+def _with_list(hints: TimeHints, written: str, student: Student, number: int, may_count: bool) -> TimeHints:
+    """Return `hints` with the time that is `written` in the student's row of the class list.
 
     The list shows the time of the student's newest upload, which need not be hand-in `number`. If `may_count` is false,
     the time can raise a question, but does not become the time of the hand-in.
@@ -92,22 +92,22 @@ def _with_list(clues: TimeHints, written: str, student: Student, number: int, ma
     try:
         time = dates.parse_time(written).iso
     except dates.TimeParseError:
-        return replace(clues, unreadable_in_list=shown_part(written))
-    clues = replace(clues, unreadable_in_list="")
+        return replace(hints, unreadable_in_list=shown_part(written))
+    hints = replace(hints, unreadable_in_list="")
     others = [work for other_number, work in enumerate(student.history, 1) if other_number != number]
-    if time == clues.listed or any(time == student.clues_of(work).listed for work in others):
-        return clues  # we have seen this list before
-    if clues.listed:
-        return replace(clues, relisted=time)
-    may_be_of_other_hand_in = any(_may_have_time(work, student.clues_of(work), time) for work in others)
+    if time == hints.listed or any(time == student.hints_of(work).listed for work in others):
+        return hints  # we have seen this list before
+    if hints.listed:
+        return replace(hints, relisted=time)
+    may_be_of_other_hand_in = any(_may_have_time(work, student.hints_of(work), time) for work in others)
     is_timed_by_list = _is_timed_by_list(student.history[number - 1])
     is_time_of_this_hand_in = may_count and is_timed_by_list and not may_be_of_other_hand_in
-    return replace(clues, listed=time, listed_counts=is_time_of_this_hand_in)
+    return replace(hints, listed=time, listed_counts=is_time_of_this_hand_in)
 
 
-def _may_have_time(work: Work, clues: TimeHints, time: str) -> bool:
+def _may_have_time(work: Work, hints: TimeHints, time: str) -> bool:
     """Whether a time in the class list may be that of this hand-in."""
-    return time == clues.relisted or (_is_timed_by_list(work) and not clues.listed)
+    return time == hints.relisted or (_is_timed_by_list(work) and not hints.listed)
 
 
 def _is_timed_by_list(work: Work) -> bool:

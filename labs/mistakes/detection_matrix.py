@@ -36,7 +36,7 @@ class DetectionRate(msgspec.Struct):
     rate: float
     seconds: float
     """Real time until the test first noticed the mistake."""
-    said: str
+    message: str = msgspec.field(name="said")
     """The first line of the failure's message, from the first run that noticed the mistake."""
 
 
@@ -102,7 +102,7 @@ class MistakeResult(msgspec.Struct):
     by: list[str]
     rate: float
     seconds: float
-    sure: bool
+    is_reliable: bool = msgspec.field(name="sure")
     """Whether the mistake is noticed in every run in the sandbox, and almost certainly with 200 simulated seeds.
 
     If neither of these worlds was used, this is true if any test noticed the mistake.
@@ -126,7 +126,7 @@ class ReferenceResult(msgspec.Struct):
     world: World
     runs: int
     failed: int
-    said: str
+    message: str = msgspec.field(name="said")
     """The message of the first failure."""
 
 
@@ -142,7 +142,7 @@ class DetectionMatrix(msgspec.Struct):
     @property
     def is_good(self) -> bool:
         """Whether every mistake is noticed reliably, and the reference never failed."""
-        return all(each.sure for each in self.mistakes) and not any(each.failed for each in self.reference)
+        return all(each.is_reliable for each in self.mistakes) and not any(each.failed for each in self.reference)
 
 
 def matrix(
@@ -169,7 +169,7 @@ def matrix(
         if case.mistake is None:
             for tally in tallies:
                 reference[case.lab, tally.suite, tally.test, case.world] = ReferenceResult(
-                    tally.test, tally.suite, case.lab, case.world, tally.runs, tally.caught, tally.said
+                    tally.test, tally.suite, case.lab, case.world, tally.runs, tally.caught, tally.message
                 )
         elif tallies or case.error or not interrupted:  # otherwise the run was interrupted before this case
             blank = _unmeasured(case.lab, case.suite, case.mistake, kinds)
@@ -197,7 +197,7 @@ def _unmeasured(lab: str, suite: str, mistake: Mistake, kinds: Mapping[str, Mist
         by=[],
         rate=0.0,
         seconds=0.0,
-        sure=False,
+        is_reliable=False,
         error="",
         worlds={},
     )
@@ -213,7 +213,7 @@ def _sum_up(entry: MistakeResult) -> None:
     entry.seconds = result.seconds
     # Real processes without the sandbox count only if no other world was used.
     deciding_worlds = [world for world in entry.worlds if world != "process" or world == first_world]
-    entry.sure = all(entry.worlds[world].is_sure(world) for world in deciding_worlds) and not entry.error
+    entry.is_reliable = all(entry.worlds[world].is_sure(world) for world in deciding_worlds) and not entry.error
 
 
 def _costs(case: MeasuredCase) -> list[PointLoss]:
@@ -247,7 +247,7 @@ def _world_result(tallies: list[DetectionCount], costs: list[PointLoss]) -> Worl
                 tally.caught,
                 round(tally.rate, 4),
                 round(tally.seconds, 2),
-                tally.said,
+                tally.message,
             )
             for tally in tallies
         ],

@@ -62,7 +62,7 @@ class DetectionCount:
     """Real time until the test first noticed the mistake, or the time of all runs if it never did."""
     first: int | None = None
     """The seed with which the test first noticed the mistake."""
-    said: str = ""
+    message: str = ""
     """The first line of the failure's message with that seed."""
     is_added: bool = False
     """Whether the test's part has a plus."""
@@ -86,13 +86,13 @@ class DetectionCount:
         if run.noticed:
             self.caught += 1
             if self.first is None:
-                self.first, self.said = run.seed, message_summary(run.message)
+                self.first, self.message = run.seed, message_summary(run.message)
 
     def add(self, later: "DetectionCount") -> None:
         """Add later runs."""
         if self.first is None:
             self.seconds += later.seconds
-            self.first, self.said = later.first, later.said
+            self.first, self.message = later.first, later.message
         self.runs += later.runs
         self.caught += later.caught
 

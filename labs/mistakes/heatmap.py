@@ -33,7 +33,7 @@ def page(matrix: DetectionMatrix) -> str:
         maps=maps,
         labels=LEGEND_LABELS,
         where=WORLD_LABELS,
-        odds=confidence_bounds,
+        confidence_bounds=confidence_bounds,
         steps=RATE_THRESHOLDS,
     )
 

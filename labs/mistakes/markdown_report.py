@@ -62,11 +62,11 @@ def _summary(matrix: DetectionMatrix) -> str:
     rows = []
     for label in ("always", "sometimes", "never", ""):
         mistakes = [mistake for mistake in matrix.mistakes if mistake.in_2015 == label]
-        noticed = sum(mistake.sure for mistake in mistakes)
+        noticed = sum(mistake.is_reliable for mistake in mistakes)
         rows.append(f"| {label or 'not known'} | {len(mistakes)} | {noticed} |")
     table = (
         f"| the suite of 2015 noticed it | mistakes | of them noticed here |\n|---|--:|--:|\n{_lines(rows)}"
-        f"| all | {len(matrix.mistakes)} | {sum(each.sure for each in matrix.mistakes)} |\n"
+        f"| all | {len(matrix.mistakes)} | {sum(each.is_reliable for each in matrix.mistakes)} |\n"
     )
     return "\n".join([table, *(_sums(matrix, world) for world in matrix.worlds)])
 
@@ -105,7 +105,7 @@ def _cells(mistake: MistakeResult) -> list[str]:
     tests = [f"`{test.test}` {test.caught} of {test.runs}" for test in result.tests if test.named or test.caught]
     if result.tests:
         rate = f"{100 * result.rate:.3g} %"
-        if world == "sim" and not mistake.sure:
+        if world == "sim" and not mistake.is_reliable:
             rate += f" (**{100 * result.probability:.0f} % with {confidence_bounds.RECOMMENDED_SEEDS} seeds**)"
     else:
         rate = "unknown: the machine was too busy"

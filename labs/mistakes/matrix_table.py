@@ -90,21 +90,21 @@ def _remarks(matrix: DetectionMatrix) -> Iterator[Text]:
                 " for the machine was too busy. Measure it again when less else runs, or more often (--repeat)",
                 "red",
             )
-        elif not entry.sure:
+        elif not entry.is_reliable:
             yield Text(f"{entry.lab}: the mistake {entry.name!r} is not noticed reliably: {entry.why}", "red")
     for test in matrix.reference:
         if test.failed:
-            details = f"{test.failed} of {test.runs} runs ({test.world}): {test.said}"
+            details = f"{test.failed} of {test.runs} runs ({test.world}): {test.message}"
             yield Text(f"{test.lab}: the reference failed {test.suite}/{test.test} in {details}", "red")
 
 
 def _summary(matrix: DetectionMatrix) -> Text:
     mistakes = matrix.mistakes
-    sure = sum(mistake.sure for mistake in mistakes)
+    sure = sum(mistake.is_reliable for mistake in mistakes)
     parts: list[str | tuple[str, str]] = [
         (f"{sure} of {len(mistakes)} mistakes noticed", "green" if sure == len(mistakes) else "red")
     ]
-    missed_in_2015 = sum(mistake.sure and mistake.in_2015 in ("sometimes", "never") for mistake in mistakes)
+    missed_in_2015 = sum(mistake.is_reliable and mistake.in_2015 in ("sometimes", "never") for mistake in mistakes)
     if missed_in_2015:
         parts.append(f", {missed_in_2015} of them of a kind that the suites of 2015 let through")
     parts.append("; ")

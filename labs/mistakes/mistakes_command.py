@@ -298,7 +298,7 @@ class Measurement:
         if case.mistake is None:
             (tally,) = tallies
             if tally.caught:
-                self._console.print(f"the reference failed {tally.test} with seed {tally.first}: {tally.said}")
+                self._console.print(f"the reference failed {tally.test} with seed {tally.first}: {tally.message}")
             return
         caught = ", ".join(f"{tally.test} {tally.caught} of {tally.runs}" for tally in tallies if tally.caught)
         if case.error:

@@ -2,7 +2,7 @@
 
 The first tests should cover many topics in little time. The topics of a test are the mistakes that it must notice, its
 rules, and its file. A topic is worth 1 for the first test that has it, 1/2 for the second, and so on. The next test is
-always the one whose topics are worth most per second of processor time on the reference solution.
+always the one whose topics are worth most per second of CPU time on the reference solution.
 """
 
 from collections import Counter
@@ -81,7 +81,7 @@ def _order(course: Course, lab: Lab, mistakes: Sequence[Mistake]) -> list[str]:
 
 
 def _seconds(course: Course, worker: SimWorker, item: GradedItem) -> float:
-    """Measure the processor time of one seed. The real time would depend on what else the machine is doing."""
+    """Measure the CPU time of one seed. The real time would depend on what else the machine is doing."""
 
     def cpu_seconds() -> float:
         return float(sum(child.cpu_times().user for child in psutil.Process().children()))

@@ -46,7 +46,7 @@ _BETTER_STATUSES: Final = {"failed": ("passed", "stopped"), "hung": ("passed",)}
 
 
 class RehearsalFailed(Exception):
-    """This machine could not play the tests. That says nothing about the solution."""
+    """This machine could not run the tests. That says nothing about the solution."""
 
 
 @dataclass
@@ -82,7 +82,7 @@ class _Worker:
     def ready(self) -> WorkerReady:
         return self._receive(WorkerReady)
 
-    def play(self, round_: RoundRequest) -> list[RehearsedTest]:
+    def run_round(self, round_: RoundRequest) -> list[RehearsedTest]:
         if not round_ or self.ready.build_error:
             return []
         self.send(round_)
@@ -153,18 +153,18 @@ def _compare(ready: WorkerReady, grader: _Worker, home: _Worker, seconds: float,
     if ready.build_error:
         text = f"your code builds here, but not in grading: {ready.build_error}"
         return RehearsalResult(has_sandbox, [Discrepancy("", text)])
-    results = grader.play(dict.fromkeys(ready.tests, seconds))
-    if results and all(played.status == "inconclusive" for played in results):
+    results = grader.run_round(dict.fromkeys(ready.tests, seconds))
+    if results and all(result.status == "inconclusive" for result in results):
         raise RehearsalFailed(_last_line(results[0].message))
-    failures = [played for played in results if played.status in ("failed", "hung")]
-    confirmed = grading_only_failures(failures, grader.play, home.play)
-    by_place = {location_in_log(played.message): played for played in reversed(confirmed)}
+    failures = [result for result in results if result.status in ("failed", "hung")]
+    confirmed = grading_only_failures(failures, grader.run_round, home.run_round)
+    by_place = {location_in_log(result.message): result for result in reversed(confirmed)}
     return RehearsalResult(
         has_sandbox,
-        differences=[_describe(played) for played in by_place.values()],
-        roles={role for played in results for role in played.roles},
-        hanging={role for played in results for role in played.starting},
-        failing=[played.test for played in failures if played.status == "failed" and played not in confirmed],
+        differences=[_describe(result) for result in by_place.values()],
+        roles={role for result in results for role in result.roles},
+        hanging={role for result in results for role in result.starting},
+        failing=[result.test for result in failures if result.status == "failed" and result not in confirmed],
     )
 
 
@@ -174,9 +174,9 @@ def grading_only_failures(
     at_home: Callable[[RoundRequest], list[RehearsedTest]],
 ) -> list[RehearsedTest]:
     """Return those of the failures in grading that do not happen at home."""
-    if explained := [played for played in failures if ERROR_PREFIX in _last_line(played.message)]:
+    if explained := [result for result in failures if ERROR_PREFIX in _last_line(result.message)]:
         return explained
-    suspects = [played for played in failures if "NotImplementedError" not in played.message]
+    suspects = [result for result in failures if "NotImplementedError" not in result.message]
     for number in range(CONFIRMATION_ROUNDS):
         if number > 0 and suspects:
             print(
@@ -185,22 +185,22 @@ def grading_only_failures(
             )
             # The grader's side gets more time, so that a slow run is not taken for a hang.
             again = _statuses(as_graded, suspects, RERUN_MARGIN_SECONDS + PYTHON_TEST_TIMEOUT)
-            suspects = [played for played in suspects if again.get(played.test) == played.status]
+            suspects = [result for result in suspects if again.get(result.test) == result.status]
         home = _statuses(at_home, suspects, RERUN_MARGIN_SECONDS)
-        suspects = [played for played in suspects if home.get(played.test) in _BETTER_STATUSES[played.status]]
+        suspects = [result for result in suspects if home.get(result.test) in _BETTER_STATUSES[result.status]]
     return suspects
 
 
 def _statuses(
-    play: Callable[[RoundRequest], list[RehearsedTest]], earlier: list[RehearsedTest], margin: float
+    run_round: Callable[[RoundRequest], list[RehearsedTest]], earlier: list[RehearsedTest], margin: float
 ) -> dict[str, str]:
-    """Play tests again, for `margin` seconds longer. Return the status of each."""
-    return {played.test: played.status for played in play({each.test: each.seconds + margin for each in earlier})}
+    """Run tests again, for `margin` seconds longer. Return the status of each."""
+    return {result.test: result.status for result in run_round({each.test: each.seconds + margin for each in earlier})}
 
 
-def _describe(played: RehearsedTest) -> Discrepancy:
-    details = textwrap.indent(printable(played.message), "    ")
-    return Discrepancy(location_in_log(played.message), f"{played.test} would fail in grading:\n{details}")
+def _describe(result: RehearsedTest) -> Discrepancy:
+    details = textwrap.indent(printable(result.message), "    ")
+    return Discrepancy(location_in_log(result.message), f"{result.test} would fail in grading:\n{details}")
 
 
 def _last_line(text: str) -> str:

@@ -1,4 +1,4 @@
-"""A process that plays the beginning of a few tests, either as the grader would or as `lab test` would.
+"""A process that runs the beginning of a few tests, either as the grader would or as `lab test` would.
 
 It is a process of its own because it enters the sandbox's namespaces, and may have to import the official `common`.
 
@@ -74,7 +74,7 @@ def _launcher(course: Course, run: str, sandbox: Sandbox | None) -> Launcher:
 
 
 class _TestRunner:
-    """Plays tests side by side, each in a cluster of its own."""
+    """Runs tests in parallel, each in a cluster of its own."""
 
     def __init__(self, course: Course, setup: WorkerSetup, launcher: Launcher, program: Program) -> None:
         self._setup = setup
@@ -84,43 +84,43 @@ class _TestRunner:
         folders = module_path(course, Path(setup.submission), setup.package)
         self._fork_server = launcher.fork_servers.get(setup.package, folders, program.command)
 
-    async def play_all(self, tests: list[GradedItem], round_: RoundRequest) -> list[RehearsedTest]:
-        return await asyncio.gather(*(self._play(test, round_[test.key]) for test in tests if test.key in round_))
+    async def run_all(self, tests: list[GradedItem], round_: RoundRequest) -> list[RehearsedTest]:
+        return await asyncio.gather(*(self._run(test, round_[test.key]) for test in tests if test.key in round_))
 
-    async def _play(self, test: GradedItem, seconds: float) -> RehearsedTest:
+    async def _run(self, test: GradedItem, seconds: float) -> RehearsedTest:
         folder = Path(mkdtemp(dir=self._setup.scratch))
         cluster = self._launcher.cluster(self._setup.package, self._fork_server, 1, folder)
         cluster.rules = self._rules
         cluster.language = self._language
-        played = RehearsedTest(test.key)
+        result = RehearsedTest(test.key)
         try:
             async with cluster:
                 await cluster.prepare()
-                await _play_for(seconds, test, cluster, played)
+                await _run_for(seconds, test, cluster, result)
         except Exception as error:
-            played.status = "failed" if status_of(error) == "failed" else "inconclusive"
-            played.message = self._launcher.original_paths(str(error)).replace(f"{folder}/", "")
-        return played
+            result.status = "failed" if status_of(error) == "failed" else "inconclusive"
+            result.message = self._launcher.original_paths(str(error)).replace(f"{folder}/", "")
+        return result
 
 
-async def _play_for(seconds: float, item: GradedItem, cluster: ProcessCluster, played: RehearsedTest) -> None:
-    """Play a test until it ends or `seconds` have passed. Raises the error of a test that fails in this time."""
+async def _run_for(seconds: float, item: GradedItem, cluster: ProcessCluster, result: RehearsedTest) -> None:
+    """Run a test until it ends or `seconds` have passed. Raises the error of a test that fails in this time."""
     test = cluster.spawn(run_graded_test(item.function, cluster))
-    while not test.done() and played.seconds < seconds:
+    while not test.done() and result.seconds < seconds:
         await asyncio.wait([test], timeout=POLL_INTERVAL)
         if all(cluster.now() - began > STARTUP_GRACE_PERIOD for began in cluster.starting.values()):
-            played.seconds += POLL_INTERVAL
+            result.seconds += POLL_INTERVAL
         cluster.check()
-        played.roles |= {cluster.role(name) for name in cluster.names if name not in cluster.starting}
-    played.starting = {cluster.role(name) for name in cluster.starting}
+        result.roles |= {cluster.role(name) for name in cluster.names if name not in cluster.starting}
+    result.starting = {cluster.role(name) for name in cluster.starting}
     await cluster.check_resources()
     if test.done():
         test.result()
         judge(cluster)
-        played.status = "passed"
+        result.status = "passed"
     elif any(each.return_ is None and cluster.now() - each.call > HANG_TIMEOUT for each in cluster.history):
-        played.status = "hung"
-        played.message = "a clerk gets no answer. Does your code catch an error, and try again forever?"
+        result.status = "hung"
+        result.message = "a clerk gets no answer. Does your code catch an error, and try again forever?"
 
 
 def main() -> None:
@@ -137,12 +137,12 @@ def main() -> None:
         builds = None if sandbox is None else Path(setup.scratch, "builds")
         options = TestOptions(course=course, submission=Path(setup.submission), builds=builds)
         program = ProgramCache(launcher, options).get(setup.package, "process")
-        player = _TestRunner(course, setup, launcher, program)
+        runner = _TestRunner(course, setup, launcher, program)
         ready = WorkerReady([test.key for test in tests], program.error, program.has_verdict)
         answers.write(msgspec.json.encode(ready) + b"\n")
         for line in sys.stdin:
-            played = shutdown_signals.run(player.play_all(tests, msgspec.json.decode(line, type=RoundRequest)))
-            answers.write(msgspec.json.encode(played) + b"\n")
+            result = shutdown_signals.run(runner.run_all(tests, msgspec.json.decode(line, type=RoundRequest)))
+            answers.write(msgspec.json.encode(result) + b"\n")
 
 
 if __name__ == "__main__":

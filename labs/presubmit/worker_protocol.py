@@ -1,4 +1,4 @@
-"""The messages between `lab pack` and the processes that play its tests (`worker.py`)."""
+"""The messages between `lab pack` and the processes that run its tests (`worker.py`)."""
 
 from typing import Literal
 
@@ -25,7 +25,7 @@ class WorkerReady(msgspec.Struct):
 
 
 RoundRequest = dict[str, float]
-"""The tests to play, each with the seconds after which it is stopped."""
+"""The tests to run, each with the seconds after which it is stopped."""
 
 
 class RehearsedTest(msgspec.Struct):

@@ -41,7 +41,7 @@ class ReportedTest:
     trace: Path | None = None
     unreadable: str = ""
     """Why the trace cannot be shown."""
-    stuck: str = ""
+    hang_report: str = ""
     """What each server was waiting for when the test ran out of time."""
     stage: int = 0
 
@@ -53,20 +53,20 @@ class ReportedRun:
     name: str
     result: RunResult | None = None
     tests: list[TestResult] = field(default_factory=list)
-    scenes: list[ReportedTest] = field(default_factory=list)
+    reported_tests: list[ReportedTest] = field(default_factory=list)
     """The runs of tests that get a section of their own on the page."""
 
 
 def gather(place: Path) -> ReportedRun:
     """Collect a report from a run's folder, any folder that contains traces, or one trace. Raises `BadUsage`."""
     if place.is_file():
-        scene = _of_trace(place, place.parent)
-        if scene.unreadable:
-            raise BadUsage(scene.unreadable)
-        return ReportedRun(place.name, scenes=[scene])
+        reported = _of_trace(place, place.parent)
+        if reported.unreadable:
+            raise BadUsage(reported.unreadable)
+        return ReportedRun(place.name, reported_tests=[reported])
     folder = place.resolve()  # `latest` is a link, and the report should name the run itself
     run = run_of(folder, _read_result(folder / RESULT_FILE), _read_attempts(folder / ATTEMPTS_FILE))
-    if not run.tests and not run.scenes:
+    if not run.tests and not run.reported_tests:
         raise BadUsage(f"{place} is not the folder of a run. It contains neither {RESULT_FILE} nor {events.FILE}")
     return run
 
@@ -74,17 +74,17 @@ def gather(place: Path) -> ReportedRun:
 def run_of(folder: Path, result: RunResult | None, attempts: list[Attempt]) -> ReportedRun:
     """Collect the report of a run. Traces in `folder` that belong to no failure are added at the end."""
     tests = result.tests if result else [summarise(each) for each in by_test(attempts)]
-    scenes = [_of_failure(each, folder) for each in failures_in_order(attempts) if each.failure]
-    if not scenes:
-        scenes = list(_of_results(tests, folder))
+    reported_tests = [_of_failure(each, folder) for each in failures_in_order(attempts) if each.failure]
+    if not reported_tests:
+        reported_tests = list(_of_results(tests, folder))
     # If a test was run again, to record all messages or to find a simpler run, the files of the new run are in a
     # subfolder. Then leave out the first trace.
     shown_folders: set[Path] = set()
-    for scene in scenes:
-        if scene.trace:
-            shown_folders.update(scene.trace.parents)
+    for reported in reported_tests:
+        if reported.trace:
+            shown_folders.update(reported.trace.parents)
     files = (file for file in sorted(folder.rglob(events.FILE)) if file.parent not in shown_folders)
-    return ReportedRun(folder.name, result, tests, scenes + [_of_trace(file, folder) for file in files])
+    return ReportedRun(folder.name, result, tests, reported_tests + [_of_trace(file, folder) for file in files])
 
 
 def _read_result(file: Path) -> RunResult | None:
@@ -106,14 +106,16 @@ def _read_attempts(file: Path) -> list[Attempt]:
 def _of_failure(attempt: Attempt, folder: Path) -> ReportedTest:
     failure = attempt.failure
     assert failure, "this attempt must have failed"
-    scene = ReportedTest(attempt.title, attempt.suite, attempt.world, attempt.status, failure, stuck=failure.stuck)
-    scene.stage = attempt.stage
+    reported = ReportedTest(
+        attempt.title, attempt.suite, attempt.world, attempt.status, failure, hang_report=failure.hang_report
+    )
+    reported.stage = attempt.stage
     failure_folder = _folder_of(failure, folder)
     if failure_folder:
         trace = failure_folder / events.FILE
-        scene.trace = trace if trace.is_file() else None
-        scene.stuck = _read_text(failure_folder / hang_report.FILE) or failure.stuck
-    return scene
+        reported.trace = trace if trace.is_file() else None
+        reported.hang_report = _read_text(failure_folder / hang_report.FILE) or failure.hang_report
+    return reported
 
 
 def _of_results(tests: Iterable[TestResult], folder: Path) -> Iterator[ReportedTest]:
@@ -149,23 +151,23 @@ def _read_text(file: Path) -> str:
 
 def _of_trace(file: Path, folder: Path) -> ReportedTest:
     """Describe a trace that belongs to no recorded failure. Only its first and last line are read."""
-    scene = ReportedTest(str(file.relative_to(folder)), "", "", "", trace=file)
+    reported = ReportedTest(str(file.relative_to(folder)), "", "", "", trace=file)
     try:
         header, last = events.header_and_last_event(file)
     except (UnreadableTrace, OSError) as error:
-        scene.unreadable = str(error)
-        return scene
-    scene.title = header.title or scene.title
-    scene.suite = header.suite
-    scene.world = header.world
+        reported.unreadable = str(error)
+        return reported
+    reported.title = header.title or reported.title
+    reported.suite = header.suite
+    reported.world = header.world
     if last is not None and last.kind == "verdict":
         body = last.body if isinstance(last.body, dict) else {}
-        scene.status = str(body.get("status", ""))
-        if scene.status != "passed":
+        reported.status = str(body.get("status", ""))
+        if reported.status != "passed":
             where = str(body.get("where", ""))
-            scene.failure = Failure(last.text, header.seed, header.replay, str(file.parent), where=where)
+            reported.failure = Failure(last.text, header.seed, header.replay, str(file.parent), where=where)
             # `catches` is the hint for the failure. Traces of earlier releases have it only in their header.
             from_header = "" if failed_in_fixture(last.text) else header.catches
-            scene.failure.catches = str(body.get("catches", from_header))
-            scene.stuck = _read_text(file.parent / hang_report.FILE)
-    return scene
+            reported.failure.catches = str(body.get("catches", from_header))
+            reported.hang_report = _read_text(file.parent / hang_report.FILE)
+    return reported

@@ -66,29 +66,29 @@ class Section:
 
     number: int
     name: str
-    scene: ReportedTest
+    reported: ReportedTest
     data: str = ""
     problem: str = ""
     command: str = ""
     heading: str = ""
     diagram: Diagram | None = None
     """The sequence diagram of the story, if the run has one."""
-    parting: str = ""
+    decisive_fault: str = ""
     """A random delay or fault without which the run passes."""
 
 
 def page(run: ReportedRun, course: Course | None = None) -> str:
     """Return the report as HTML. Traces of earlier releases lack the names of messages, so `course` supplies them."""
-    return page_with(run, list(sections_of(run.scenes, course)))
+    return page_with(run, list(sections_of(run.reported_tests, course)))
 
 
 def page_with(run: ReportedRun, sections: list[Section]) -> str:
-    """Return the report, given the sections of its scenes."""
+    """Return the report, given the sections of its tests."""
     name = f"{run.result.lab}: {run.name}" if run.result else run.name
     counts = Counter[str](test.status for test in run.tests)
     first_sections: dict[tuple[str, str], int] = {}
     for section in sections:
-        first_sections.setdefault((section.scene.suite, section.scene.title), section.number)
+        first_sections.setdefault((section.reported.suite, section.reported.title), section.number)
     return render(
         "report/page.html",
         title=f"Report of {name}",
@@ -111,7 +111,7 @@ def _cards(run: ReportedRun, sections: list[Section]) -> list[tuple[Section, str
     """Return the failures that the overview lists, each with one line. Each piece of unwritten code is listed once."""
     cards: list[tuple[Section, str]] = []
     for section in sections:
-        if failure := section.scene.failure:
+        if failure := section.reported.failure:
             finding = with_server_error(failure.finding, failure.message)  # a trace or an old run has only the message
             stub = unimplemented_headline(finding.unwritten, run.result.submission if run.result else None)
             if not stub or all(line != stub for _, line in cards):
@@ -119,28 +119,28 @@ def _cards(run: ReportedRun, sections: list[Section]) -> list[tuple[Section, str
     return cards
 
 
-def sections_of(scenes: Iterable[ReportedTest], course: Course | None) -> Iterator[Section]:
+def sections_of(reported_tests: Iterable[ReportedTest], course: Course | None) -> Iterator[Section]:
     """Make the sections of the page, with as many traces as fit."""
     used_bytes = 0
-    for number, scene in enumerate(scenes):
-        section = Section(number, _name(scene), scene)
-        size = scene.trace.stat().st_size if scene.trace else 0
-        limit = MAX_TOTAL_TRACE_BYTES if scene.failure else MAX_PASSED_TRACE_BYTES
-        if scene.trace is None:
+    for number, reported in enumerate(reported_tests):
+        section = Section(number, _name(reported), reported)
+        size = reported.trace.stat().st_size if reported.trace else 0
+        limit = MAX_TOTAL_TRACE_BYTES if reported.failure else MAX_PASSED_TRACE_BYTES
+        if reported.trace is None:
             section.problem = "There is no picture, because this run left no trace."
         elif used_bytes + size > limit:
-            section.command = f"{command()} show {shlex.quote(display_path(scene.trace))}"
+            section.command = f"{command()} show {shlex.quote(display_path(reported.trace))}"
         else:
             used_bytes += size
             try:
-                _fill(section, scene.trace, course)
+                _fill(section, reported.trace, course)
             except (events.UnreadableTrace, OSError) as error:
                 section.problem = f"The trace cannot be shown: {error}"
         yield section
 
 
 def _fill(section: Section, trace: Path, course: Course | None) -> None:
-    """Add a trace and its story to a section. Raises `Unreadable` and `OSError`."""
+    """Add a trace and its story to a section. Raises `UnreadableTrace` and `OSError`."""
     header, recorded = events.read(trace)
     recorded = named_run(recorded, course)
     story = story_of(header, recorded, course)
@@ -148,14 +148,14 @@ def _fill(section: Section, trace: Path, course: Course | None) -> None:
     if story.lines:
         section.heading = story.heading
         section.diagram = diagram_of(story.lines, recorded)
-        section.parting = recorded[-1].body.get("parting", "")
+        section.decisive_fault = recorded[-1].body.get("parting", "")
 
 
-def _name(scene: ReportedTest) -> str:
-    seed = f"seed {scene.failure.seed}" if scene.failure else ""
-    stage = f"stage {scene.stage}" if scene.stage else ""
-    details = ", ".join(part for part in (stage, scene.suite, scene.world, seed) if part)
-    return f"{scene.title} ({details})" if details else scene.title
+def _name(reported: ReportedTest) -> str:
+    seed = f"seed {reported.failure.seed}" if reported.failure else ""
+    stage = f"stage {reported.stage}" if reported.stage else ""
+    details = ", ".join(part for part in (stage, reported.suite, reported.world, seed) if part)
+    return f"{reported.title} ({details})" if details else reported.title
 
 
 def _script() -> str:

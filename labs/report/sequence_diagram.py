@@ -1,6 +1,6 @@
 """Lay out a story as a sequence diagram: a lane for each of its servers, and a row for each of its lines.
 
-Time runs down. All positions are pixels from the left edge of the first lane. `sequence.html` draws the result.
+Time runs down. All positions are pixels from the left edge of the first lane. `sequence_diagram.html` draws the result.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

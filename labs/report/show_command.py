@@ -40,13 +40,13 @@ def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
     if not os.access(file.parent, os.W_OK):
         file = Path(mkdtemp(prefix="lab-report-")) / file.name
     try:
-        sections = list(sections_of(run.scenes, course))
+        sections = list(sections_of(run.reported_tests, course))
         file.write_text(page_with(run, sections))
         if run.result:
             diagrams = {
-                each.scene.failure.folder: saved_diagrams.SavedDiagram(each.heading, each.diagram)
+                each.reported.failure.folder: saved_diagrams.SavedDiagram(each.heading, each.diagram)
                 for each in sections
-                if each.scene.failure and each.diagram
+                if each.reported.failure and each.diagram
             }
             saved_diagrams.write(file.parent, diagrams)
     except OSError as error:

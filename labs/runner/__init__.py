@@ -31,7 +31,7 @@ How it works, and why:
 * Tests with real processes mostly wait, so several of them run at the same time on each core.
 * If a test fails on a busy machine, it is repeated while no other test runs. Some failures count at once, because a
   busy machine cannot cause them: a history that is not linearizable, or a server that stopped by itself.
-* Recording all messages needs a proxy (a "tap") on every link, which costs processor time. So tests first run without
+* Recording all messages needs a proxy (a "tap") on every link, which costs CPU time. So tests first run without
   taps, and a test that failed runs once more with taps. The second run does not change the result. A test that
   hung does not run again: the lines at which its servers wait explain it.
 * `--watch` starts a new process for each run, so nothing of one run can affect the next. A change ends the current

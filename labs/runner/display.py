@@ -263,9 +263,9 @@ class Reporter:
                 details += f" at {attempt.runs / attempt.seconds:.1f} a second"
             if attempt.failed_seeds:
                 details += f", {len(attempt.failed_seeds)} failed"
-        played_episodes, known_episodes = attempt.episodes
+        episodes_run, known_episodes = attempt.episodes
         if known_episodes:
-            details += f", {pluralize(played_episodes, 'episode')}"
+            details += f", {pluralize(episodes_run, 'episode')}"
         if attempt.missed_episodes:
             details += f", {attempt.missed_episodes} more did not arise"
         self.console.print(

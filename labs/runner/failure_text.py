@@ -31,8 +31,8 @@ def notice(attempt: Attempt, label: str = "First failure") -> Text:
 def format_full(console: Console, failure: Failure, is_simplified: bool) -> list[Text]:
     """Return the message of a failure with all its details. Without a story, these are the ends of the logs."""
     rows = [*_rows(console, failure.message), *_rows(console, failure.where, "dim"), *_hint(console, failure)]
-    if failure.stuck:
-        rows += [Text(), *_rows(console, failure.stuck)]
+    if failure.hang_report:
+        rows += [Text(), *_rows(console, failure.hang_report)]
     rows += _section(console, failure.story)
     if not failure.story:
         for name, tail in failure.logs.items():
@@ -48,7 +48,9 @@ def format_shortened(console: Console, failure: Failure, room: int) -> list[Text
     room = max(room - 1, MIN_MESSAGE_ROWS)
     summary = without_traceback(failure.message)
     rows = _rows(console, summary)
-    rows += _rows(console, failure.stuck)[: max(0, room - len(rows))]  # it has the lines at which the servers wait
+    rows += _rows(console, failure.hang_report)[
+        : max(0, room - len(rows))
+    ]  # it has the lines at which the servers wait
     hint, story = _hint(console, failure), _section(console, failure.story)
     alternatives = [*hint, *story], story, story[1:], hint  # the story's first row is empty
     rows += next((details for details in alternatives if len(rows) + len(details) <= room), [])

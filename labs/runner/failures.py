@@ -42,7 +42,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
         where="" if finding.cause == "crash" else line_of_test(item, finding.frames),
         catches=translate_hint("go" if outcome.go else "python", item.hint_for(finding)),
         logs={} if message_shows_place else log_tails(outcome.logs),
-        stuck="" if outcome.runaway else hang_report.summary(outcome.stuck),
+        hang_report="" if outcome.runaway else hang_report.summary(outcome.stuck),
         cause=finding.cause,
         episode=item.episode,
         steps=outcome.steps,

@@ -43,7 +43,7 @@ class GradedItem:
     marks: frozenset[str] = frozenset()
     """The names of the pytest marks on the function and on its module."""
     episode: str = ""
-    """If the test is a sweep, the name of the only episode to play."""
+    """If the test is a sweep, the name of the only episode to run."""
     dropped_rules: frozenset[str] = frozenset()
     """The rules of its lab that the course does not have."""
     position: StagePosition = field(default_factory=StagePosition)
@@ -120,8 +120,8 @@ class GradedItem:
         """Whether `word` is the name of the test's function or its title, in upper or lower case."""
         return word.lower() in (self.name.lower(), self.grade.title.lower())
 
-    def playing(self, episode: str | None) -> "GradedItem":
-        """Return a copy of this sweep that plays only `episode`. Without an episode, return the test unchanged.
+    def for_episode(self, episode: str | None) -> "GradedItem":
+        """Return a copy of this sweep that runs only `episode`. Without an episode, return the test unchanged.
 
         Raises `BadUsage` if an episode is given but the test is no sweep.
         """
@@ -155,7 +155,7 @@ class GradedItem:
 
     def search(self, options: TestOptions) -> str:
         """Return the command that looks for a seed with which the test fails in the simulation."""
-        how_long = "--seeds 500" if self.episode else "--for 2m"  # `--for` cannot play a single episode
+        how_long = "--seeds 500" if self.episode else "--for 2m"  # `--for` cannot run a single episode
         return f"{self._test_command('sim')} {how_long} {self._replay_options(options, None)}".rstrip()
 
     def _test_command(self, world: World) -> str:
@@ -196,13 +196,15 @@ class WorldReport:
     earlier_seconds: float = 0.0
     """The real time of the first seed, if that seed ran earlier, in `SimRunner.run_first_seeds`."""
     tally: EpisodeCounts = field(default_factory=EpisodeCounts)
-    """If the test is a sweep, the episodes that it has played."""
+    """If the test is a sweep, the episodes that it has run."""
     repeat: RepeatStatus = ""
     """If the test is essential and has failed: the result of its second run."""
 
     @classmethod
-    def not_arisen(cls, item: GradedItem, options: TestOptions, world: World, seed: int, folder: Path) -> "WorldReport":
-        """Return the result of a run in which the episode that the user asked for did not arise."""
+    def not_triggered(
+        cls, item: GradedItem, options: TestOptions, world: World, seed: int, folder: Path
+    ) -> "WorldReport":
+        """Return the result of a run in which the episode that the user asked for was not triggered."""
         failure = Failure(item.with_episode(NOT_TRIGGERED_NOTE), seed, item.replay(options, world, seed), str(folder))
         return cls("inconclusive", 1, [], failure, undecided=1)
 

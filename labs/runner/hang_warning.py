@@ -20,7 +20,7 @@ def send(config: pytest.Config, item: GradedItem, failure: Failure) -> None:
     """Send the explanation to the process that has the terminal."""
     heading = f"{item.grade.title}: this essential test hangs. It now runs once more, only for the points."
     warning = WarningMessage(
-        HangWarning(f"{heading}\n{failure.message}\n{failure.stuck}"), HangWarning, str(item.file), 0
+        HangWarning(f"{heading}\n{failure.message}\n{failure.hang_report}"), HangWarning, str(item.file), 0
     )
     config.hook.pytest_warning_recorded.call_historic(
         kwargs={"warning_message": warning, "when": "runtest", "nodeid": item.id, "location": None}

@@ -42,7 +42,7 @@ Take a solution that is right in 40 % of its runs. If one pass were enough, this
 on a busy machine. Because it needs five passes in a row, it passes only 41 %. A correct solution always passes.
 """
 MAX_EPISODE_ATTEMPTS: Final = 2
-"""An episode is tried at most this many times. The servers' timing varies, so it may not arise in every run."""
+"""An episode is tried at most this many times. The servers' timing varies, so it may not be triggered in every run."""
 RETRY_DELAY: Final = 3.0
 """Seconds to wait before a run that failed on a busy machine is repeated."""
 MAX_PASSED_TRACE_BYTES: Final = 1024**2
@@ -54,7 +54,7 @@ LOAD_THROTTLE: Final = LoadThrottle()
 
 
 class ProcessRunner:
-    """Runs tests in real processes. The tests share the fork servers that start their servers (see `ForkServerPool`)."""
+    """Runs tests in real processes. The tests share the fork servers that start servers (see `ForkServerPool`)."""
 
     def __init__(self, launcher: Launcher, programs: ProgramCache, options: TestOptions, lock: RunLock | None) -> None:
         self.options = options
@@ -68,7 +68,7 @@ class ProcessRunner:
         self._learned: list[str] = []
         """The names of the episodes that the latest run of a sweep has found."""
         self._arose = False
-        """Whether the episode of the latest run has arisen."""
+        """Whether the episode of the latest run has been triggered."""
         self.has_hung = False
         """Whether the latest run has hung."""
         if options.show_output:
@@ -80,7 +80,7 @@ class ProcessRunner:
 
     def _turn(self, alone: bool = False) -> AbstractContextManager[None]:
         """Return a context manager that waits until a test may run. With `alone`, no other test runs meanwhile."""
-        return nullcontext() if self._lock is None else self._lock.taken(alone)
+        return nullcontext() if self._lock is None else self._lock.hold(alone)
 
     def run(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
         """Run the test once. With `--until-confident`, repeat it until it is clear whether it passes reliably."""
@@ -113,7 +113,7 @@ class ProcessRunner:
             shutil.rmtree(folder, ignore_errors=True)
 
     def _sweep(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
-        """Run a sweep once to find its episodes. Then play them until `grade.episodes` have arisen, or one fails.
+        """Run a sweep once to find its episodes, then run them until `grade.episodes` are triggered or one fails.
 
         Only the files of the last run are kept.
         """
@@ -125,7 +125,7 @@ class ProcessRunner:
             nonlocal report, starved
             shutil.rmtree(folder, ignore_errors=True)
             self._room = bytes_left
-            report = self._conclusively(item.playing(name), seed, folder)
+            report = self._conclusively(item.for_episode(name), seed, folder)
             starved += report.starved
             return episode_selection.EpisodeRun(report.status == "passed", self._arose)
 
@@ -134,7 +134,7 @@ class ProcessRunner:
         order = [item.episode] if item.episode else self._learned
         tally = episode_selection.run_episodes(order, item.grade.episodes, run_episode, MAX_EPISODE_ATTEMPTS)
         if item.episode and report.status == "passed" and not tally.ran:
-            return WorldReport.not_arisen(item, self.options, "process", seed, folder)
+            return WorldReport.not_triggered(item, self.options, "process", seed, folder)
         return replace(report, starved=starved, tally=tally)
 
     def _conclusively(self, item: GradedItem, seed: int, folder: Path, explains: bool = True) -> WorldReport:
@@ -235,7 +235,7 @@ class ProcessRunner:
         limit = item.grade.within * self.options.patience
         try:
             process_run = ProcessRun(item, cluster, self._launcher, folder, failure)
-            status = await process_run.play(limit)
+            status = await process_run.run(limit)
             self.has_hung = process_run.has_hung
             self._learned = cluster.episodes
             self._arose = cluster.episode_arose
@@ -247,7 +247,7 @@ class ProcessRunner:
             original_paths = self._launcher.original_paths
             failure.message = original_paths(failure.message)
             failure.finding = with_server_error(failure.finding, failure.message)
-            failure.stuck = original_paths(failure.stuck)
+            failure.hang_report = original_paths(failure.hang_report)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}
             recorder.add(verdict_of(status, cluster.recorded_until, failure, cluster.last_answers))
         finally:

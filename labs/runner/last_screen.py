@@ -192,7 +192,7 @@ class LastScreen:
         simulated = [attempt for attempt in self._run.attempts if attempt.world == "sim"]
         seeds = summary.seeds(simulated) if self._options.seeds_by_time else ""
         sweeps = summary.sweeps(
-            played=sum(attempt.episodes[0] for attempt in simulated),
+            ran=sum(attempt.episodes[0] for attempt in simulated),
             missed=sum(attempt.missed_episodes for attempt in simulated),
             known=sum(attempt.episodes[1] for attempt in simulated),
         )

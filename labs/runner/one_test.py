@@ -60,7 +60,7 @@ class Runner:
         if world == "process":
             report = self.processes.run(item, seeds[0], folder)
         else:
-            with nullcontext() if self._lock is None else self._lock.taken(alone=False):
+            with nullcontext() if self._lock is None else self._lock.hold(alone=False):
                 report = self.simulation.run(item, seeds, folder)
         has_failed = report.failure and report.status == "failed" and report.failure.cause != "not loaded"
         if has_failed and course_tests(self.options.course).grade(item).essential:
@@ -88,7 +88,7 @@ class Runner:
         if status == "passed":
             report.repeat = "passed"
             if world == "process":
-                report.failure.search = self.processes.search(item.playing(report.failure.episode), report.failure)
+                report.failure.search = self.processes.search(item.for_episode(report.failure.episode), report.failure)
         elif status == "failed":
             report.repeat = "failed"
         else:

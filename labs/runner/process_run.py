@@ -1,4 +1,4 @@
-"""One run of a graded test in real processes: start the cluster, play the test, judge it, and stop the cluster."""
+"""One run of a graded test in real processes: start the cluster, run the test, judge it, and stop the cluster."""
 
 import asyncio
 from contextlib import suppress
@@ -39,19 +39,19 @@ class ProcessRun:
         self._launcher = launcher
         self._folder = folder
         self._failure = failure
-        self._busyness = launcher.watch(cluster)
+        self._load_monitor = launcher.watch(cluster)
         self._lacked_memory = asyncio.Event()
         self.has_hung = False
         """Whether the test failed after a long wait. A second run would then keep the user waiting, too."""
 
-    async def play(self, limit: float) -> Status:
+    async def run(self, limit: float) -> Status:
         """Run the test with this time limit in seconds, and return its status."""
         if not self._launcher.is_trusted:
             # Untrusted servers can make many of our tasks fail, and pytest would save each printed error in a file.
             _silence_task_errors(self._lacked_memory)
         try:
             async with self._cluster:
-                self._busyness.start()
+                self._load_monitor.start()
                 try:
                     await self._test(limit)
                 except asyncio.CancelledError:
@@ -75,7 +75,7 @@ class ProcessRun:
         return "passed"
 
     def _stop_measuring(self) -> None:
-        self._busyness.stop()
+        self._load_monitor.stop()
         self._cluster.stop_recording()
 
     async def _test(self, limit: float) -> None:
@@ -112,20 +112,20 @@ class ProcessRun:
             failure.logs = log_tails(logs)
         if isinstance(error, NotInTime | CallFailed):
             self.has_hung = cluster.now() >= MIN_HANG_SECONDS
-            failure.stuck = await _stuck(cluster, self._folder)
+            failure.hang_report = await _stuck(cluster, self._folder)
         else:
             notes = log_warnings.describe(logs.values())
             if type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
                 with suppress(AssertionError):  # a later mistake must not hide this one
                     notes += _task_errors(await hang_report.take_snapshots(cluster))
-            failure.stuck = notes.rstrip()
+            failure.hang_report = notes.rstrip()
         if self._launcher.is_trusted:
             await query_final_state(cluster, finding.subject)
 
     def _failed(self, error: Exception) -> Status:
         """Add the last details to the failure. Return "failed", or "inconclusive" if a busy machine may be to blame."""
         cluster, failure = self._cluster, self._failure
-        complaint = "" if _always_counts(error) else self._busyness.overload_reason()
+        complaint = "" if _always_counts(error) else self._load_monitor.overload_reason()
         # A busy machine is no excuse if the history is not linearizable, so check that now. A lab's own check of the
         # history (`rules.check`) cannot be used for this: it may depend on times, or expect that the test has finished.
         if complaint and not cluster.rules.check:
@@ -136,7 +136,7 @@ class ProcessRun:
                 failure.finding = describe(NotLinearizable(verdict), cluster)
         if complaint and failure.cause == "not loaded":  # the import may only have been slow
             failure.cause = ""
-        if blame := self._busyness.self_inflicted_reason():
+        if blame := self._load_monitor.self_inflicted_reason():
             failure.message += f"\n{blame}"
         if complaint:
             failure.message = f"the machine was too busy for a verdict: {complaint}.\nThis happened: {failure.message}"
@@ -146,7 +146,7 @@ class ProcessRun:
         """Return the status of a crash: "inconclusive" if a busy machine or a full disk may have caused it."""
         lacks_space = isinstance(error, OSError) and error.errno in disk_space.DISK_FULL_ERRNOS
         is_full = lacks_space and (self._launcher.shares_disk or disk_space.is_full(self._folder))
-        is_excused = is_full or (self._busyness.overload_reason() and not isinstance(error, MemoryError))
+        is_excused = is_full or (self._load_monitor.overload_reason() and not isinstance(error, MemoryError))
         return "inconclusive" if is_excused else "error"
 
 

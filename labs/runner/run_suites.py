@@ -60,8 +60,8 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
         simplify = None
     lab = " ".join(dict.fromkeys(suite.lab for suite in suites))
     heading = f"{lab}, both worlds" if options.world == "both" else f"{lab}, {options.world} world"
-    if workers.at_once > 1:
-        heading += f", {workers.at_once} workers"
+    if workers.parallel > 1:
+        heading += f", {workers.parallel} workers"
     if options.sandbox:
         # The current folder may contain submissions, so pytest's workers must not import modules from it.
         os.environ["PYTHONSAFEPATH"] = "1"
@@ -162,7 +162,8 @@ def _report(options: TestOptions, lab: str, reporter: Reporter) -> None:
     run = run_of(reporter.folder.resolve(), _run_result(options, lab, reporter), reporter.attempts())
     if (
         not options.out
-        and sum(scene.trace.stat().st_size for scene in run.scenes if scene.trace) > MAX_QUICK_REPORT_BYTES
+        and sum(reported.trace.stat().st_size for reported in run.reported_tests if reported.trace)
+        > MAX_QUICK_REPORT_BYTES
     ):
         return
     try:
@@ -228,7 +229,7 @@ class _WorkerCounts(NamedTuple):
     """Each pytest process has this many child processes, which share the seeds of a simulated test."""
 
     @property
-    def at_once(self) -> int:
+    def parallel(self) -> int:
         """The total number of processes."""
         return max(1, self.tests) * self.seeds
 

@@ -12,14 +12,14 @@ BUDGET_SECONDS: Final = 10.0
 """The time for the further seeds of all tests together."""
 
 
-def allocate_seeds(first_seconds: Mapping[T, float], seconds: float, most: int) -> dict[T, int]:
-    """Return for each test its number of seeds, from 1 to `most`, given the time that its first seed took.
+def allocate_seeds(first_seconds: Mapping[T, float], seconds: float, max_seeds: int) -> dict[T, int]:
+    """Return for each test its number of seeds, from 1 to `max_seeds`, given the time that its first seed took.
 
     In each round, every test gets one more seed, the quickest test first. This ends when the `seconds` are used up.
     """
     quickest_first = sorted(first_seconds, key=lambda test: first_seconds[test])
     counts = dict.fromkeys(quickest_first, 1)
-    for _ in range(most - 1):
+    for _ in range(max_seeds - 1):
         for test in counts:
             seconds -= first_seconds[test]
             if seconds < 0:

@@ -144,7 +144,7 @@ class _SeedSearch:
         reached = {self._items[test].key for test in self._passed}
         tallies = self._tallies.values()
         sweeps = summary.sweeps(
-            played=sum(len(tally.ran) for tally in tallies),
+            ran=sum(len(tally.ran) for tally in tallies),
             missed=sum(len(tally.missed) for tally in tallies),
             known=sum(tally.known for tally in tallies),
         )

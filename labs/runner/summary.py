@@ -78,14 +78,14 @@ def seeds(attempts: list[Attempt]) -> str:
     return f"Each test ran with {count}. To find rarer mistakes, add --seeds 200."
 
 
-def sweeps(played: int, missed: int, known: int) -> str:
-    """Say how many episodes the sweeps have played, and how many more did not arise. Empty if there are none."""
-    if played == known:
+def sweeps(ran: int, missed: int, known: int) -> str:
+    """Say how many episodes the sweeps have run, and how many more were not triggered. Empty if there are none."""
+    if ran == known:
         return f"The sweeps played all their {known:,} episodes." if known else ""
-    line = f"The sweeps played {played:,} of their {known:,} episodes."
+    line = f"The sweeps played {ran:,} of their {known:,} episodes."
     if missed:
         line += f" Another {missed:,} did not arise."
-    if played + missed < known:
+    if ran + missed < known:
         line += " More seeds play the next ones."
     return line
 

@@ -112,7 +112,7 @@ def watch(options: TestOptions) -> int:
             ):
                 if files := {Path(file) for _, file in events if not is_system_file(Path(file).name)}:
                     watcher.changed(sorted(files, key=lambda file: (not file.exists(), file)))  # temporary files last
-                watcher.look()
+                watcher.poll()
         except KeyboardInterrupt:
             with signal_handler(signal.SIGINT, signal.SIG_IGN):  # a second Ctrl-C must not stop the cleanup
                 watcher.stop()
@@ -201,7 +201,7 @@ class _Watcher:
         self._plan = plan(self._tests, failed_last(self._options, self._tests))
         self._start(next(self._plan))
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """If the current run is over, start the next one."""
         if self._run is None or self._run.poll() is None:
             return

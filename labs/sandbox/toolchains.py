@@ -84,7 +84,7 @@ def real_command(build: Build) -> tuple[str, ...]:
     program, *arguments = build.words
     if program in ("cargo", "rustc") and "".join(arguments).startswith("+"):
         return (program, *arguments[1:])
-    return build.all_words
+    return build.full_argv
 
 
 def is_system_path(path: Path) -> bool:

@@ -57,7 +57,7 @@ class Failure(msgspec.Struct):
     """The mistakes that the test is there to catch. Empty if they do not fit this failure."""
     logs: dict[str, str] = {}
     """The last lines of the servers' logs, by server. Only servers that wrote something themselves are included."""
-    stuck: str = ""
+    hang_report: str = msgspec.field(default="", name="stuck")
     """If a time limit was exceeded, this says which servers were waiting for which others, and which links were cut."""
     story: list[str] = []
     """A heading, and lines that tell what happened (`labs/story`). Only the failure that is shown first has them."""
@@ -85,14 +85,13 @@ class Failure(msgspec.Struct):
     def tidy(self) -> None:
         """Shorten long texts, and make control characters visible, because servers may have written them."""
 
-        def tidied(text: str, most: int = MAX_TEXT_LENGTH) -> str:
-            escaped = printable(truncate_middle(text, most))
-            return truncate_middle(
-                escaped, most
-            )  # shorten again, because escaping makes a text up to six times as long
+        def tidied(text: str, max_length: int = MAX_TEXT_LENGTH) -> str:
+            escaped = printable(truncate_middle(text, max_length))
+            # Shorten again, because escaping makes a text up to six times as long.
+            return truncate_middle(escaped, max_length)
 
         self.message = tidied(self.message)
-        self.stuck = tidied(self.stuck)
+        self.hang_report = tidied(self.hang_report)
         self.logs = {
             name: tidied(log, min(MAX_TEXT_LENGTH, MAX_TOTAL_LOG_LENGTH // len(self.logs)))
             for name, log in self.logs.items()
@@ -103,7 +102,7 @@ class Failure(msgspec.Struct):
         logs = [f"--- {name}\n{tail}" for name, tail in self.logs.items()]
         catches = f"{CATCHES_PREFIX} {self.catches}" if self.catches else ""
         search = f"{SEED_SEARCH_HINT} {self.search}" if self.search else ""
-        parts = [self.message, self.where, catches, self.stuck, *logs]
+        parts = [self.message, self.where, catches, self.hang_report, *logs]
         parts += [self.rerun_note, f"files:  {self.folder}", f"replay: {self.replay}", search]
         return "\n".join(part for part in parts if part)
 
@@ -140,15 +139,15 @@ class Attempt(msgspec.Struct):
     policy: Policy = "all"
     """The policy that decides which runs must pass for the points."""
     remark: str = ""
-    """Names what the test left out: a measurement that the system cannot make, or episodes that did not arise."""
+    """Names what the test left out: a measurement that the system cannot make, or episodes that were not triggered."""
     essential: bool = False
     """Whether a failure limits the points of the suite, see `labs.scoring.points`."""
     repeat: RepeatStatus = ""
     """If the test is essential and has failed: the result of its second run."""
     episodes: tuple[int, int] = 0, 0
-    """If the test is a sweep: how many episodes were played, and how many there are."""
+    """If the test is a sweep: how many episodes were run, and how many there are."""
     missed_episodes: int = 0
-    """If the test is a sweep: how many more episodes were tried, but did not arise."""
+    """If the test is a sweep: how many more episodes were tried, but were not triggered."""
     stage: int = 0
     """The number of the test's stage, or 0 if its lab has none."""
     rank: int = 0
@@ -224,7 +223,7 @@ R = TypeVar("R", bound=Attempt | TestResult)
 
 
 def failures_in_order(results: Iterable[R]) -> list[R]:
-    """Return the failures in the order in which a student should mend them. Those without a verdict come last.
+    """Return the failures in the order in which a student should fix them. Those without a verdict come last.
 
     The terminal, the report and the page of a grade all lead with the first one.
     """
@@ -276,7 +275,7 @@ def summarise(attempts: list[Attempt]) -> TestResult:
 
 
 def _message_of(failure: Failure) -> str:
-    return "\n".join(part for part in (failure.message, failure.stuck) if part)
+    return "\n".join(part for part in (failure.message, failure.hang_report) if part)
 
 
 def result_with_status(blank: Attempt, status: Status) -> TestResult:

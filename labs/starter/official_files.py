@@ -46,7 +46,7 @@ def changed_files(repository: Path) -> list[str]:
 
 
 def _differs(file: Path, digest: str) -> bool:
-    """Whether a file has other content than its digest says. Git and editors change line ends, so these are ignored."""
+    """Whether a file differs from its digest, apart from line endings, which Git and editors change."""
     if not file.is_file():
         return False
     content = file.read_bytes()

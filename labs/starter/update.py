@@ -28,7 +28,7 @@ BACKUP_FOLDER: Final = "runs/before-update"
 SOURCE_SUFFIXES: Final = (".py", ".go")
 MAX_FILES_SHOWN: Final = 12
 CLONE_COMMAND: Final = ("git", "clone", "--quiet", "--config", "core.autocrlf=false")
-"""Clones a handout without changing its line ends, even if it has no `.gitattributes`."""
+"""Clones a handout without changing its line endings, even if it has no `.gitattributes`."""
 
 
 class UpdateResult(NamedTuple):

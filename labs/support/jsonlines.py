@@ -19,13 +19,13 @@ _BLOCK_BYTES: Final = 4096
 """The search for the last newline reads this many bytes at a time."""
 
 
-def append(file: Path, value: object, lasting: bool = False) -> None:
-    """Add a line. If `lasting` is true, wait until it is on the disk, so that even a crash of the machine keeps it."""
+def append(file: Path, value: object, fsync: bool = False) -> None:
+    """Add a line. If `fsync` is true, wait until it is on the disk, so that even a crash of the machine keeps it."""
     with file.open("ab+") as stream:
         _cut_torn_line(stream.fileno())
         stream.write(msgspec.json.encode(value) + b"\n")
         stream.flush()
-        if lasting:
+        if fsync:
             platforms.sync(stream.fileno())
 
 

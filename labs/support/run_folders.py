@@ -119,18 +119,20 @@ def _size(run: Path, marker: IO[bytes]) -> int:
 
 
 class RunLock:
-    """A lock for the tests of one run, in all its processes. Tests run side by side, unless a test has to run alone."""
+    """A lock for the tests of one run, in all its processes. Tests run in parallel, unless a test has to run alone."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
 
     @contextmanager
-    def taken(self, alone: bool = False) -> Iterator[None]:
+    def hold(self, alone: bool = False) -> Iterator[None]:
         """Wait until this test may run, and hold the lock. If `alone` is true, no other test runs at the same time."""
         self._folder.mkdir(parents=True, exist_ok=True)
-        # A test holds the lock `room` while it runs. It holds the lock `gate` only while it waits for `room`.
-        with (self._folder / ".gate").open("wb") as gate, (self._folder / ".room").open("wb") as room:
-            fcntl.flock(gate, fcntl.LOCK_EX)  # a test that waits to run alone keeps this lock, so no other can start
+        # A test holds the lock `room` while it runs. It holds the lock `turnstile` only while it waits for `room`.
+        with (self._folder / ".gate").open("wb") as turnstile, (self._folder / ".room").open("wb") as room:
+            fcntl.flock(
+                turnstile, fcntl.LOCK_EX
+            )  # a test that waits to run alone keeps this lock, so no other can start
             fcntl.flock(room, fcntl.LOCK_EX if alone else fcntl.LOCK_SH)
-            fcntl.flock(gate, fcntl.LOCK_UN)
+            fcntl.flock(turnstile, fcntl.LOCK_UN)
             yield

@@ -27,7 +27,7 @@ direction of text. Surrogates cannot be written to a file as UTF-8."""
 
 
 def printable(text: str) -> str:
-    """Escape all characters that could control a terminal, except line ends and tabs."""
+    """Escape all characters that could control a terminal, except line endings and tabs."""
     return _UNPRINTABLE.sub(lambda match: ascii(match[0])[1:-1], text)  # the slice removes the quotes
 
 
@@ -41,7 +41,7 @@ def truncate_middle(text: str, most: int = MAX_TEXT_LENGTH) -> str:
 
 
 def printable_line(text: str) -> str:
-    """Escape all unprintable characters, including line ends, so that a text from others cannot control a terminal."""
+    """Escape all unprintable characters, including line endings, so that untrusted text cannot control a terminal."""
     if text.isprintable():
         return text
     return "".join(char if char.isprintable() else char.encode("unicode_escape").decode() for char in text)

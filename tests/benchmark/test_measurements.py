@@ -33,15 +33,15 @@ def test_each_benchmark_writes_figures_and_a_page(name: str, tmp_path: Path) -> 
     report = measured(name, tmp_path, "--small", "--html", str(tmp_path / "a.html"))
     assert report["service"] == name
     assert report["machine"]["cores"] >= 1
-    figures = {figure["what"]: figure for figure in report["figures"]}
-    assert all(figure["least"] <= figure["median"] <= figure["most"] for figure in figures.values())
-    assert any(figure["target"] for figure in figures.values())
+    metrics = {metric["what"]: metric for metric in report["figures"]}
+    assert all(metric["least"] <= metric["median"] <= metric["most"] for metric in metrics.values())
+    assert any(metric["target"] for metric in metrics.values())
     if name == "suites":
-        assert [each["least"] > 0 for what, each in figures.items() if "failed because" in what] == [True, True]
-        assert not [what for what, each in figures.items() if "tests failed" in what and each["most"]]
+        assert [each["least"] > 0 for what, each in metrics.items() if "failed because" in what] == [True, True]
+        assert not [what for what, each in metrics.items() if "tests failed" in what and each["most"]]
     if name == "capacity":
-        assert figures[f"  points lost in {SMALL_TEST}"]["most"] == 0
-        assert figures[f"  computed: 100 of {SMALL_TEST} on 2 cores"]["least"] > 0
+        assert metrics[f"  points lost in {SMALL_TEST}"]["most"] == 0
+        assert metrics[f"  computed: 100 of {SMALL_TEST} on 2 cores"]["least"] > 0
     text = (tmp_path / "a.html").read_text()
     assert text == page(report)
     assert "://" not in text
@@ -53,9 +53,9 @@ def test_lab_bench_checks_its_options() -> None:
     assert "'--rounds': 0" in done.stderr
 
 
-def test_a_class_is_limited_by_the_processors_or_by_waiting():
-    assert GradingCost(70, processor_seconds=120, test_seconds=360, lost_points=0).class_minutes(2) == 100
-    assert GradingCost(70, processor_seconds=12, test_seconds=360, lost_points=0).class_minutes(10) == 10
+def test_a_class_is_limited_by_the_cpus_or_by_waiting():
+    assert GradingCost(70, cpu_seconds=120, test_seconds=360, lost_points=0).class_minutes(2) == 100
+    assert GradingCost(70, cpu_seconds=12, test_seconds=360, lost_points=0).class_minutes(10) == 10
 
 
 def test_a_target_shows_whether_it_is_reached() -> None:

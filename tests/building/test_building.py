@@ -111,7 +111,7 @@ def test_servers_run_where_they_were_built(build):
 # --- the copy --------------------------------------------------------------------------------------------------------
 
 
-def test_the_copy_has_all_but_the_products():
+def test_the_copy_has_all_but_the_artifacts():
     kept = {
         "a.c": "",
         "B.java": "",
@@ -122,9 +122,9 @@ def test_the_copy_has_all_but_the_products():
         "src/target/x.rs": "",
         "x.d": "",
     }
-    products = {"server": ELF, "obj/a.o": ELF, "obj/a.d": "obj/a.o: /old/a.c", "B$1.class": ELF, "a.h.gch": "gpch"}
-    products |= {"target/CACHEDIR.TAG": "", "target/x": "", "out/CMakeCache.txt": "", "CMakeFiles/x": ""}
-    copy = source_copy.read(submission("true", kept | products | {"empty": None}))
+    artifacts = {"server": ELF, "obj/a.o": ELF, "obj/a.d": "obj/a.o: /old/a.c", "B$1.class": ELF, "a.h.gch": "gpch"}
+    artifacts |= {"target/CACHEDIR.TAG": "", "target/x": "", "out/CMakeCache.txt": "", "CMakeFiles/x": ""}
+    copy = source_copy.read(submission("true", kept | artifacts | {"empty": None}))
     assert {*map(str, copy.files)} == {*kept, "source", "lab.toml"}
     assert {*map(str, copy.empty_folders)} == {"empty", "obj"}
 
@@ -175,14 +175,14 @@ def test_an_output_folder_is_empty_when_the_build_enters_it(script):
     assert not any((code / "out").iterdir())
 
 
-def test_a_product_that_the_build_misses_is_explained():
+def test_an_artifact_that_the_build_misses_is_explained():
     with pytest.raises(BuildFailed, match=r"So it lacks a\.o"):
         build_submission(submission("cat a.o", {"a.o": ELF, "a.c": ""}))
 
 
 @pytest.mark.parametrize("shell", ["", "sh"])
 @pytest.mark.slow
-def test_windows_line_ends_are_named(build, shell):
+def test_windows_line_endings_are_named(build, shell):
     with pytest.raises(BuildFailed, match=r"build\.sh has Windows line ends"):
         build(submission("./build.sh", {"build.sh": f"#!/bin/sh\r\n{MAKES}\r\n"}, shell))
 

@@ -39,7 +39,7 @@ def no_trial(monkeypatch):
 
 @pytest.mark.parametrize("tool", ["make", "cargo", "cmake", "javac"])
 @pytest.mark.slow
-def test_what_was_built_at_home_is_packed_without_products_and_gets_its_points(tool, no_trial):
+def test_what_was_built_at_home_is_packed_without_artifacts_and_gets_its_points(tool, no_trial):
     build, _, files = PROJECTS[tool]
     subprocess.run(build, shell=True, cwd=project("mine", tool), check=True, env=os.environ | {"LC_ALL": "C.UTF-8"})
     assert {name.rstrip("/") for name in packed()} - {"Cargo.lock", "classes"} == set(files)

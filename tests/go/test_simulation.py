@@ -297,7 +297,7 @@ def test_a_loop_has_the_same_report_whether_the_watchdog_or_the_time_limit_comes
     assert (by_limit.message, by_limit.digest) == (by_watchdog.message, by_watchdog.digest)
 
 
-def test_the_watchdog_does_not_count_the_time_without_a_processor(run, monkeypatch):
+def test_the_watchdog_does_not_count_the_time_without_a_cpu(run, monkeypatch):
     async def scenario(cluster):
         await cluster.start("viewserver", "vs")
         pid = cluster._processes["vs"]._child._process.pid
@@ -396,11 +396,11 @@ def test_the_doctor_tries_the_simulation_and_shows_progress(monkeypatch, version
     monkeypatch.setattr(building, "PROGRESS_INTERVAL", 0.05)
     lines = []
     (finding,) = doctor._go_simulation(lines.append)
-    assert finding.good
+    assert finding.ok
     assert finding.found.startswith(f"works with go1.{version}")
     assert lines[0].startswith(f"Preparing go1.{version}")
     assert re.fullmatch(r"  \d+ packages? so far", lines[1])
     monkeypatch.setattr(stdlib_overlay, "PATCHES", [stdlib_overlay.StdlibPatch("runtime/proc.go", "no such line", "")])
     (finding,) = doctor._go_simulation(str)
-    assert not finding.good
-    assert "Use --world process" in finding.follows
+    assert not finding.ok
+    assert "Use --world process" in finding.consequence

@@ -20,7 +20,7 @@ class Upload(NamedTuple):
     number: int
     time: datetime
     code: Code
-    partners: tuple[str, ...] = ()
+    teammates: tuple[str, ...] = ()
 
 
 def id_of(student):
@@ -59,7 +59,7 @@ def folders(folder, uploads):
 
 def gradescope(folder, uploads):
     """The export has the newest upload of each student, and only the times of the others."""
-    active = {student: each for each in uploads for student in (each.student, *each.partners)}
+    active = {student: each for each in uploads for student in (each.student, *each.teammates)}
     lines = ["---"]
     for each in {each.number: each for each in active.values()}.values():
         _write(folder / f"submission_{each.number}", each)

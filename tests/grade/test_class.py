@@ -114,9 +114,9 @@ def test_limits_and_seconds_are_each_remembered(monkeypatch):
 
 @pytest.mark.parametrize(("at_once", "is_paced"), [(None, True), (8, False)])
 def test_jobs_wait_for_room_unless_the_user_says_how_many_run_at_once(monkeypatch, at_once, is_paced):
-    monkeypatch.setattr(local, "JobThrottle", pace := Mock(wraps=local.JobThrottle))
+    monkeypatch.setattr(local, "JobThrottle", throttle := Mock(wraps=local.JobThrottle))
     grade(GradeOptions(inherited_course(), (Path("class"),), OUT, grader.GradingResources(at_once), None, ("lab1",)))
-    assert (pace.called, points()) == (is_paced, {"ann": 100})
+    assert (throttle.called, points()) == (is_paced, {"ann": 100})
 
 
 def test_the_better_old_result_gets_the_new_points(today):

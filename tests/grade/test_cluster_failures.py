@@ -43,7 +43,7 @@ class Grading:
     def folder(self, _work):
         return self.files
 
-    def begun(self, _work, _run):
+    def on_started(self, _work, _run):
         pass
 
     def finish(self, work, _result, _slot):

@@ -114,7 +114,7 @@ def test_a_timeout_before_an_essential_test_gains_nothing():
 def test_a_test_without_a_verdict_gets_one_second_chance_which_is_no_regrade():
     first = ran(entry("a", 0, status="inconclusive"), entry("b", 2))
     (run,) = compute_grades.pending_runs(ledger("ab", first), GradingStage.UNCLEAR)
-    assert ([test.test for test in run.tests], run.must_prove) == (["a"], True)
+    assert ([test.test for test in run.tests], run.needs_repeated_passes) == (["a"], True)
     came = graded("ab", first, ran(entry("a", 2), repeated=True))
     assert (points(came), came.before, came.seconds) == ([(2, None), (2, None)], None, 10.0)
     facts = ledger("ab", first, ran(entry("a", 0, ran=False), outcome="timed out", repeated=True))

@@ -264,7 +264,7 @@ def test_a_crash_during_a_hidden_test_counts_too(tmp_path: Path) -> None:
 
 def test_the_texts_of_a_failure_stay_short_if_they_have_to_be_escaped() -> None:
     text = "\u202a" * 20_000
-    failure = Failure(text, 1, "", "", stuck=text, logs={f"kv-{number}": text for number in range(30)})
+    failure = Failure(text, 1, "", "", hang_report=text, logs={f"kv-{number}": text for number in range(30)})
     failure.tidy()
     assert "\u202a" not in failure.text()
     assert len(failure.text()) < 51_000

@@ -1,4 +1,4 @@
-"""`lab grade` starts no more submissions than the processors have room for."""
+"""`lab grade` starts no more submissions than the CPUs have room for."""
 
 from types import SimpleNamespace
 

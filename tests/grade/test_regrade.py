@@ -314,7 +314,7 @@ def new_grader(out: Path, tests=(A_TEST,), reference=None) -> Grader:
 
 def test_a_repetition_gets_only_the_remaining_time(tmp_path: Path) -> None:
     """Gradescope stops autograders that take longer, and then shows no results."""
-    job = new_grader(tmp_path)._job(PlannedRun([WORK], [A_TEST], spent=30.0, must_prove=True), 1)
+    job = new_grader(tmp_path)._job(PlannedRun([WORK], [A_TEST], spent=30.0, needs_repeated_passes=True), 1)
     assert job.seconds == 70.0
     assert job.repeat == REQUIRED_PASSES, "otherwise, a test that fails now and then could pass by luck"
 
@@ -328,7 +328,7 @@ def test_a_lab_2_that_is_graded_cannot_use_the_reference_that_lab_3_borrows(tmp_
     folder.mkdir(parents=True)
     labs = ["lab3_shardkv", "lab2_kvpaxos"] if has_lab_2 else ["lab3_shardkv"]
     (folder / "lab.toml").write_text("".join(f'[{lab}]\ncommand = ["sh"]\n' for lab in labs))
-    job = grader._job(PlannedRun([WORK], tests[-1:], 0.0, must_prove=False), 1)
+    job = grader._job(PlannedRun([WORK], tests[-1:], 0.0, needs_repeated_passes=False), 1)
     assert ({test.lab for test in job.tests}, job.reference) == ({"lab3"}, None if has_lab_2 else "lab2")
 
 
@@ -414,7 +414,7 @@ def test_temporary_files_and_a_second_installation_of_the_reference_are_secret(
 def test_students_see_no_details_of_a_test_that_was_repeated_after_the_hidden_ones(tmp_path: Path) -> None:
     grader = new_grader(tmp_path)
     grader._hidden, grader._stage, grader._board = {tmp_path / "hidden"}, GradingStage.UNCLEAR, Mock()
-    grader._runs, grader._began = {"x": PlannedRun([WORK], [A_TEST], 0.0, must_prove=True)}, {"x": 0.0}
+    grader._runs, grader._began = {"x": PlannedRun([WORK], [A_TEST], 0.0, needs_repeated_passes=True)}, {"x": 0.0}
     failed = msgspec.structs.replace(entry("a", 0), status="failed", message="a secret", logs={"vs": "a secret"})
     grader.finish(WORK, GradingResult("graded", "", [failed], 1.0), 0)
     assert b"secret" not in msgspec.json.encode(grader._receiver.save.call_args.args)

@@ -33,7 +33,7 @@ def exported():
 @pytest.mark.parametrize(
     ("label", "points"), [("to remove it", "6"), ("only the difference", "7"), ("for something else", "9")]
 )
-def test_points_for_a_wrong_test_are_questioned_once_it_is_mended(office, label, points):
+def test_points_for_a_wrong_test_are_questioned_once_it_is_fixed(office, label, points):
     office.wrong_tests = [2]
     hand_in(office, "class/ann", WEAK)
     office.run(f"{ANN} --add 3 --reason appeal")

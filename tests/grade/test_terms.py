@@ -1,4 +1,4 @@
-"""Play whole terms with made-up results. After each command, the grades must be those of a simple model.
+"""Run whole terms with made-up results. After each command, the grades must be those of a simple model.
 
 The model knows only the facts: each student's newest work and its day, the corrections, and the points. It does not
 know the commands. So the same facts give the same grades however they were split over commands, one student's work
@@ -300,7 +300,7 @@ class Term(Office, RuleBasedStateMachine):
 
     @precondition(lambda self: not self.dropped)  # questions about a student who has left wait until they are back
     @rule(number=st.integers(0, 3), by_hand=st.booleans())
-    def wrong_test_that_is_mended_later(self, number, by_hand):
+    def wrong_test_that_is_fixed_later(self, number, by_hand):
         """Meanwhile, staff give the points back, by hand or with the printed undo."""
         regrade = f"regrade out -k {NAMES[number]}"
         self.wrong_tests = [number]
@@ -345,9 +345,9 @@ class TiredTerm(Office, RuleBasedStateMachine):
         with suppress(BadUsage):
             self.said = self.lab(line, None)
 
-    def upload(self, student, code, partners=()):
+    def upload(self, student, code, teammates=()):
         self.time += timedelta(hours=31)
-        self.uploads.append(platforms.Upload(student, len(self.uploads) + 1, self.time, code, partners))
+        self.uploads.append(platforms.Upload(student, len(self.uploads) + 1, self.time, code, teammates))
 
     def grade_download(self, name="class", options="", has_list=True):
         platforms.download(self.platform, name, self.uploads)
@@ -443,6 +443,6 @@ def test_a_term_with_numbers_from_staff():
     term = Term()
     with term.stack:
         term.deadline(Code([0], 4, False), {"cem": Code([1], 4, False)}, None)
-        term.wrong_test_that_is_mended_later(0, by_hand=False)
+        term.wrong_test_that_is_fixed_later(0, by_hand=False)
         term.grade_typed_after_an_appeal("cem", keeps=True)
         term.correction("ann", 25, "x", "p")

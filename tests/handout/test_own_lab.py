@@ -36,7 +36,7 @@ def edit(old, new, file=Path("manifest.toml")):
 
 
 @pytest.mark.parametrize(
-    ("slip", "complaint"),
+    ("make_error", "complaint"),
     [
         (lambda: shutil.rmtree("start"), "lock has no skeleton"),
         (lambda: Path(START).write_text("# to do"), "lock has no skeleton"),
@@ -53,8 +53,8 @@ def edit(old, new, file=Path("manifest.toml")):
         (lambda: Path("course.toml").write_text('labs = ["."]\npoints.lok = 5'), "Did you mean 'lock'"),
     ],
 )
-def test_a_slip_stops_the_handout_before_anything_is_written(slip, complaint):
-    slip()
+def test_a_small_error_stops_the_handout_before_anything_is_written(make_error, complaint):
+    make_error()
     with pytest.raises(BadUsage, match=complaint):
         handout(inherited_course(), Path("out"))
     assert not Path("out").exists()

@@ -1,4 +1,4 @@
-"""Tests of `odds`: how certain a measured rate is, and when more runs are not needed."""
+"""Tests of `confidence_bounds`: how certain a measured rate is, and when more runs are not needed."""
 
 import pytest
 

@@ -34,14 +34,14 @@ def test_the_tests_of_2015_pass_the_mistake_and_ours_finds_it(checkout):
 @pytest.mark.slow
 def test_the_demo_ignores_the_course_and_keeps_a_solution_that_was_changed(checkout):
     (checkout / "course.toml").write_text('edition = "eecs491"\nlabs = ["lab2"]')
-    mended = checkout / "runs/demo/lab1_pbservice/roles.py"
-    mended.parent.mkdir(parents=True)
-    mended.write_text("# my own work")
+    edited = checkout / "runs/demo/lab1_pbservice/roles.py"
+    edited.parent.mkdir(parents=True)
+    edited.write_text("# my own work")
     for _ in range(2):
         done = lab_of(checkout, "demo", "--no-open")
         assert done.returncode == 0, done.stdout + done.stderr
         assert "The code is in runs/demo-2." in done.stdout
-    assert mended.read_text() == "# my own work"
+    assert edited.read_text() == "# my own work"
 
 
 @pytest.mark.slow

@@ -17,15 +17,15 @@ NO_SANDBOX = {
 BOTH_WAYS = pytest.mark.parametrize("machine", [{}, NO_SANDBOX], ids=["sandbox", "no sandbox"])
 
 
-def playing(*statuses):
+def rounds_with(*statuses):
     """Return a stand-in for a worker, whose rounds end with these statuses. The last one is repeated."""
     remaining = list(statuses)
 
-    def play(round_):
+    def run_round(round_):
         status = remaining.pop(0) if len(remaining) > 1 else remaining[0]
         return [RehearsedTest(test, status, "" if status in ("passed", "stopped") else "wrong") for test in round_]
 
-    return play
+    return run_round
 
 
 @pytest.mark.parametrize(
@@ -41,14 +41,20 @@ def playing(*statuses):
 )
 def test_a_failure_counts_if_it_always_comes_in_grading_and_never_at_home(as_graded, at_home, counts):
     assert (
-        bool(grading_only_failures([RehearsedTest("a", "failed", "wrong")], playing(*as_graded), playing(*at_home)))
+        bool(
+            grading_only_failures(
+                [RehearsedTest("a", "failed", "wrong")], rounds_with(*as_graded), rounds_with(*at_home)
+            )
+        )
         == counts
     )
 
 
 @pytest.mark.parametrize(("at_home", "counts"), [("passed", True), ("stopped", False), ("hung", False)])
 def test_a_hang_counts_only_if_the_test_passes_at_home(at_home, counts):
-    assert bool(grading_only_failures([RehearsedTest("a", "hung")], playing("hung"), playing(at_home))) == counts
+    assert (
+        bool(grading_only_failures([RehearsedTest("a", "hung")], rounds_with("hung"), rounds_with(at_home))) == counts
+    )
 
 
 @pytest.fixture

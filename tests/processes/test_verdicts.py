@@ -323,8 +323,8 @@ def test_a_test_that_takes_too_long_reports_where_it_waits(bench: Bench) -> None
     assert "the test was not over after 5 s" in report.failure.message
     assert 'await cluster.call("a", Echo("", seconds=1000.0), timeout=None)' in report.failure.where
     said = (Path(report.failure.folder) / "stuck.txt").read_text()
-    assert report.failure.stuck in said
-    assert report.failure.stuck in report.failure.text()
+    assert report.failure.hang_report in said
+    assert report.failure.hang_report in report.failure.text()
     assert "in handle_echo: await host.sleep(request.seconds)" in said
     assert 'ck-1: get "k"' in said
 
@@ -332,7 +332,7 @@ def test_a_test_that_takes_too_long_reports_where_it_waits(bench: Bench) -> None
 def test_other_failures_do_not_report_where_servers_wait(bench: Bench) -> None:
     report = bench.run(fails)
     assert report.failure
-    assert report.failure.stuck == ""
+    assert report.failure.hang_report == ""
     assert not (Path(report.failure.folder) / "stuck.txt").exists()
 
 

@@ -21,15 +21,15 @@ def test_the_runtimes_of_other_languages_are_found(tmp_path: Path, monkeypatch: 
     runtime(tmp_path, "node", "echo v20.1.2")
     runtime(tmp_path, "go", "echo go version go1.22.3 linux/amd64")
     finding = doctor._runtimes()
-    assert (finding.found, finding.good, finding.follows) == ("node 20.1.2, go 1.22.3", True, "")
+    assert (finding.found, finding.ok, finding.consequence) == ("node 20.1.2, go 1.22.3", True, "")
 
 
 def test_a_missing_or_broken_runtime_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     runtime(tmp_path, "node", "exit 1")
     finding = doctor._runtimes()
-    assert (finding.found, finding.good) == ("node, which does not run", False)
-    assert finding.follows == "submissions whose lab.toml needs go cannot be run"
+    assert (finding.found, finding.ok) == ("node, which does not run", False)
+    assert finding.consequence == "submissions whose lab.toml needs go cannot be run"
 
 
 def test_what_to_install_is_shown_with_its_brackets(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -53,4 +53,4 @@ def test_it_warns_if_servers_could_share_files(
     found = [layers.Layer(name, name not in missing, "") for name in layers.LAYER_DESCRIPTIONS]
     monkeypatch.setattr(doctor, "_go_simulation", lambda _: [])
     monkeypatch.setattr(layers, "probe", lambda _: layers.ProbeResult(found, exposed=False))
-    assert sum("ignore cut links" in finding.follows for finding in doctor.run_checks()) == warnings
+    assert sum("ignore cut links" in finding.consequence for finding in doctor.run_checks()) == warnings

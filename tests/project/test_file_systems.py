@@ -140,5 +140,5 @@ def test_the_doctor_notices_a_folder_without_links(tmp_path, no_links):
 def test_the_doctor_notices_a_drive_of_windows(tmp_path, monkeypatch):
     monkeypatch.setattr("platform.release", lambda: "5.15.0-microsoft-standard-WSL2")
     (fact,) = doctor._folder(Path("/mnt/d/labs"))
-    assert "Linux home folder" in fact.follows
+    assert "Linux home folder" in fact.consequence
     assert not doctor._folder(tmp_path)

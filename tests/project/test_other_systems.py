@@ -54,7 +54,7 @@ def test_conda_gets_the_same_sandbox(tmp_path, monkeypatch):
 def test_the_doctor_reports_a_check_that_crashes(tmp_path, monkeypatch):
     monkeypatch.setattr(layers, "probe", lambda _, real=layers.probe: real(tmp_path / "missing"))
     (finding,) = doctor._sandbox()
-    assert not finding.good
+    assert not finding.ok
     assert "FileNotFoundError" in finding.found
 
 

@@ -28,7 +28,7 @@ COUNT: Final = 900
 """The number of events in most tests."""
 MANY: Final = 100_000
 SLOW: Final = 5.0
-"""Opening a report with `MANY` events may take this many seconds of processor time.
+"""Opening a report with `MANY` events may take this many seconds of CPU time.
 
 Most machines need half a second.
 """
@@ -304,7 +304,7 @@ def test_a_hundred_thousand_events_open_quickly(opened: Open, page: Page) -> Non
     session = page.context.new_cdp_session(page)
     session.send(
         "Performance.enable", {"timeDomain": "threadTicks"}
-    )  # only processor time, so that other programs do not matter
+    )  # only CPU time, so that other programs do not matter
     header, found = made_up(MANY)
     opened(header, found)
     metrics = session.send("Performance.getMetrics")["metrics"]
@@ -565,9 +565,12 @@ def test_no_text_of_a_submission_is_executed(page: Page, tmp_path: Path) -> None
     whole = " ".join(HOSTILE)
     trace = tmp_path / "trace.jsonl"
     events.write(trace, header, found)
-    failure = Failure(whole, 1, whole, str(tmp_path), debug=whole, where=whole, logs={whole: whole}, stuck=whole)
-    scenes = [ReportedTest(whole, whole, "sim", "failed", failure, trace, stuck=whole), *gather(trace).scenes]
-    (tmp_path / "report.html").write_text(page_of(ReportedRun(whole, scenes=scenes)))
+    failure = Failure(whole, 1, whole, str(tmp_path), debug=whole, where=whole, logs={whole: whole}, hang_report=whole)
+    reported_tests = [
+        ReportedTest(whole, whole, "sim", "failed", failure, trace, hang_report=whole),
+        *gather(trace).reported_tests,
+    ]
+    (tmp_path / "report.html").write_text(page_of(ReportedRun(whole, reported_tests=reported_tests)))
     for name in ("#scene-0", "#scene-1", "#overview"):
         page.goto((tmp_path / "report.html").as_uri() + name)
         page.reload()
@@ -623,12 +626,12 @@ def test_the_page_cannot_use_the_network_or_run_added_scripts(browser: Browser, 
 
 
 def test_the_overview_leads_to_each_failure(page: Page, tmp_path: Path) -> None:
-    scenes = []
+    reported_tests = []
     for number, (header, found) in enumerate((old_primary(), made_up(COUNT))):
         trace = tmp_path / f"{number}.jsonl"
         events.write(trace, header, found)
-        scenes += gather(trace).scenes
-    show(page, write(tmp_path / "report.html", ReportedRun("a run", scenes=scenes)))
+        reported_tests += gather(trace).reported_tests
+    show(page, write(tmp_path / "report.html", ReportedRun("a run", reported_tests=reported_tests)))
     assert page.evaluate("report.diagrams.size") == 0, "a diagram must only be created when it is opened"
     page.get_by_role("link", name="Old primary does not serve Gets").click()
     wait_until(page, lambda: page.evaluate("report.diagram?.trace.length") == 20, "the small trace")

@@ -57,14 +57,14 @@ def test_a_failed_test_has_a_report_with_all_details(lab: Lab, tmp_path: Path) -
     ):
         assert part.removeprefix("./") in whole, part
     assert 'id="trace-0"' in whole
-    (scene,) = gather(tmp_path / "run").scenes
+    (reported,) = gather(tmp_path / "run").reported_tests
     folder = tmp_path / "run" / "pbservice" / "test_old_primary_serves_no_gets" / "1"
-    assert scene.trace == folder / "simplest" / "1" / "trace.jsonl"
+    assert reported.trace == folder / "simplest" / "1" / "trace.jsonl"
     shutil.move(tmp_path / "run", tmp_path / "elsewhere")
-    (scene,) = gather(tmp_path / "elsewhere").scenes
-    assert scene.trace is not None
-    assert scene.trace.is_file(), "the report must still find the trace after the folder was moved"
-    assert "elsewhere" in scene.trace.parts
+    (reported,) = gather(tmp_path / "elsewhere").reported_tests
+    assert reported.trace is not None
+    assert reported.trace.is_file(), "the report must still find the trace after the folder was moved"
+    assert "elsewhere" in reported.trace.parts
 
 
 @pytest.mark.command("show")

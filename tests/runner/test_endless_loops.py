@@ -64,8 +64,8 @@ def test_an_endless_loop_is_named_by_its_first_line_and_keeps_its_trace(tmp_path
 
 def test_a_loop_before_serve_is_named(tmp_path: Path) -> None:
     failure = failure_with("await every(host, 1.0, lambda: None)", tmp_path)
-    assert "vs-1 has not begun to serve" in failure.stuck
-    assert "await every(host, 1.0" in failure.stuck
+    assert "vs-1 has not begun to serve" in failure.hang_report
+    assert "await every(host, 1.0" in failure.hang_report
 
 
 def test_a_lock_that_is_never_released_is_shown_where_it_was_taken(tmp_path: Path) -> None:
@@ -77,7 +77,7 @@ def test_a_lock_that_is_never_released_is_shown_where_it_was_taken(tmp_path: Pat
         async with lock:
             pass
     """
-    _, handler, place, holder, _advice = failure_with(code, tmp_path).stuck.splitlines()
+    _, handler, place, holder, _advice = failure_with(code, tmp_path).hang_report.splitlines()
     assert handler == "  vs-1 has not answered Ping: it waits for a lock"
     assert place.endswith("async with lock:")
     assert holder.endswith("await lock.acquire()")

@@ -75,7 +75,7 @@ def test_an_episode_has_its_own_hint():
     assert item(episodes=5).hint_for(Finding(symptom="hang", episode=EPISODE)) == EPISODE_HINT
 
 
-def test_a_sweep_has_no_hint_before_its_episode_has_arisen():
+def test_a_sweep_has_no_hint_before_its_episode_is_triggered():
     assert item(episodes=5).hint_for(WRONG) == ""
 
 

@@ -15,7 +15,7 @@ def test_quick_tests_with_new_topics_come_first():
     assert best_first(topics, seconds, ["basic"]) == ["basic", "new", "same", "slow"]
 
 
-def test_a_search_follows_the_saved_order_or_else_plays_slow_tests_last(monkeypatch, tmp_path):
+def test_a_search_follows_the_saved_order_or_else_runs_slow_tests_last(monkeypatch, tmp_path):
     course = read_course("")
     tests = {item.key: item for item in select(course, ["lab3"])}
     slow = [key for key, item in tests.items() if item.grade.long or item.grade.episodes]

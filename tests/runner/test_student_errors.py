@@ -259,7 +259,7 @@ ERRORS: Final = [
     ),
 ]
 
-SLIPS: Final = [
+COMMON_ERRORS: Final = [
     Error(
         "a method that is not called",
         """
@@ -392,8 +392,8 @@ def test_the_error_is_named_with_its_line(tmp_path: Path, world: World, error: E
 
 
 @pytest.mark.parametrize("world", [pytest.param("process", marks=pytest.mark.slow), "sim"])
-@pytest.mark.parametrize("slip", SLIPS, ids=[slip.name for slip in SLIPS])
-def test_a_slip_is_explained_in_the_first_lines(tmp_path: Path, world: World, slip: Error) -> None:
-    top = "\n".join(failure(tmp_path / "mine", world, slip.code, tmp_path / "run").splitlines()[:4])
-    assert slip.message in top
+@pytest.mark.parametrize("error", COMMON_ERRORS, ids=[error.name for error in COMMON_ERRORS])
+def test_a_small_error_is_explained_in_the_first_lines(tmp_path: Path, world: World, error: Error) -> None:
+    top = "\n".join(failure(tmp_path / "mine", world, error.code, tmp_path / "run").splitlines()[:4])
+    assert error.message in top
     assert re.search(r"lab1_pbservice/server.py:\d+ in .*# here", top)

@@ -60,7 +60,7 @@ def test_the_story_wins_over_the_hint_if_only_one_fits(room, has_hint, has_story
 
 
 def test_a_hang_keeps_its_first_waiting_lines_on_a_small_screen():
-    failure = Failure("no answer", 1, "", "", catches="a hint", stuck="a waits at a.py:3\n" + "more\n" * 20)
+    failure = Failure("no answer", 1, "", "", catches="a hint", hang_report="a waits at a.py:3\n" + "more\n" * 20)
     rows = failure_text.format_shortened(Console(width=80), failure, 4)
     assert [row.plain.strip() for row in rows[:-1]] == ["no answer", "a waits at a.py:3", "more"]
 

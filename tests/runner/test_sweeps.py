@@ -46,7 +46,7 @@ def test_a_correct_solution_passes_the_first_episodes_in_both_worlds(counter_swe
 
 @pytest.mark.parametrize("more", [("--seeds", 2), ("--for", "3s")])
 @pytest.mark.sampled
-def test_more_seeds_play_the_rest(counter_sweep, more):
+def test_more_seeds_run_the_rest(counter_sweep, more):
     assert "The sweeps played all their 10 episodes." in lab("test", counter_sweep, "--world", "sim", *more).stdout
 
 
@@ -71,7 +71,7 @@ def test_the_failure_of_an_episode_has_the_hint_of_its_meanwhile(counter_sweep, 
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
-def test_an_episode_that_does_not_arise_has_no_verdict(counter_sweep, world):
+def test_an_episode_that_is_not_triggered_has_no_verdict(counter_sweep, world):
     episode = "ck-1:counter:Renamed:reply:1:held:the_clerk_goes_on"
     assert "did not arise" in lab("test", counter_sweep, "--world", world, "--episode", episode, status=3).stdout
 
@@ -82,7 +82,7 @@ def changed(file, old, new):
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
-def test_a_sweep_whose_episodes_do_not_arise_says_so_and_keeps_its_points(counter_sweep, world):
+def test_a_sweep_whose_episodes_are_not_triggered_says_so_and_keeps_its_points(counter_sweep, world):
     action = 'stage.increment("ck-2" if cluster.episode else "ck-1"), stage.another_clerk_adds_one)'
     changed(counter_sweep, 'stage.increment("ck-1"), stage.another_clerk_adds_one, stage.the_clerk_goes_on)', action)
     changed(counter_sweep, "from labs.testing", "import labs.cluster.sweep\nfrom labs.testing")
@@ -135,7 +135,7 @@ def test_an_episode_needs_its_whole_name_and_a_sweep():
     assert "is no sweep" in refused("debug", "viewservice::test_first_primary", *episode)
 
 
-def test_the_debugger_and_the_shrinker_play_the_episode_that_fails(tmp_path):
+def test_the_debugger_and_the_shrinker_run_the_episode_that_fails(tmp_path):
     check = "if self.replica.view != view:\n                return False\n            if isinstance"
     careless = check.replace("!= view:", "!= view and not isinstance(reply, Accepted):")
     whose = (

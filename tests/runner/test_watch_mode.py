@@ -30,7 +30,7 @@ WAITS: Final = "\n        if not self.acknowledged:\n            return\n"
 
 
 def runs(failed_before, failing_now):
-    """Play a plan for lab 1, in which these stages fail. Return the stages of each run, hidden ones in brackets."""
+    """Run a plan for lab 1, in which these stages fail. Return the stages of each run, hidden ones in brackets."""
     tests = in_learning_order(inherited_course(), select(inherited_course(), ["lab1"]))
     planned = plan(tests, {test.id for test in tests if test.position.stage in failed_before})
     played, failed = [], None

@@ -794,14 +794,14 @@ def test_control_characters_are_made_visible() -> None:
 def test_lab_doctor_lists_every_layer_and_the_consequences(monkeypatch: pytest.MonkeyPatch) -> None:
     missing = [layers.Layer(name, name == "limits", "as found") for name in layers.LAYER_DESCRIPTIONS]
     monkeypatch.setattr(layers, "probe", lambda _: layers.ProbeResult(missing, exposed=False))
-    findings = {finding.what: finding for finding in doctor._sandbox()}
+    findings = {finding.name: finding for finding in doctor._sandbox()}
     assert [*findings] == [f"Sandbox: {name}" for name in layers.LAYER_DESCRIPTIONS]
-    assert [finding.good for finding in findings.values()] == [True] + [False] * (len(findings) - 1)
-    assert findings["Sandbox: limits"].follows == ""
-    assert "can ignore cut links" in findings["Sandbox: links"].follows
-    assert "you need not do anything" in findings["Sandbox: user"].follows
+    assert [finding.ok for finding in findings.values()] == [True] + [False] * (len(findings) - 1)
+    assert findings["Sandbox: limits"].consequence == ""
+    assert "can ignore cut links" in findings["Sandbox: links"].consequence
+    assert "you need not do anything" in findings["Sandbox: user"].consequence
     monkeypatch.setattr(layers, "probe", lambda _: layers.ProbeResult(missing, exposed=True))
-    assert "Use another machine to grade" in doctor._sandbox()[-1].follows
+    assert "Use another machine to grade" in doctor._sandbox()[-1].consequence
 
 
 def test_staff_are_warned_if_servers_can_read_each_others_command_lines() -> None:

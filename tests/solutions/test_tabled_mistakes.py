@@ -49,7 +49,7 @@ def test_a_mistake_is_noticed_and_its_story_rests_on_its_trace(lab, mistake, tmp
     place = tmp_path / str(outcome.seed)
     if not (place / events.FILE).exists():
         pytest.skip("a run that never ends, or that cannot be simulated, has no trace")
-    save_artifacts(outcome, place, failure_of(first.playing(outcome.episode), outcome, "", str(place)))
+    save_artifacts(outcome, place, failure_of(first.for_episode(outcome.episode), outcome, "", str(place)))
     check_story(*events.read(place / events.FILE))
 
 

@@ -14,7 +14,7 @@ def test_lines_come_back_in_order(tmp_path: Path) -> None:
     file = tmp_path / "a.jsonl"
     assert jsonlines.read(file, str) == []
     for number in range(3):
-        jsonlines.append(file, f"line {number}\nand more", lasting=number == 1)
+        jsonlines.append(file, f"line {number}\nand more", fsync=number == 1)
     assert jsonlines.read(file, str) == ["line 0\nand more", "line 1\nand more", "line 2\nand more"]
 
 

@@ -21,17 +21,17 @@ def make_runs(folder: Path, count: int) -> list[Path]:
     return made
 
 
-def wait_for_lock(gate: Path) -> None:
-    """Wait until another thread has locked the gate, because its test has to run alone."""
+def wait_for_lock(turnstile: Path) -> None:
+    """Wait until another thread has locked the turnstile, because its test has to run alone."""
     deadline = time.monotonic() + SOON
     while time.monotonic() < deadline:
-        with gate.open("rb") as file:
+        with turnstile.open("rb") as file:
             try:
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
                 return
         time.sleep(0.001)
-    raise AssertionError("no thread has locked the gate")
+    raise AssertionError("no thread has locked the turnstile")
 
 
 def test_runs_that_begin_at_the_same_time_have_different_ids() -> None:
@@ -92,10 +92,10 @@ def test_tests_run_in_parallel_unless_one_must_run_alone(tmp_path: Path) -> None
     turns, order = RunLock(tmp_path), []
 
     def take(name: str, alone: bool) -> None:
-        with turns.taken(alone):
+        with turns.hold(alone):
             order.append(name)
 
-    with turns.taken(), turns.taken():
+    with turns.hold(), turns.hold():
         order.append("both")
         one = Thread(target=take, args=("alone", True))
         one.start()
@@ -115,10 +115,10 @@ def test_no_other_test_runs_beside_one_that_runs_alone(tmp_path: Path) -> None:
     turns, order = RunLock(tmp_path), []
 
     def take() -> None:
-        with turns.taken():
+        with turns.hold():
             order.append("other")
 
-    with turns.taken(alone=True):
+    with turns.hold(alone=True):
         other = Thread(target=take)
         other.start()
         other.join(A_WHILE)

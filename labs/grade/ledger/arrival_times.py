@@ -17,7 +17,7 @@ class ArrivalEvidence(NamedTuple):
     work: Work
     named: str
     """The time that staff have named, or ""."""
-    clues: TimeHints
+    hints: TimeHints
     found_at: float
     """When a command first saw the hand-in, in seconds since 1970. 0 if an earlier release did not record that."""
     came_first: bool
@@ -42,7 +42,7 @@ class Arrival(NamedTuple):
 
 def arrival(evidence: ArrivalEvidence, deadline: Deadline, extension: Extension | None) -> Arrival:
     """Return when a hand-in arrived, and how late that is for a student with this extension."""
-    work, clues = evidence.work, evidence.clues
+    work, hints = evidence.work, evidence.hints
     time, source = _time(evidence, deadline)
     if not deadline.due:
         return Arrival(time, source)
@@ -53,7 +53,7 @@ def arrival(evidence: ArrivalEvidence, deadline: Deadline, extension: Extension 
         return _from_list(arrived, evidence, deadline, extension)
     if _was_here(evidence, deadline, extension) and not _is_marked(work, deadline, extension):
         return Arrival(source="it was here before the due date", days_late=0)
-    if doubt := next(_doubts(work, clues, deadline, extension), None):
+    if doubt := next(_doubts(work, hints, deadline, extension), None):
         return doubt
     if work.platform is None:
         return Arrival(doubt="is from an earlier release, and has no time. Grading its download again may be enough")
@@ -62,32 +62,32 @@ def arrival(evidence: ArrivalEvidence, deadline: Deadline, extension: Extension 
         return Arrival(source=source, days_late=0, is_assumed=True)
     if evidence.came_first:
         return Arrival(source="taken as in time", days_late=0, is_assumed=True)
-    return Arrival(doubt="was first seen after the due date, but has no time", likely=_listed_time(clues, deadline))
+    return Arrival(doubt="was first seen after the due date, but has no time", likely=_listed_time(hints, deadline))
 
 
-def _listed_time(clues: TimeHints, deadline: Deadline) -> str:
-    return deadlines.format_time(clues.listed, deadline) if clues.listed else ""
+def _listed_time(hints: TimeHints, deadline: Deadline) -> str:
+    return deadlines.format_time(hints.listed, deadline) if hints.listed else ""
 
 
 def _time(evidence: ArrivalEvidence, deadline: Deadline) -> tuple[str, str]:
     """Return the time of the hand-in from the most reliable source, and that source in words. Both may be ""."""
-    work, clues = evidence.work, evidence.clues
+    work, hints = evidence.work, evidence.hints
     if evidence.named:
         return evidence.named, "named by staff"
     if work.time:
         return work.time, f"from {work.platform}"
-    if not clues.listed_counts:
+    if not hints.listed_counts:
         return "", ""
     found_at = deadlines.from_timestamp(evidence.found_at)
-    if deadline.due and deadlines.local_time(clues.listed, deadline) > deadlines.local_time(found_at, deadline):
+    if deadline.due and deadlines.local_time(hints.listed, deadline) > deadlines.local_time(found_at, deadline):
         # We saw these files before the time in the class list. So that time must belong to a later upload.
         return "", ""
-    return clues.listed, "from the class list"
+    return hints.listed, "from the class list"
 
 
 def _from_list(arrived: Arrival, evidence: ArrivalEvidence, deadline: Deadline, extension: Extension | None) -> Arrival:
     """Check an arrival whose time comes from the class list against other evidence."""
-    if relisted := evidence.clues.relisted:
+    if relisted := evidence.hints.relisted:
         # The same files may have been uploaded again, or the first list may have been that of another lab.
         changes_days_late = deadlines.days_late(relisted, deadline, extension) != arrived.days_late
         if changes_days_late and not _was_here(evidence, deadline, extension):
@@ -114,20 +114,20 @@ def _is_marked(work: Work, deadline: Deadline, extension: Extension | None) -> b
     return work.late and deadlines.extended_due_date(deadline, extension) == deadlines.extended_due_date(deadline, None)
 
 
-def _doubts(work: Work, clues: TimeHints, deadline: Deadline, extension: Extension | None) -> Iterator[Arrival]:
+def _doubts(work: Work, hints: TimeHints, deadline: Deadline, extension: Extension | None) -> Iterator[Arrival]:
     """Yield the signs that work without a time is late, the strongest first."""
     signs = (
-        (clues.relisted or clues.listed, "the class list shows"),
-        (clues.in_download, "its name in the download shows"),
-        (clues.commit, "its last commit is from"),
+        (hints.relisted or hints.listed, "the class list shows"),
+        (hints.in_download, "its name in the download shows"),
+        (hints.commit, "its last commit is from"),
     )
     for time, words in signs:
         if time and deadlines.days_late(time, deadline, extension):
             likely = deadlines.format_time(time, deadline)
             yield Arrival(doubt=f"has no time, but {words} {likely}, after the due date", likely=likely)
-    if clues.unreadable:
-        yield Arrival(doubt=f"has no time, because we cannot read {clues.unreadable}")
-    if written := clues.unreadable_in_list:
+    if hints.unreadable:
+        yield Arrival(doubt=f"has no time, because we cannot read {hints.unreadable}")
+    if written := hints.unreadable_in_list:
         yield Arrival(doubt=f"has no time, because we cannot read the time {written!r} in the class list")
     if work.late:
-        yield Arrival(doubt="is marked as late, but has no time", likely=_listed_time(clues, deadline))
+        yield Arrival(doubt="is marked as late, but has no time", likely=_listed_time(hints, deadline))

@@ -112,7 +112,7 @@ class Ledger:
         for name, tests in wanted.items():
             old = self.students[name]
             unclear = {test.id for test in old.tests if test.status == "inconclusive"}
-            other.students[name] = Student(old.work, wanted=tests, must_prove=set(tests) <= unclear)
+            other.students[name] = Student(old.work, wanted=tests, needs_repeated_passes=set(tests) <= unclear)
         return other
 
     def note(self, fact: Fact) -> None:
@@ -168,14 +168,14 @@ class Ledger:
             self.deadline = deadline
         self.first_due = self.first_due or deadline.due
         for student in self.students.values():
-            student.released = None
+            student.legacy_grade = None
 
     def _add_results(self, fact: Tested) -> None:
         for name in fact.students:
             student = self.students[name]
             student.remember_share(grade(self, name))
             student.results = _continued(student.results, fact.results)
-            student.released = None
+            student.legacy_grade = None
             student.check_old_choice()
 
     def _take(self, work: Work, time: float, is_chosen: bool = False) -> Student:
@@ -189,7 +189,7 @@ class Ledger:
         for work in fact.works:
             student = self.students.setdefault(work.id, Student(Work(work.id, work.name, work.folder, "")))
             student.remember(work, fact.time)
-            student.places = {**student.places, work.source: work}
+            student.last_work_by_source = {**student.last_work_by_source, work.source: work}
         for name, question in fact.questions.items():
             self.students[name].question = question
 
@@ -246,9 +246,9 @@ class Ledger:
     def _collect(self, fact: Collected) -> None:
         if fact.is_whole_class:
             self.last_collected = fact.time
-        with self._saving_old_points(fact.clues):
-            for name, clues in fact.clues.items():
-                self.students[name].clues = {**self.students[name].clues, **clues}
+        with self._saving_old_points(fact.hints):
+            for name, hints in fact.hints.items():
+                self.students[name].hints = {**self.students[name].hints, **hints}
         for name, extension in fact.extensions.items():
             self.students[name].listed_extension = extension
             self.students[name].has_decided_extension = False
@@ -276,7 +276,7 @@ class Ledger:
         for name, old_grade in old_grades.items():
             student = self.students[name]
             if name in fact.results:
-                student.shelved = {}
+                student.inactive_results = {}
                 assert student.results, "only files can be graded again, and these have a grade"
                 old, new = student.results, fact.results[name]
                 old = replace(old, tests=rescale(old.tests, catalogue, policy))
@@ -285,7 +285,7 @@ class Ledger:
             if name in fact.results or fact.header:
                 student.remember_share(old_grade)
                 student.before = old_grade.points
-                student.released = None
+                student.legacy_grade = None
 
     def _correct(self, adjustments: Collection[Adjustment], confirms: bool) -> None:
         old_grades = {each.student: grade(self, each.student) for each in adjustments}
@@ -293,14 +293,14 @@ class Ledger:
             student, old_grade = self.students[adjustment.student], old_grades[adjustment.student]
             team = adjustment.team if adjustment.team is not None else self._team_in(adjustments, adjustment)
             if old_grade and old_grade.penalty:
-                student.deliberate |= {adjustment.reason}
+                student.reasons_given_while_late |= {adjustment.reason}
             earlier = student.adjustments.get(adjustment.reason, replace(adjustment, points=0))
             with_members = replace(adjustment, team=team, members=self.members(team))
             student.adjustments = {**student.adjustments, adjustment.reason: with_members}
             if old_grade and (confirms or not _is_repeated(earlier, adjustment)):
                 student.corrected_grades = {**student.corrected_grades, adjustment.reason: old_grade}
             if adjustment.amount != earlier.amount:
-                student.released = None
+                student.legacy_grade = None
                 student.before = old_grade.points if old_grade else None
 
     def _team_in(self, adjustments: Collection[Adjustment], adjustment: Adjustment) -> str:
@@ -341,7 +341,7 @@ class Ledger:
                 student.corrected_grades = {**student.corrected_grades, reason: corrected}
         student.adjustments = adjustments
         student.before = old.before
-        student.released = old
+        student.legacy_grade = old
         student.remember_share(replace(old, digest=digest))
         student.check_old_choice()
 
@@ -365,11 +365,11 @@ def _share_results(team: list[Student]) -> None:
 def _share_times(team: list[Student], now: float) -> None:
     """Give all members what the team knows about the time of the hand-in that counts."""
     named_times = [member.times[member.number] for member in team if member.number in member.times]
-    clues = [member.clues[member.number] for member in team if member.number in member.clues]
+    hints = [member.hints[member.number] for member in team if member.number in member.hints]
     first_found_at = min(member.found_at.get(member.number, now) for member in team)
     for member in team:
-        if clues:
-            member.clues = {member.number: clues[0], **member.clues}  # the member's own clues stay
+        if hints:
+            member.hints = {member.number: hints[0], **member.hints}  # the member's own hints stay
         member.found_at = {**member.found_at, member.number: first_found_at}
         if named_times and named_times[0]:
             member.times = {**member.times, member.number: named_times[0]}
@@ -395,7 +395,7 @@ class PlannedRun(NamedTuple):
     tests: list[Attempt]
     spent: float
     """The seconds that the earlier stages took."""
-    must_prove: bool
+    needs_repeated_passes: bool
     """Whether the tests had no verdict before, and so must pass several times."""
 
 
@@ -405,12 +405,14 @@ def pending_runs(ledger: Ledger, stage: GradingStage) -> list[PlannedRun]:
     for team in _teams(ledger.students.values()):
         student = team[0]
         if student.results and student.results.outcome in RETRY_OUTCOMES and stage is GradingStage.PUBLIC:
-            student = Student(student.work, wanted=student.wanted, must_prove=student.must_prove)  # without results
+            student = Student(
+                student.work, wanted=student.wanted, needs_repeated_passes=student.needs_repeated_passes
+            )  # without results
         tests = _tests_to_run(ledger, student, stage)
         if tests and student.work.digest:
             spent = student.results.seconds if student.results else 0.0
-            must_prove = student.must_prove or stage is GradingStage.UNCLEAR
-            runs.append(PlannedRun([member.work for member in team], tests, spent, must_prove))
+            needs_repeated_passes = student.needs_repeated_passes or stage is GradingStage.UNCLEAR
+            runs.append(PlannedRun([member.work for member in team], tests, spent, needs_repeated_passes))
     return runs
 
 
@@ -470,8 +472,8 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
     penalty = deadlines.penalty(days, ledger.deadline, points(tests), maximum)
     total = points(tests, [*corrections, penalty] if penalty else corrections)
     before = student.before
-    if student.released and (student.released.points, student.released.max_points) != (total, maximum):
-        before = student.released.points
+    if student.legacy_grade and (student.legacy_grade.points, student.legacy_grade.max_points) != (total, maximum):
+        before = student.legacy_grade.points
     return Grade(
         id=work.id,
         name=work.name,
@@ -520,7 +522,7 @@ def arrival(ledger: Ledger, student: Student, number: int) -> arrival_times.Arri
     evidence = arrival_times.ArrivalEvidence(
         work=student.history[number - 1],
         named=student.times.get(number, ""),
-        clues=student.clues.get(number, TimeHints()),
+        hints=student.hints.get(number, TimeHints()),
         found_at=found_at,
         came_first=found_at <= ledger.collected,
     )
@@ -557,7 +559,7 @@ def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGr
     assert ledger.header
     work = student.history[number - 1]
     if work.content != student.work.content:
-        results = student.shelved.get(work.digest)
+        results = student.inactive_results.get(work.digest)
         tests = rescale(results.tests, ledger.header.catalogue, ledger.header.settings.policy) if results else []
     arrived = arrival(ledger, student, number)
     return HandIn(

@@ -99,8 +99,8 @@ def penalty(days: int | None, deadline: Deadline, earned: Points, maximum: Point
     if not days:
         return None
     late = f"{pluralize(days, 'day')} late"
-    if deadline.most_days is not None and days > deadline.most_days:
-        return Correction(-earned, f"{late}, and the limit is {deadline.most_days}")
+    if deadline.max_late_days is not None and days > deadline.max_late_days:
+        return Correction(-earned, f"{late}, and the limit is {deadline.max_late_days}")
     points_per_day, share_per_day = deadline.points, deadline.penalty
     cost = days * points_per_day if points_per_day else days * share_per_day * maximum
     lost = min(earned, round_points(cost))
@@ -119,6 +119,6 @@ def describe_deadline(deadline: Deadline) -> str:
     else:
         cost = "no points"
     limit = ""
-    if deadline.most_days is not None:
-        limit = f", and work more than {pluralize(deadline.most_days, 'day')} late gives 0"
+    if deadline.max_late_days is not None:
+        limit = f", and work more than {pluralize(deadline.max_late_days, 'day')} late gives 0"
     return f"Due {deadline.due_with_zone}. Each day late costs {cost}{limit}."

@@ -2,7 +2,7 @@
 
 Invariant: a correction counts without a question only until the points that it may stand for arrive in another way.
 
-For example, staff add 4 points because a test is wrong. Later they mend the test, and it gives these 4 points, too. We
+For example, staff add 4 points because a test is wrong. Later they fix the test, and it gives these 4 points, too. We
 cannot tell such a correction from a bonus, so `staff_questions` asks.
 """
 
@@ -50,7 +50,7 @@ def justified_part(given_back: Points, best_share: float, now: Grade) -> Points:
 
 
 def _share(grade: Grade) -> float:
-    """Return the share of the maximum that a grade has without the corrections by hand."""
+    """Return the share of the maximum that a grade has without the manual corrections."""
     return points(grade.tests, [grade.penalty] if grade.penalty else []) / (grade.max_points or 1)
 
 

@@ -177,7 +177,7 @@ class WorkResults(msgspec.Struct, frozen=True):
 
 
 class Adjustment(msgspec.Struct, frozen=True):
-    """A correction by hand. It replaces an earlier one of this student with the same reason."""
+    """A manual correction. It replaces an earlier one of this student with the same reason."""
 
     student: str
     reason: str
@@ -256,7 +256,7 @@ class Deadline(msgspec.Struct, frozen=True, tag="deadline", tag_field="event"):
     zone: str = ""
     penalty: float = 0.0
     """The share of the maximum that each day late costs, such as 0.1 for 10%."""
-    most_days: int | None = None
+    max_late_days: int | None = msgspec.field(default=None, name="most_days")
     points: float = 0.0
     """The points that each day late costs, if staff gave the penalty in points. Earlier releases stored only `penalty`.
     """
@@ -279,7 +279,7 @@ class DatesChanged(msgspec.Struct, tag="dated", tag_field="event"):
 
 
 class Collected(msgspec.Struct, tag="collected", tag_field="event"):
-    """A `lab grade` has looked for work. This fact has the clues about times and the extensions that it found."""
+    """A `lab grade` has looked for work. This fact has the hints about times and the extensions that it found."""
 
     time: float
     is_whole_class: bool
@@ -287,7 +287,7 @@ class Collected(msgspec.Struct, tag="collected", tag_field="event"):
 
     Only then can we conclude that the others have handed in nothing. A few mailed hand-ins do not show that.
     """
-    clues: dict[str, dict[int, TimeHints]] = {}
+    hints: dict[str, dict[int, TimeHints]] = msgspec.field(default_factory=dict, name="clues")
     """By student, and by the number of the hand-in."""
     extensions: dict[str, ListedExtension] = {}
 

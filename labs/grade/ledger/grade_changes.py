@@ -53,23 +53,23 @@ def earlier_grades(ledger: Ledger) -> dict[str, Grade]:
 
 def changes(old: dict[str, Grade], new: dict[str, Grade]) -> list[GradeChange]:
     """Return each earlier grade that is different now."""
-    old_partners, new_partners = _partners(old), _partners(new)
+    old_teammates, new_teammates = _teammates(old), _teammates(new)
     changed = []
     for name, grade in new.items():
         if name in old and not is_same(old[name], grade):
-            has_other_partners = old_partners[name] != new_partners[name]
+            has_other_teammates = old_teammates[name] != new_teammates[name]
             has_other_work = old[name].digest not in ("", grade.digest)
-            changed.append(GradeChange(old[name], grade, has_other_partners and has_other_work))
+            changed.append(GradeChange(old[name], grade, has_other_teammates and has_other_work))
     return changed
 
 
-def _partners(grades: dict[str, Grade]) -> dict[str, set[str]]:
+def _teammates(grades: dict[str, Grade]) -> dict[str, set[str]]:
     """Return, for each student, the ids of all who share the student's work."""
-    partners: dict[str, set[str]] = {}
+    teammates: dict[str, set[str]] = {}
     for members in by_team(grades.values(), lambda grade: grade):
         team = {grade.id for grade in members}
-        partners |= dict.fromkeys(team, team)
-    return partners
+        teammates |= dict.fromkeys(team, team)
+    return teammates
 
 
 def is_same(old: Grade, new: Grade) -> bool:

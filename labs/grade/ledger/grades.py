@@ -336,8 +336,8 @@ class GradingStats(msgspec.Struct):
     where: str
     """Where the tests ran: "this machine", or the address of the cluster."""
     busy: float | None
-    """The share of the time for which this machine's processors were busy. None if a cluster did the work."""
-    limit: str
+    """The share of the time for which this machine's CPUs were busy. None if a cluster did the work."""
+    bottleneck: str = msgspec.field(name="limit")
     """What limited the speed, in one sentence."""
 
 
@@ -350,7 +350,7 @@ class ClassResult(msgspec.Struct):
     tests: int
     max_points: Points
     policy: Policy
-    efforts: list[GradingStats]
+    grading_stats: list[GradingStats] = msgspec.field(name="efforts")
     """The duration of each `lab grade` and `lab regrade`, except those that graded nothing."""
     submissions: list[Grade]
     """All grades, sorted by id."""
@@ -363,8 +363,8 @@ class ClassResult(msgspec.Struct):
 
     @property
     def seconds(self) -> float:
-        """The total time of all `efforts`."""
-        return sum(effort.seconds for effort in self.efforts)
+        """The total time of all `grading_stats`."""
+        return sum(stats.seconds for stats in self.grading_stats)
 
     @property
     def handed_in_points(self) -> list[Points]:

@@ -69,9 +69,9 @@ class RunsDiscarded(msgspec.Struct, tag="discarded", tag_field="event"):
 
 
 class GradingTime(msgspec.Struct, tag="worked", tag_field="event"):
-    """A `lab grade` or `lab regrade` has ended. `effort` says how long it took and why."""
+    """A `lab grade` or `lab regrade` has ended. `stats` says how long it took and why."""
 
-    effort: GradingStats
+    stats: GradingStats = msgspec.field(name="effort")
     time: float
 
 
@@ -119,7 +119,7 @@ class Journal:
         running."""
         self.runs: dict[str, int] = {}
         """The number of runs of each submission."""
-        self.efforts: list[GradingStats] = []
+        self.grading_stats: list[GradingStats] = []
         self._ids: dict[str, str | None] = {}
         """The current id of each test in the file, or None if the test no longer exists."""
         self._is_listed = False
@@ -217,7 +217,7 @@ class Journal:
 
     def add(self, event: JournalEvent) -> None:
         """Add an event, and wait until it is on the disk."""
-        jsonlines.append(self._file, event, lasting=True)
+        jsonlines.append(self._file, event, fsync=True)
         self._note(event)
 
     def mark_as_listed(self) -> None:
@@ -248,7 +248,7 @@ class Journal:
                 self.begun.setdefault(event.id, []).append(event)
                 self.runs[event.id] = self.runs.get(event.id, 0) + 1
             case GradingTime():
-                self.efforts.append(event.effort)
+                self.grading_stats.append(event.stats)
             case RunsDiscarded():
                 self._end_runs(event.ids)
             case _:
@@ -302,7 +302,7 @@ def _published_grades(events: list[JournalEvent]) -> Iterator[Grade]:
             if not has_marks and any(work.other_labs is None for work in ledger.works.values()):
                 affected = ledger.of(_results_in(event)) if isinstance(event, Tested | Graded) else ledger
                 for name, grade in compute_grades.grades(affected).items():
-                    yield ledger.students[name].released or grade
+                    yield ledger.students[name].legacy_grade or grade
                     yield grade
 
 

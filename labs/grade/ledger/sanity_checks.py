@@ -28,7 +28,7 @@ class SanityWarning(NamedTuple):
 
 
 def sanity_warnings(before: Ledger, after: Ledger, changed: list[GradeChange]) -> Iterator[SanityWarning]:
-    """Yield the signs of a slip in a command that has turned the ledger `before` into `after`."""
+    """Yield the signs of an error in a command that has turned the ledger `before` into `after`."""
     awaited = [change.new.id for change in changed if change.new.is_awaited]
     if awaited and not before.last_collected:
         yield SanityWarning(
@@ -53,7 +53,7 @@ def _about_due_date(ledger: Ledger) -> Iterator[str]:
     teams_with_time = 0
     for members in by_team(ledger.students.values(), lambda student: student.work):
         student = members[0]
-        team_times = [work.time or student.clues_of(work).listed for work in student.history]
+        team_times = [work.time or student.hints_of(work).listed for work in student.history]
         times += [deadlines.format_time(time, deadline) for time in team_times if time]
         if any(team_times):
             teams_with_time += 1

@@ -66,10 +66,10 @@ def _alternatives(ledger: Ledger, student: Student) -> list[int]:
 
     A hand-in of a former team is left out, unless all of today's partners have it, too.
     """
-    partners = [ledger.students[name] for name in ledger.members(student.work.team)]
+    teammates = [ledger.students[name] for name in ledger.members(student.work.team)]
     numbers = []
     for number, work in enumerate(student.history, 1):
-        is_known_to_all = all(hand_ins.number_of(work, partner.history) for partner in partners)
+        is_known_to_all = all(hand_ins.number_of(work, partner.history) for partner in teammates)
         suits_team = work.team in ("", student.work.team) or is_known_to_all
         if number != student.number and work.is_usable and suits_team:
             numbers.append(number)
@@ -212,7 +212,7 @@ def _about_reasons(student: Student, grade: Grade) -> Iterator[Question]:
             text = f"the corrections {first.reason!r} and {reason!r} both count"
             yield _ask(text, answer("to keep the first", first), answer("to keep the second", adjustment))
         is_for_lateness = adjustment.points < 0 and re.search(r"(?i)\blate\b", reason)
-        if is_for_lateness and grade.penalty and reason not in student.deliberate:
+        if is_for_lateness and grade.penalty and reason not in student.reasons_given_while_late:
             text = f"the correction {reason!r} adds to the penalty"
             yield _ask(text, answer("to keep it", adjustment), answer("to remove it", replace(adjustment, points=0)))
 
@@ -239,7 +239,7 @@ def _about_undo(student: Student, grade: Grade, correction: Correction) -> Quest
 
 
 def _about_overlap(student: Student, grade: Grade, correction: Correction) -> Question | None:
-    """Ask if the points of a correction may since have come in another way, as from a mended test."""
+    """Ask if the points of a correction may since have come in another way, as from a fixed test."""
     then = student.corrected_grades.get(correction.reason)
     change = overlap(correction.points, then, grade) if then else None
     if change is None:

@@ -16,18 +16,18 @@ class Student:
     work: Work
     results: WorkResults | None = None
     adjustments: Mapping[str, Adjustment] = field(default_factory=dict)
-    """The corrections by hand, by reason. One of 0 points records that staff want none."""
+    """The manual corrections, by reason. One of 0 points records that staff want none."""
     corrected_grades: Mapping[str, Grade] = field(default_factory=dict)
     """The grade that staff saw when they made or confirmed each correction, by reason."""
     best_shares: Mapping[str, float] = field(default_factory=dict)
     """The highest share of the maximum that earlier results have given, by the digest of the work."""
     before: Points | None = None
     """The points before the last regrade or correction."""
-    released: Grade | None = None
+    legacy_grade: Grade | None = None
     """The grade that an earlier release stored, until its results or corrections change."""
     history: tuple[Work, ...] = ()
     """All hand-ins, in the order in which they were found. They are numbered from 1."""
-    places: Mapping[str, Work] = field(default_factory=dict)
+    last_work_by_source: Mapping[str, Work] = field(default_factory=dict)
     """The last hand-in from each source, by the path of that folder or archive."""
     found_at: Mapping[int, float] = field(default_factory=dict)
     """When each hand-in was first found, in seconds since 1970, by the number of the hand-in."""
@@ -37,9 +37,9 @@ class Student:
     """All times that staff have ever named for this student."""
     confirmed: frozenset[int] = frozenset()
     """The numbers of the hand-ins whose time staff have named in a later command than the one that found them."""
-    clues: Mapping[int, TimeHints] = field(default_factory=dict)
+    hints: Mapping[int, TimeHints] = field(default_factory=dict)
     """What else is known about the time of each hand-in."""
-    shelved: Mapping[str, WorkResults] = field(default_factory=dict)
+    inactive_results: Mapping[str, WorkResults] = field(default_factory=dict)
     """The results of hand-ins that no longer count, by digest. A regrade discards them."""
     last_grade: Grade | None = None
     """The grade before the work changed."""
@@ -51,12 +51,12 @@ class Student:
     listed_extension: ListedExtension = field(default_factory=ListedExtension)
     has_decided_extension: bool = False
     """Whether staff have set an extension, perhaps of 0 days, since `listed_extension` was read from the class list."""
-    deliberate: frozenset[str] = frozenset()
+    reasons_given_while_late: frozenset[str] = frozenset()
     """The reasons of the corrections that staff made while the work had a penalty for days late."""
     dropped: bool = False
     wanted: Collection[str] | None = None
     """In a regrade, the ids of the chosen tests. None means all tests."""
-    must_prove: bool = False
+    needs_repeated_passes: bool = False
     """In a regrade: whether all chosen tests had no verdict before, and so must now pass several times."""
 
     @property
@@ -73,11 +73,11 @@ class Student:
     def uploads_without_files(self) -> list[str]:
         """The times of the uploads that a platform lists, but whose files were not in its download."""
         known = {work.time for work in self.history if work.time}
-        return sorted(time for time in self.clues_of(self.work).other_uploads if time not in known)
+        return sorted(time for time in self.hints_of(self.work).other_uploads if time not in known)
 
-    def clues_of(self, work: Work) -> TimeHints:
-        """Return the clues about one of the hand-ins."""
-        return self.clues.get(hand_ins.number_of(work, self.history), TimeHints())
+    def hints_of(self, work: Work) -> TimeHints:
+        """Return the hints about one of the hand-ins."""
+        return self.hints.get(hand_ins.number_of(work, self.history), TimeHints())
 
     def remember(self, work: Work, time: float) -> None:
         """Add a hand-in to the history, or bring its entry up to date."""
@@ -104,9 +104,9 @@ class Student:
             self.is_chosen = is_chosen
         if work.content != self.work.content:
             self._switch_results(work, is_chosen)
-            self.before = self.released = None
-        if work.source and not is_chosen and (is_other or work.source not in self.places):
-            self.places = {**self.places, work.source: work}
+            self.before = self.legacy_grade = None
+        if work.source and not is_chosen and (is_other or work.source not in self.last_work_by_source):
+            self.last_work_by_source = {**self.last_work_by_source, work.source: work}
         self.work = work
         self.remember(work, time)
 
@@ -115,7 +115,7 @@ class Student:
 
         That could happen when the old files were found again in another folder or archive.
         """
-        if work.platform is not None or work.source in self.places or work.team != self.work.team:
+        if work.platform is not None or work.source in self.last_work_by_source or work.team != self.work.team:
             return ""
         number = hand_ins.number_of(work, self.history)
         if number and self.work.digest:
@@ -123,14 +123,14 @@ class Student:
         return ""
 
     def _switch_results(self, work: Work, is_chosen: bool) -> None:
-        """Put the current results into `shelved`, because `work` is about to count instead.
+        """Put the current results into `inactive_results`, because `work` is about to count instead.
 
-        If staff have chosen `work`, it gets its shelved results back, unless they are from another version of the
+        If staff have chosen `work`, it gets its saved results back, unless they are from another version of the
         tests.
         """
         if self.results:
-            self.shelved = {**self.shelved, self.work.digest: self.results}
-        kept = self.shelved.get(work.digest) if is_chosen else None
+            self.inactive_results = {**self.inactive_results, self.work.digest: self.results}
+        kept = self.inactive_results.get(work.digest) if is_chosen else None
         is_outdated = kept and self.results and kept.version != self.results.version
         self.results = None if is_outdated else kept
 

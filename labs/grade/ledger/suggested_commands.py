@@ -21,7 +21,7 @@ class CommandBuilder(NamedTuple):
         """Return a `lab regrade` with these options."""
         return self._line("regrade", self._folder, options)
 
-    def go_on(self) -> str:
+    def resume(self) -> str:
         """Return the command that runs the tests which are still missing."""
         return self._line("grade", "--out", self._folder)
 

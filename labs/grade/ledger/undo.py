@@ -106,7 +106,7 @@ def _choose(tester: _CommandTester, old: Grade) -> None:
     if work.platform is None:  # an earlier release may not have kept its files
         return
     tester.run(old.id, f"--choose {old.number}", decisions.choice(tester.ledger, work, tester.ledger.students, 0.0))
-    if student.results is None and (results := student.shelved.get(work.digest)):
+    if student.results is None and (results := student.inactive_results.get(work.digest)):
         tester.ledger.note(Tested(list(tester.ledger.students), results, 0.0))  # the command runs these tests again
 
 

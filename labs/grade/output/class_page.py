@@ -36,9 +36,9 @@ def page(result: ClassResult, students: str) -> str:
         named=any(grade.name != grade.id for grade in result.submissions),
         regraded=any(grade.before is not None for grade in result.submissions),
         graded=[members for members in teams if any(test.ran for test in members[0].tests)],
-        efforts=[(effort, _graded_in(effort, team_grades)) for effort in result.efforts if effort.seconds],
+        grading_stats=[(stats, _graded_in(stats, team_grades)) for stats in result.grading_stats if stats.seconds],
         marks=STATUS_LABELS,
-        clock=format_duration,
+        format_duration=format_duration,
     )
 
 
@@ -113,7 +113,7 @@ def _failing(grades: list[Grade]) -> list[_FailingTest]:
     return sorted(failing, key=lambda each: each.failures / each.runs, reverse=True)
 
 
-def _graded_in(effort: GradingStats, grades: list[Grade]) -> list[Grade]:
-    """Return the grades whose tests began during the `lab grade` or `lab regrade` that `effort` describes."""
-    end = effort.began + effort.seconds
-    return [grade for grade in grades if effort.began <= grade.began <= end and grade.seconds]
+def _graded_in(stats: GradingStats, grades: list[Grade]) -> list[Grade]:
+    """Return the grades whose tests began during the `lab grade` or `lab regrade` that `stats` describes."""
+    end = stats.began + stats.seconds
+    return [grade for grade in grades if stats.began <= grade.began <= end and grade.seconds]

@@ -71,7 +71,7 @@ def _class_result(journal: Journal, ledger: compute_grades.Ledger) -> ClassResul
         tests=len(header.catalogue),
         max_points=ledger.maximum,
         policy=header.settings.policy,
-        efforts=journal.efforts,
+        grading_stats=journal.grading_stats,
         submissions=list(grades_with_questions(ledger).values()),
         original=header.selection is not None and header.selection.original,
         due=ledger.deadline.due_with_zone,
@@ -83,16 +83,16 @@ def publish(
     console: Console,
     commands: CommandBuilder,
     journal: Journal,
-    efforts: Sequence[GradingStats] = (),
+    grading_stats: Sequence[GradingStats] = (),
     gradescope: Path | None = None,
     has_new_list: bool = False,
 ) -> int:
-    """Write all files, and print a summary. Return the exit status. `efforts` has this command's timing."""
+    """Write all files, and print a summary. Return the exit status. `grading_stats` has this command's timing."""
     out = commands.out
     result, export = write_class(journal, out)
     for grade in result.submissions:
         result_files.write_student(out, grade, gradescope, provenance.lab_of(journal))
-        old = journal.ledger.students[grade.id].released
+        old = journal.ledger.students[grade.id].legacy_grade
         if old and (old.points, old.max_points) != (grade.points, grade.max_points):
             message = (
                 f"{grade.id} had {old.points:g} of {old.max_points} points from an earlier release. "
@@ -104,12 +104,12 @@ def publish(
             "The class list is from an earlier command. If grades were typed into the gradebook since then, grade "
             "again with a fresh --roster before you import."
         )
-    summary.show(journal.course, console, result, commands, list(efforts), export)
+    summary.show(journal.course, console, result, commands, list(grading_stats), export)
     waiting = sorted(journal.ledger.students.keys() - {grade.id for grade in result.submissions})
     if waiting:
         message = (
             f"Not graded yet, and so in none of the files: {truncate_middle(', '.join(waiting))}. "
-            f"To go on: {commands.go_on()}"
+            f"To go on: {commands.resume()}"
         )
         console.print(Text(printable_line(message), "yellow"), soft_wrap=True)
     if overdue := _overdue(journal.ledger):

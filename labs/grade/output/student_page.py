@@ -43,7 +43,7 @@ def page(grade: Grade, class_page: str, lab: str = "") -> str:
         scores=by_suite(grade.tests),
         has_few_failures=len(grade.tests) - grade.count("passed", "skipped") <= MAX_EXPANDED_FAILURES,
         marks=STATUS_LABELS,
-        clock=format_duration,
+        format_duration=format_duration,
     )
 
 

@@ -29,17 +29,17 @@ def show(
     console: Console,
     result: ClassResult,
     commands: CommandBuilder,
-    efforts: list[GradingStats],
+    grading_stats: list[GradingStats],
     export: ExportPlan | None,
 ) -> None:
-    """Print a summary in a few lines. `efforts` is empty if this command has run no tests."""
+    """Print a summary in a few lines. `grading_stats` is empty if this command has run no tests."""
     out = commands.out
     count = len(result.submissions)
     if all_points := sorted(result.handed_in_points):
         for line in _about_points(result, all_points):
             console.print(line, highlight=False, soft_wrap=True)
-    for effort in efforts:
-        console.print(Text(f"took {effort.seconds:.0f} s. {effort.limit}"), soft_wrap=True)
+    for stats in grading_stats:
+        console.print(Text(f"took {stats.seconds:.0f} s. {stats.bottleneck}"), soft_wrap=True)
     missing = sorted({layer for grade in result.submissions for layer in grade.missing_layers})
     if missing:
         named = ", ".join(f"{layer} ({layers.LAYER_DESCRIPTIONS[layer]})" for layer in missing)

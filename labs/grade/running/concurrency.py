@@ -11,11 +11,11 @@ from labs.processes.available_resources import TESTS_PER_CORE, max_parallel_test
 SUBMISSIONS_PER_CORE: Final = 6
 """Grade up to this many submissions at the same time on each core. Each runs one test at a time."""
 CPU_SECONDS_PER_TEST: Final = 2.0
-"""The processor time of an average test of labs 1 to 3 in the sandbox, from `lab bench capacity`."""
+"""The CPU time of an average test of labs 1 to 3 in the sandbox, from `lab bench capacity`."""
 TIME_SAFETY_FACTOR: Final = 2.5
-"""A submission should keep its time limit even if it needs this many times as much processor time."""
+"""A submission should keep its time limit even if it needs this many times as much CPU time."""
 CPU_BOUND_THRESHOLD: Final = 0.85
-"""If the processors were busy for at least this share of the time, they were the bottleneck."""
+"""If the CPUs were busy for at least this share of the time, they were the bottleneck."""
 MIN_SLOT_UTILIZATION: Final = 0.7
 """If on average less than this share of the slots was in use, grading had to wait for the last submissions.
 
@@ -37,7 +37,7 @@ def choose_parallelism(
 ) -> Parallelism:
     """Decide how many submissions and tests run at the same time, unless the user chose that.
 
-    Each extra worker for a submission costs processor time. So first fill all slots with submissions. Only if there are
+    Each extra worker for a submission costs CPU time. So first fill all slots with submissions. Only if there are
     fewer submissions than slots, run several tests of each.
 
     `seconds_per_test` is a submission's time limit, divided by its number of tests. The more submissions share the

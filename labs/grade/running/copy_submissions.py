@@ -87,7 +87,7 @@ class Submission:
 
 
 def import_submission(course: Course, entry: StudentEntry, out: Path) -> Submission:
-    """Copy or unpack a submission onto the shelf of the output folder. Files that are there already stay."""
+    """Copy or unpack a submission into `hand-ins` in the output folder. Files that are there already stay."""
     if entry.source is None or entry.refused:
         return Submission(entry, refused=entry.refused)
     scratch = out.absolute() / result_files.SUBMISSIONS_FOLDER / f".{entry.folder}.new"
@@ -192,9 +192,9 @@ def current_works(
 
 def retained_work(new: Work, ledger: Ledger, teams: TeamByStudent) -> tuple[Work, hand_ins.Objection] | None:
     """If the student or the team has work that this hand-in does not replace, return that work and the reason."""
-    partners = (ledger.students[name] for name in ledger.members(new.team) if teams.get(name, new.team) == new.team)
+    teammates = (ledger.students[name] for name in ledger.members(new.team) if teams.get(name, new.team) == new.team)
     own = [ledger.students[new.id]] if new.id in ledger.students else []
-    for student in (*own, *partners):
+    for student in (*own, *teammates):
         counting = student.work
         if counting.is_missing or counting.unmatched:
             continue
@@ -202,7 +202,9 @@ def retained_work(new: Work, ledger: Ledger, teams: TeamByStudent) -> tuple[Work
             continue
         if counting.team not in ("", new.team) and counting.team in teams.values():
             continue  # this work stays with the former team
-        why = hand_ins.objection(new, counting, student.history, student.places) or _by_time(new, student, ledger)
+        why = hand_ins.objection(new, counting, student.history, student.last_work_by_source) or _by_time(
+            new, student, ledger
+        )
         if why and (_names_team(counting, new) or not _is_parted(_handed_to(new, counting), ledger.works, teams)):
             return counting, why
     return None
@@ -283,11 +285,11 @@ def _is_parted(work: Work, known: WorkByStudent, teams: TeamByStudent) -> bool:
     if not work.team or work.by == work.id or work.id not in teams:
         return False
     givers = [work.by] if work.by else [name for name, other in known.items() if _were_team(work, other)]
-    partners = [name for name in givers if name != work.id]
+    teammates = [name for name in givers if name != work.id]
     team = teams[work.id]
     if not team:
-        return bool(partners)
-    return any(name in teams and teams[name] != team for name in partners)
+        return bool(teammates)
+    return any(name in teams and teams[name] != team for name in teammates)
 
 
 def _is_reassigned(old: Work, found: WorkByStudent, known: WorkByStudent, sources: Sequence[Path]) -> bool:
@@ -343,13 +345,13 @@ def _with_team(work: Work, everybody: WorkByStudent, known: WorkByStudent) -> Wo
     A team can have only one work. If its members have different ones, staff are asked, or the members are graded alone.
     """
     members = [each for each in everybody.values() if _were_team(work, each)]
-    partners = [each for each in members if not _is_absent(each) and not each.doubt]
-    if len({each.content for each in partners}) <= 1:
-        return _handed_to(work, partners[0]) if partners and _is_absent(work) else work
+    teammates = [each for each in members if not _is_absent(each) and not each.doubt]
+    if len({each.content for each in teammates}) <= 1:
+        return _handed_to(work, teammates[0]) if teammates and _is_absent(work) else work
     why = f"team {work.team} has several submissions. Staff can grade the one that counts again"
     if _is_absent(work):
         return replace(work, refused=why, unmatched=True, team="")
-    if any(each.id in known and known[each.id].team for each in partners):
+    if any(each.id in known and known[each.id].team for each in teammates):
         return replace(work, doubt=work.doubt or why)
     return replace(work, team="")  # each of them was graded alone
 

@@ -52,7 +52,7 @@ class SubmissionSource(Protocol):
     def folder(self, work: Work) -> Path:
         """Return the folder with the files of a submission."""
 
-    def begun(self, work: Work, run: str) -> None:
+    def on_started(self, work: Work, run: str) -> None:
         """Record that a submission was sent. `run` is empty, because this machine has no folder for the run."""
 
     def finish(self, work: Work, result: GradingResult, slot: int) -> bool:
@@ -74,7 +74,7 @@ def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], s
         tasks = {}
         for work, job in jobs:
             tasks[scheduler.submit(work, job, source.folder(work))] = (work, job)
-            source.begun(work, "")
+            source.on_started(work, "")
         finished = 0
         while tasks:
             time.sleep(POLL_INTERVAL)

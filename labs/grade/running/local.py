@@ -1,4 +1,4 @@
-"""Grade on this machine: several submissions at the same time, as far as the processors have room for them."""
+"""Grade on this machine: several submissions at the same time, as far as the CPUs have room for them."""
 
 import time
 from collections import deque
@@ -41,19 +41,19 @@ class JobThrottle:
     """Decides when one more job may start. A job that has not started yet does not use up its time limit."""
 
     def __init__(self) -> None:
-        self._next_look = 0.0
+        self._next_poll = 0.0
 
     def admits(self, running: int) -> bool:
         """Whether a job may start now, while this many others are running."""
         is_always_allowed = running < MIN_JOBS_PER_CORE * cores()
-        if not is_always_allowed and time.monotonic() < self._next_look:
+        if not is_always_allowed and time.monotonic() < self._next_poll:
             return False
-        self._next_look = time.monotonic() + WARM_UP_SECONDS / cores()
+        self._next_poll = time.monotonic() + WARM_UP_SECONDS / cores()
         return is_always_allowed or not is_overloaded()
 
 
 def run(
-    jobs: Iterable[tuple[Work, GradingJob]], at_once: int, source: JobSource, pace: JobThrottle | None = None
+    jobs: Iterable[tuple[Work, GradingJob]], at_once: int, source: JobSource, throttle: JobThrottle | None = None
 ) -> None:
     """Run all jobs, at most `at_once` of them together. If an exception interrupts this, stop all of them first."""
     waiting = deque(jobs)
@@ -62,7 +62,7 @@ def run(
     try:
         while waiting or running:
             for slot in range(at_once):
-                if waiting and slot not in running and (pace is None or pace.admits(len(running))):
+                if waiting and slot not in running and (throttle is None or throttle.admits(len(running))):
                     work, job = waiting.popleft()
                     running[slot] = (work, job, source.begin(work, job, slot))
             is_progress_due = time.monotonic() - progress_at >= PROGRESS_INTERVAL

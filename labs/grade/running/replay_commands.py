@@ -16,7 +16,7 @@ def replay_command(options: TestOptions, attempt: Attempt) -> str:
     options = replace(
         options,
         seed=options.seeds_from()[0],  # the seeds of all repeats follow from the first one
-        episode=_episode(attempt) if is_one_run else None,  # each repeat of a sweep plays its own episodes
+        episode=_episode(attempt) if is_one_run else None,  # each repeat of a sweep runs its own episodes
         limits=_changed_limits(options.limits or "") or None,
         reference=options.reference if needs_reference else None,
     )
@@ -27,7 +27,7 @@ def replay_command(options: TestOptions, attempt: Attempt) -> str:
 def search_command(options: TestOptions, attempt: Attempt) -> str:
     """Return the command that looks for a seed with which the test of an attempt fails in the simulation."""
     options = replace(options, world="sim", episode=_episode(attempt))
-    how_long = ["--seeds", "500"] if options.episode else ["--for", "2m"]  # `--for` cannot play a single episode
+    how_long = ["--seeds", "500"] if options.episode else ["--for", "2m"]  # `--for` cannot run a single episode
     return _command(attempt, [*options.words("world", "patience", "episode"), *how_long])
 
 

@@ -1,8 +1,8 @@
 """The files of all hand-ins. The one that counts is in `submissions/ID`, and the others are in `hand-ins/ID`.
 
-We call `hand-ins` the shelf. Folders are moved between the two places, so an edit by staff stays with its hand-in.
+Folders are moved between the two places, so an edit by staff stays with its hand-in.
 
-When another hand-in begins to count, the old files go to the shelf before the journal records the change, and the new
+When another hand-in begins to count, the old files go to `hand-ins` before the journal records the change, and the new
 files come into place afterwards. So `submissions` never has the wrong files, even if the grader is killed.
 """
 
@@ -38,7 +38,7 @@ def swap_files(old: Mapping[str, Work], new: Mapping[str, Work], out: Path) -> I
     yield
     works = [work for work in new.values() if work.digest]
     # `_restore` gives a member without files a copy from the first partner in this list who has some. So unchanged work
-    # comes first, and then work that is on the shelf.
+    # comes first, and then work that is in `hand-ins`.
     works.sort(key=lambda work: (work.id not in unchanged, not inactive_folder(work, out).is_dir()))
     _restore(works, out)
 
@@ -47,17 +47,17 @@ def _restore(works: Iterable[Work], out: Path) -> None:
     """Bring the files of these hand-ins into place. A new member of a team gets a copy of a partner's files."""
     files_of_team: dict[tuple[str, str], Path] = {}
     for work in works:
-        files, on_shelf = active_folder(work, out), inactive_folder(work, out)
+        files, inactive = active_folder(work, out), inactive_folder(work, out)
         if not files.is_dir() and (partner := files_of_team.get((work.team, work.digest))):
-            unpacking.discard(on_shelf)
-            shutil.copytree(partner, on_shelf)
-        if not files.is_dir() and on_shelf.is_dir():
-            move(on_shelf, files)
+            unpacking.discard(inactive)
+            shutil.copytree(partner, inactive)
+        if not files.is_dir() and inactive.is_dir():
+            move(inactive, files)
         if work.team and files.is_dir():
             files_of_team.setdefault((work.team, work.digest), files)
-        unpacking.discard(on_shelf)
-        remove_if_empty(on_shelf.parent)
-        remove_if_empty(on_shelf.parents[1])
+        unpacking.discard(inactive)
+        remove_if_empty(inactive.parent)
+        remove_if_empty(inactive.parents[1])
 
 
 def move(source: Path, target: Path) -> None:
