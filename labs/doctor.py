@@ -127,7 +127,7 @@ def _folder(folder: Path) -> list[MachineCheck]:
     """Check the folder that gets the files of runs. Return [] if it is an ordinary one."""
     if "microsoft" in platform.release().lower() and re.match(r"/mnt/[a-z](/|$)", str(folder)):
         advice = "each call between servers is slower here: work in your Linux home folder"
-        return [MachineCheck("Folder", f"{folder} is on a drive of Windows", False, advice)]
+        return [MachineCheck("Folder", f"{folder} is on a Windows drive", False, advice)]
     with suppress(OSError):  # the doctor also works in a read-only folder
         if not allows_symlinks(folder):
             advice = "lab up --data does not work here: use your home folder"

@@ -23,7 +23,7 @@ def main(root: Path, stamp: str) -> int:
     folder = root / ".venv"
     try:
         if folder.is_symlink() and not _is_free_or_ours(root, folder):
-            return _fail(f"{folder} is a link, and would have to be made anew. Remove the link, or empty its target")
+            return _fail(f"{folder} is a link, and would have to be recreated. Remove the link, or empty its target")
         folder.mkdir(exist_ok=True)
         with open(folder / "lock", "a") as lock:
             _take(lock)

@@ -57,7 +57,7 @@ def _ignored(copy: source_copy.SourceFiles) -> set[Path]:
 
 def _made_from(command: SubmissionCommand, copy: source_copy.SourceFiles) -> set[Path] | None:
     """Build a copy. Return all files and folders that are there afterwards, or None if the build fails."""
-    print("Building once more, without old build products")
+    print("Building once more, without old build artifacts")
     with TemporaryDirectory() as scratch:
         source = Path(scratch, "source")
         copy.write(source)

@@ -110,7 +110,7 @@ def _make_archive(course: Course, package: str, original: Path, out: Path, unpac
     if go_submission.is_root(code):  # the grader has its own kit, and the package's folder has only the assignment
         unused -= {"kit", *course.packages}
     if others := sorted(name for name in unused if not name.startswith(".")):
-        why = "they are build products or links" if has_own_build else f"{package} does not import them"
+        why = "they are build artifacts or links" if has_own_build else f"{package} does not import them"
         print(f"Not packed, because {why}: {', '.join(others)}")
     return contents
 

@@ -46,7 +46,7 @@ def measure(options: BenchmarkOptions) -> list[Metric]:
         costs = [_grade(course, lab, tests) for _ in range(options.rounds)]
         results += [
             Metric(f"{tests}: one submission", "s", [cost.seconds for cost in costs]),
-            Metric(f"  its processor time in {tests}", "s", [cost.cpu_seconds for cost in costs]),
+            Metric(f"  its CPU time in {tests}", "s", [cost.cpu_seconds for cost in costs]),
             Metric(f"  points lost in {tests}", "points", [cost.lost_points for cost in costs], at_most=0),
         ]
         for cores in CORE_COUNTS:

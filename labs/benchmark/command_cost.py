@@ -33,5 +33,5 @@ def time_command(
         _, status, usage = os.wait4(process.pid, 0)
     code = os.waitstatus_to_exitcode(status)
     if code not in statuses:
-        raise click.ClickException(f"cannot measure `lab {words[0]}`, because it ended with status {code}")
+        raise click.ClickException(f"cannot measure `lab {words[0]}`, because it exited with status {code}")
     return CommandCost(time.perf_counter() - began, usage.ru_utime + usage.ru_stime, usage.ru_maxrss / MAXRSS_PER_MIB)

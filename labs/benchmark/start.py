@@ -18,7 +18,7 @@ from labs.processes.process_cluster import ProcessCluster
 RESTARTS: Final = 100
 SERVERS: Final = 12
 RESTART_TITLE: Final = "restart, median"
-LAB3_TITLE: Final = "a cluster of lab 3 with 12 servers, side by side"
+LAB3_TITLE: Final = "a cluster of lab 3 with 12 servers, in parallel"
 TARGETS_MS: Final = {RESTART_TITLE: 25.0, LAB3_TITLE: 150.0}
 """For the metrics with these titles, the most milliseconds that they should take."""
 
@@ -84,13 +84,13 @@ async def _view_servers(fork_server: ForkServerClient, restarts: int) -> dict[st
     closed = time.perf_counter() - closing_began
     restart_times = [kill + start for kill, start in zip(kills, starts, strict=True)]
     return {
-        "the fork server, with all imports, once a run": opened - began,
+        "fork server startup, with all imports (once per run)": opened - began,
         RESTART_TITLE: statistics.median(restart_times),
         "restart, slowest of ten": _ninetieth_percentile(restart_times),
         "  of that: SIGKILL and wait, median": statistics.median(kills),
         "  of that: fork to socket file and links, median": statistics.median(starts),
         f"start {SERVERS} servers one by one": one_by_one,
-        f"start {SERVERS} servers side by side": side_by_side,
+        f"start {SERVERS} servers in parallel": side_by_side,
         f"end {SERVERS} servers and all their files": closed,
     }
 

@@ -48,7 +48,7 @@ def measure(options: BenchmarkOptions) -> list[Metric]:
     times = {world: [cost.seconds for cost in runs] for world, runs in costs.items()}
     return [
         Metric("all graded suites, in processes", "s", times["process"], at_most=TARGET_PROCESS_SECONDS),
-        Metric("  their processor time", "s", [cost.cpu_seconds for cost in costs["process"]]),
+        Metric("  their CPU time", "s", [cost.cpu_seconds for cost in costs["process"]]),
         Metric("  of their tests failed", "tests", failures["process"], at_most=0),
         Metric("one seed of all graded tests, simulated", "s", times["sim"], at_most=TARGET_SIM_SECONDS),
         Metric("  of these failed", "tests", failures["sim"], at_most=0),

@@ -172,7 +172,7 @@ def explain_crlf_script(copy: SourceFiles, words: Sequence[str], output: str) ->
 
 def crlf_message(script: Path) -> str:
     """Return the message for a script that was saved on Windows."""
-    return f"{printable_line(str(script))} has Windows line ends (CRLF). Save it with Unix line ends (LF)."
+    return f"{printable_line(str(script))} has Windows line endings (CRLF). Save it with Unix line endings (LF)."
 
 
 def explain_excluded_files(copy: SourceFiles, output: str) -> str:
@@ -181,7 +181,7 @@ def explain_excluded_files(copy: SourceFiles, output: str) -> str:
     words = set(re.findall(r"[\w.+-]+", " ".join(complaints)))
     missing = [str(name) for name in copy.left_out if name.name in words]
     names = printable_line(", ".join(missing[:_MAX_MISSING_FILES]))
-    return f"The build runs in a copy without links and old products. So it lacks {names}." if names else ""
+    return f"The build runs in a copy without links and old build artifacts. So it lacks {names}." if names else ""
 
 
 def warning(program: SubmissionCommand) -> str:

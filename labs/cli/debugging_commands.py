@@ -188,7 +188,7 @@ def up(**options: Any) -> int:
 @lab.command(has_course=False)
 @click.argument("files", type=click.Path(path_type=Path), metavar="FILE... or RUN", nargs=-1, required=True)
 @click.option("--json", "json", is_flag=True, help="Print the result as JSON.")
-@click.option("--html", type=NEW_FILE, metavar="FILE", help="Save a picture of the history as an HTML page.")
+@click.option("--html", type=NEW_FILE, metavar="FILE", help="Save a diagram of the history as an HTML page.")
 @click.option("--steps", type=click.IntRange(min=1), help=STEPS_HELP)
 @click.option("--initial", metavar="VALUE", help="The value that each key starts with, spelled as in FILE, such as 0.")
 @click.option("--verdict-only", is_flag=True, help="Do not explain what is wrong. This is faster.")

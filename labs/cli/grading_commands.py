@@ -19,13 +19,13 @@ def grading_options(command: Callable[..., int]) -> Callable[..., int]:
             "at_once",
             type=click.IntRange(min=1),
             metavar="AT_ONCE",
-            help="Grade this many submissions at once.  [default: as many as this machine can run]",
+            help="Grade this many submissions in parallel.  [default: as many as this machine can run]",
         ),
         click.option(
             "--workers",
             type=click.IntRange(min=1),
             metavar="N",
-            help="Run this many tests of each submission at once.  [default: 1, or more if there are few submissions]",
+            help="Run this many tests of each submission in parallel.  [default: 1, or more with few submissions]",
         ),
         click.option(
             "--seconds",
@@ -113,7 +113,7 @@ def grade(**options: Any) -> int:
     headings={
         "Which students and tests": "--student --team -k --only --dry-run",
         "After a change of tests or points": "--points --best --tests",
-        "Points by hand": "--add --reason --corrections --gradebook",
+        "Manual corrections": "--add --reason --corrections --gradebook",
         "Late work": "--hand-ins --choose --extension --extensions --due --late-penalty --late-days --handed-in",
         "Machines and limits": "-n --workers --cluster --seconds --limits --no-sandbox",
     }
@@ -153,7 +153,9 @@ def grade(**options: Any) -> int:
 @click.option("--choose", type=click.IntRange(min=1), metavar="NUMBER", help="Let this hand-in of the student count.")
 @click.option("--extension", metavar="DAYS|TIME", help="Give the student or team a later due date. 0 removes it.")
 @click.option("--extensions", type=EXISTING_FILE, metavar="FILE", help="A table of extensions and times of hand-ins.")
-@click.option("--tests", type=EXISTING_FOLDER, metavar="DIR", help="Add these hidden tests, or name their new place.")
+@click.option(
+    "--tests", type=EXISTING_FOLDER, metavar="DIR", help="Add these hidden tests, or name their new location."
+)
 @grading_options
 def regrade(**options: Any) -> int:
     """Grade some submissions or tests again.

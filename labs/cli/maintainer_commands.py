@@ -24,7 +24,7 @@ def manual(out: Path | None, opens: bool) -> int:
 
 
 @lab.command(has_course=False)
-@click.option("-n", "workers", type=click.IntRange(min=0), help="Tests to run at once.  [default: by the cores]")
+@click.option("-n", "workers", type=click.IntRange(min=0), help="Tests to run in parallel.  [default: by the cores]")
 @click.option("--seeds", type=click.IntRange(min=1), default=1, show_default=True, help="Seeds for each graded test.")
 @click.option("--full", is_flag=True, help="Run all tests, as CI does.")
 @click.option("--quick", is_flag=True, hidden=True)  # the default
@@ -43,7 +43,7 @@ def check(workers: int | None, seeds: int, full: bool, quick: bool) -> int:
 @click.argument("targets", nargs=-1)
 @click.option("--planted", "is_planted", is_flag=True, help="Try the mistakes in these tables.")
 @click.option("--seeds", default=20, show_default=True, help="Run each test with N seeds.", metavar="N")
-@click.option("--workers", default=2, show_default=True, help="Try N changes at once.", metavar="N")
+@click.option("--workers", default=2, show_default=True, help="Try N changes in parallel.", metavar="N")
 @click.option("--sample", type=int, help="Try only N changes, chosen at random.", metavar="N")
 @click.option(
     "--results", type=Path, default="runs/mutants.jsonl", show_default=True, help="The file of results.", metavar="FILE"

@@ -13,7 +13,7 @@ hidden_patience = click.option("--patience", type=TIMEOUT_FACTOR, default=1.0, m
 language_option = click.option(
     "--language",
     type=click.Choice(["python", "go"]),
-    help="That of the skeletons. By default, that of the code in DIR, or else that of the course.",
+    help="The skeletons' language. By default, that of the code in DIR, or else the course's.",
 )
 open_option = click.option(
     "--open/--no-open", "opens", default=True, help="Whether to open the browser, if there is a screen."

@@ -364,7 +364,7 @@ def _lab(name: str, file: Path) -> Lab:
         return ours[name]
     beside = [each.parent.name for each in file.parent.glob(f"*/{MANIFEST_FILE}")]
     raise BadUsage(
-        f"{file}: {name!r} is no lab, and no folder with a {MANIFEST_FILE}. {suggestion(name, [*ours, *beside])}"
+        f"{file}: {name!r} is neither a lab nor a folder with a {MANIFEST_FILE}. {suggestion(name, [*ours, *beside])}"
     )
 
 
@@ -374,7 +374,7 @@ def _check_given(course: Course) -> None:
     for name, given in course.settings.given.items():
         where = f"{course.file}, [given.{name}]"
         if name not in names:
-            raise BadUsage(f"{where}: this is no lab of the course. {suggestion(name, names)}")
+            raise BadUsage(f"{where}: this is not a lab of the course. {suggestion(name, names)}")
         if not given.skeleton.is_dir() or (course.file and course.file.is_relative_to(given.skeleton)):
             raise BadUsage(f"{where}: {given.skeleton} must be a folder that has only the files for students.")
         try:

@@ -24,13 +24,13 @@ def holds(condition: str, course: Course, lab: Lab, more: Mapping[str, Any] | No
     try:
         code = compile(condition.strip() or "True", "<condition>", "eval")
     except SyntaxError:
-        raise ValueError(f"{condition!r} is no condition. Write one such as 'not B12 and not B13'.") from None
+        raise ValueError(f"{condition!r} is not a condition. Write one such as 'not B12 and not B13'.") from None
     dropped = course.dropped_rules(lab)
     known |= {name: name not in dropped for name in code.co_names if RULE_ID.fullmatch(name)}
     for name in code.co_names:
         if name not in known:
             advice = suggestion(name, [*known, "True", "False"])
-            raise ValueError(f"{name!r} is no rule and no parameter of {lab.name}. {advice}")
+            raise ValueError(f"{name!r} is neither a rule nor a parameter of {lab.name}. {advice}")
     try:
         return bool(eval(code, {"__builtins__": {}}, known))  # conditions never come from a submission
     except Exception as error:  # it is Python code, so any error is possible

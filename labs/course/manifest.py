@@ -227,7 +227,7 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
         return msgspec.convert(defaults | content, kind, dec_hook=path)
     except (OSError, ValueError, msgspec.ValidationError) as error:
         misplaced = re.search(r"unknown field .*\$\.(suites|parameters|stages)", str(error))
-        hint = f". The settings of the lab must stand above the first [[{misplaced[1]}]]." if misplaced else ""
+        hint = f". The settings of the lab must come before the first [[{misplaced[1]}]]." if misplaced else ""
         message = _with_key(str(error), defaults | content, partial(msgspec.convert, type=kind, dec_hook=path))
         raise BadUsage(f"cannot read {file}: {message}{hint}") from None
 

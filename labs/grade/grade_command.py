@@ -252,7 +252,7 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
         grading_stats = journal.grading_stats[earlier_calls:]
         status = publish(console, request.commands, journal, grading_stats, request.gradescope, bool(request.roster))
     if interrupted:
-        console.print(Text("interrupted: the same command goes on from here", "red"))
+        console.print(Text("interrupted: the same command continues from here", "red"))
     return EXIT_INTERRUPTED if interrupted else status
 
 
@@ -280,7 +280,7 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     saved_list = request.out / result_files.ROSTER_FILE
     if request.roster or not saved_list.is_file():
         return find_submissions.find(request.course, request.sources, request.roster, single, known, lab, column), True
-    problem = "its paths are relative to its old place"
+    problem = "its paths are relative to its old location"
     try:
         if request.sources and roster.read(saved_list).column("path") is None:
             entries = find_submissions.find(
@@ -492,5 +492,5 @@ def _labs_found(course: Course, submissions: list[Submission]) -> tuple[str, ...
             labs.append(suite.lab)
     if not labs:
         why = "the submissions have different labs" if with_labs else "none of the submissions has a lab"
-        raise BadUsage(f"{why}: name what they are graded by with --lab")
+        raise BadUsage(f"{why}: choose the tests with --lab")
     return tuple(labs)

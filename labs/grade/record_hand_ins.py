@@ -164,7 +164,7 @@ def _to_correct(ledger: Ledger, works: list[Work], time: str) -> list[str]:
             continue
         is_later = deadlines.local_time(time, ledger.deadline) > deadlines.local_time(dated[work.id], ledger.deadline)
         if is_later and _first_source(work, ledger.students[work.id]) != work.source:
-            print(printable_line(f"{work.id}: these files came before, so they keep their time, {dated[work.id]}"))
+            print(printable_line(f"{work.id}: these files arrived before, so they keep their time, {dated[work.id]}"))
         else:
             students.append(work.id)
     return students
@@ -179,7 +179,7 @@ def _first_source(work: Work, student: Student) -> str:
 
 
 def _needs_time(work: Work) -> bool:
-    """Whether `--handed-in` applies to this work. If a platform marks late work, the rest is taken as in time."""
+    """Whether `--handed-in` applies to this work. If a platform marks late work, the rest is assumed to be on time."""
     return bool(work.digest) and not work.time and (work.late or not work.platform_marks_late)
 
 

@@ -241,7 +241,9 @@ def _reweight(journal: Journal, stored: JournalHeader, request: RegradeOptions) 
     if not points_scale.differ(stored, header):
         print(f"The points have not changed: {points_scale.describe_scale(stored)}")
         return _unchanged(journal, request)
-    print(f"Today's scale has {points_scale.describe_scale(header)} (before: {points_scale.describe_scale(stored)})")
+    print(
+        f"The current scale has {points_scale.describe_scale(header)} (before: {points_scale.describe_scale(stored)})"
+    )
     return _apply(journal, [Regraded({}, now(), header)], request)
 
 
@@ -261,9 +263,7 @@ def _correct(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade]
         for members, team in names.groups(request.students, request.teams):
             adjustments += [corrections.adjustment(old[name], add, request.reason, team) for name in members]
     else:
-        raise BadUsage(
-            "a correction by hand needs all of --student ID (or --team NAME), --add POINTS and --reason TEXT"
-        )
+        raise BadUsage("a manual correction needs all of --student ID (or --team NAME), --add POINTS and --reason TEXT")
     _mention_teammates("Not corrected", [each.student for each in adjustments], old)
     fact = decisions.correction(journal.ledger, adjustments, now(), confirms=table is None)
     return _with_table(table, _apply(journal, [fact], request))
@@ -324,7 +324,7 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
                 console
             )
         except KeyboardInterrupt:
-            message = "interrupted: the same command goes on from here. Until it has finished, no grade changes"
+            message = "interrupted: the same command continues from here. Until it has finished, no grade changes"
             console.print(Text(message, "red"))
             return EXIT_INTERRUPTED
     fact = results.fact(wanted)

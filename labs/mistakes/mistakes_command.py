@@ -107,7 +107,7 @@ def run(options: MistakesOptions) -> int:
         console.print(table)
     _write(options, results, kinds, all_mistakes)
     if interrupted:
-        console.print(Text("interrupted: what was measured before is what you see", "red"))
+        console.print(Text("interrupted: these are the results so far", "red"))
         return EXIT_INTERRUPTED
     return EXIT_PASSED if results.is_good else EXIT_FAILED
 
@@ -286,7 +286,7 @@ class Measurement:
                 try:
                     result = future.result()
                 except BrokenExecutor:
-                    raise RuntimeError("a process that measured has died: out of memory?") from None
+                    raise RuntimeError("a worker process has died: out of memory?") from None
                 if not isinstance(result, str):  # a string is an error
                     self._runs += sum(tally.runs for tally in result)
                 submit(case, case.take(job, result))

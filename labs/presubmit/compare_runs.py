@@ -180,7 +180,8 @@ def grading_only_failures(
     for number in range(CONFIRMATION_ROUNDS):
         if number > 0 and suspects:
             print(
-                f"A test has failed only as graded. Repeating it to be sure ({number} of {CONFIRMATION_ROUNDS - 1})",
+                f"A test failed only under grading conditions. "
+                f"Repeating it to be sure ({number} of {CONFIRMATION_ROUNDS - 1})",
                 flush=True,
             )
             # The grader's side gets more time, so that a slow run is not taken for a hang.

@@ -127,7 +127,7 @@ def sections_of(reported_tests: Iterable[ReportedTest], course: Course | None) -
         size = reported.trace.stat().st_size if reported.trace else 0
         limit = MAX_TOTAL_TRACE_BYTES if reported.failure else MAX_PASSED_TRACE_BYTES
         if reported.trace is None:
-            section.problem = "There is no picture, because this run left no trace."
+            section.problem = "There is no diagram, because this run left no trace."
         elif used_bytes + size > limit:
             section.command = f"{command()} show {shlex.quote(display_path(reported.trace))}"
         else:

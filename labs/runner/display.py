@@ -254,7 +254,7 @@ class Reporter:
         if line := self._unwritten(attempt):
             if line not in self._unwritten_lines:
                 self._unwritten_lines.add(line)
-                self.console.print(Text(f"lacking code: {line}"), soft_wrap=True)
+                self.console.print(Text(f"not implemented: {line}"), soft_wrap=True)
             return
         details = f"{attempt.seconds:.1f} s"
         if attempt.world == "sim":
@@ -267,7 +267,7 @@ class Reporter:
         if known_episodes:
             details += f", {pluralize(episodes_run, 'episode')}"
         if attempt.missed_episodes:
-            details += f", {attempt.missed_episodes} more did not arise"
+            details += f", {attempt.missed_episodes} more not triggered"
         self.console.print(
             Text.assemble(
                 (f"{attempt.status:12}", STATUS_COLOURS[attempt.status]),

@@ -25,7 +25,7 @@ from labs.traces.findings import Finding, Hint
 
 World = Literal["process", "sim"]
 
-BEFORE_EPISODE_NOTE: Final = "The episode of this run had not arisen when the test failed."
+BEFORE_EPISODE_NOTE: Final = "The episode of this run had not been triggered when the test failed."
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,10 +123,10 @@ class GradedItem:
     def for_episode(self, episode: str | None) -> "GradedItem":
         """Return a copy of this sweep that runs only `episode`. Without an episode, return the test unchanged.
 
-        Raises `BadUsage` if an episode is given but the test is no sweep.
+        Raises `BadUsage` if an episode is given but the test is not a sweep.
         """
         if episode and not self.grade.episodes:
-            raise BadUsage(f"{self.name} is no sweep, so it has no episodes. Name a sweep, or leave --episode out")
+            raise BadUsage(f"{self.name} is not a sweep, so it has no episodes. Name a sweep, or leave --episode out")
         return replace(self, episode=episode) if episode else self
 
     def job(self, options: TestOptions, seeds: Iterable[int], **fields: Any) -> SimJob:
@@ -174,7 +174,7 @@ class GradedItem:
 
 
 NOT_TRIGGERED_NOTE: Final = (
-    "this episode did not arise: the solution did not send its message, the sweep's own action had to wait for that"
+    "this episode was not triggered: the solution did not send its message, the sweep's own action had to wait for that"
     " message, or the sweep has no such episode. If you have changed your messages, leave --episode out."
 )
 

@@ -256,7 +256,7 @@ class LastScreen:
             show, debug = f"{command()} show {shlex.quote(display_path(self._run.folder))}", failure.debug
         else:
             show, debug = f"{command()} show", f"{command()} debug"
-        lines = [Text(f"picture {show}")]
+        lines = [Text(f"diagram {show}")]
         if failure.debug:
             lines.append(Text(f"debug   {debug}"))
         if failure.replay:

@@ -136,7 +136,7 @@ class TestOptions:
     )
     seed: int | None = _option("--seed", type=int, metavar="K", help="The first seed. Without --seeds, the only one.")
     episode: str | None = _option(
-        "--episode", type=_EpisodeName(), metavar="NAME", help="Play only this episode of a sweep."
+        "--episode", type=_EpisodeName(), metavar="NAME", help="Run only this episode of a sweep."
     )
     repeat: int | None = _option(
         "--repeat", type=POSITIVE_INT, metavar="N", help="Run each test N times in real processes.  [default: 1]"
@@ -159,7 +159,7 @@ class TestOptions:
         "workers",
         type=click.IntRange(min=0),
         metavar="WORKERS",
-        help="Tests to run at once. 0: one after the other, in this process.",
+        help="Tests to run in parallel. 0: one after the other, in this process.",
     )
     submission: Path | None = _option(
         "--submission",
@@ -283,7 +283,7 @@ class TestOptions:
         if self.race:
             raise BadUsage("the race detector needs real processes: use --race with --world process")
         if self.repeat is not None:
-            raise BadUsage("--repeat is for real processes: the simulation gives the same each time, so use --seeds N")
+            raise BadUsage("--repeat is for real processes: the simulation is deterministic, so use --seeds N")
         if self.until_confident:
             raise BadUsage("--until-confident is for real processes: in the simulation use --seeds N")
         if self.policy != "all":

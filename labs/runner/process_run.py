@@ -88,7 +88,7 @@ class ProcessRun:
             if not timeout.expired():
                 raise
             cluster.check()
-            raise NotInTime(f"the test was not over after {limit:g} s, its time limit") from error
+            raise NotInTime(f"the test had not finished after {limit:g} s, its time limit") from error
         except (AssertionError, CallFailed, CallRefused):
             cluster.check()  # if a server stopped by itself, report that instead, because it is the cause
             raise

@@ -65,7 +65,7 @@ def _check(options: TestOptions) -> None:
         if getattr(options, option) is not None:
             raise BadUsage(f"--{option} does not work with --for, because the number of runs depends on the time")
     if options.episode:
-        raise BadUsage("--for plays all episodes. To try one with many delays, use --episode with --seeds N")
+        raise BadUsage("--for runs all episodes. To try one with many delays, use --episode with --seeds N")
     if options.coverage:
         raise BadUsage("--coverage does not work with --for: use --seeds N")
 
@@ -97,7 +97,7 @@ def not_reached(items: Sequence[GradedItem], reached: Collection[str]) -> str:
         return ""
     begun_suites = {item.suite for item in items if item.key in reached}
     names = dict.fromkeys(item.key if item.suite in begun_suites or item.is_own() else item.suite.name for item in left)
-    return f"{len(left)} of the {len(items)} tests had no turn, so give them more time: {' '.join(names)}"
+    return f"{len(left)} of the {len(items)} tests did not run, so give them more time: {' '.join(names)}"
 
 
 class _SeedSearch:
@@ -140,7 +140,7 @@ class _SeedSearch:
             yield item.job(self._options, [seed], go=self._go[item.suite.package])
 
     def summary(self) -> str:
-        """Say how many runs passed, with which seeds, and which tests had no turn."""
+        """Say how many runs passed, with which seeds, and which tests did not run."""
         reached = {self._items[test].key for test in self._passed}
         tallies = self._tallies.values()
         sweeps = summary.sweeps(
@@ -154,5 +154,5 @@ class _SeedSearch:
         unreached = "" if self.failed else not_reached(list(self._items.values()), reached)
         # Suggest new seeds only if no test is still unreached. Such a test, if a sweep, would skip its first episodes.
         if not unreached:
-            runs += f" To go on with new seeds, add --seed {self._newest + 1}."
+            runs += f" To continue with new seeds, add --seed {self._newest + 1}."
         return "\n".join(line for line in (runs, sweeps, unreached) if line)

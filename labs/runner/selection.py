@@ -325,6 +325,6 @@ def _matching(course: Course, items: Sequence[GradedItem], expression: str) -> l
     if by_title := _with_title(items, expression.strip()):  # such as `Put()s`
         return by_title
     raise BadUsage(
-        f"-k {expression!r} is no title of a test, and no expression such as 'basic and not unreliable'."
+        f"-k {expression!r} is neither a test's title nor an expression such as 'basic and not unreliable'."
         f" `{command()} test --list` shows the titles"
     )

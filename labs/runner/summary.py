@@ -81,12 +81,12 @@ def seeds(attempts: list[Attempt]) -> str:
 def sweeps(ran: int, missed: int, known: int) -> str:
     """Say how many episodes the sweeps have run, and how many more were not triggered. Empty if there are none."""
     if ran == known:
-        return f"The sweeps played all their {known:,} episodes." if known else ""
-    line = f"The sweeps played {ran:,} of their {known:,} episodes."
+        return f"The sweeps ran all their {known:,} episodes." if known else ""
+    line = f"The sweeps ran {ran:,} of their {known:,} episodes."
     if missed:
-        line += f" Another {missed:,} did not arise."
+        line += f" Another {missed:,} could not be triggered."
     if ran + missed < known:
-        line += " More seeds play the next ones."
+        line += " More seeds run the next ones."
     return line
 
 
@@ -124,7 +124,7 @@ def tally(results: Iterable[TestResult]) -> Text:
     counts = Counter("unwritten" if find_unimplemented(test.message) else test.status for test in results)
     words = {
         "skipped": "not finished",
-        "unwritten": "lacking code",
+        "unwritten": "not implemented",
         "error": "errors" if counts["error"] > 1 else "error",
     }
     colours = [*STATUS_COLOURS.items(), ("unwritten", "dim")]

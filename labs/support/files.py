@@ -63,7 +63,9 @@ def glob_files(folder: Path, patterns: Iterable[str] = ("**/*",)) -> dict[Path, 
     files: dict[Path, Path] = {}
     for pattern in patterns:
         if not _is_valid(pattern):
-            raise BadUsage(f"{pattern!r} is no pattern for files inside {folder}. Write one such as 'pictures/*.svg'")
+            raise BadUsage(
+                f"{pattern!r} is not a pattern for files inside {folder}. Write one such as 'pictures/*.svg'"
+            )
         files |= {file.relative_to(folder): file for file in sorted(folder.glob(pattern)) if file.is_file()}
     return {
         name: file for name, file in files.items() if not _is_hidden(name) and not file.name.endswith(IGNORED_SUFFIXES)

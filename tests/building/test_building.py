@@ -183,7 +183,7 @@ def test_an_artifact_that_the_build_misses_is_explained():
 @pytest.mark.parametrize("shell", ["", "sh"])
 @pytest.mark.slow
 def test_windows_line_endings_are_named(build, shell):
-    with pytest.raises(BuildFailed, match=r"build\.sh has Windows line ends"):
+    with pytest.raises(BuildFailed, match=r"build\.sh has Windows line endings"):
         build(submission("./build.sh", {"build.sh": f"#!/bin/sh\r\n{MAKES}\r\n"}, shell))
 
 

@@ -82,7 +82,7 @@ def test_a_handout_has_the_helpers_that_tests_import_and_no_other_files():
         *("lock/layout.py", "lab1/viewservice_helpers.py"),
     }
     done = lab_of(Path("students"), *["test", "--world", "sim", "--seeds", "1", "-n", "0"])
-    assert "2 lacking code" in done.stdout, done.stderr
+    assert "2 not implemented" in done.stdout, done.stderr
     before = version.__wrapped__(course_in("lock"))
     write("lock/lock_names.py", "NAME = 'another'")
     assert version.__wrapped__(course_in("lock")) != before

@@ -48,7 +48,10 @@ BLANKS = {
 """The words that readers replace or add, and their values here."""
 LONG = re.compile(r"lab test(?!.* --(out|help))|pytest| --web| --follow")
 """The commands that are interrupted. After `--out`, the next command needs the files."""
-AT_WORK = r"(?m)to be written|^(passed|inconclusive|lacking) |the panel is at|^ +\d+\.\d{6} |^(\S+\.py )?[.F]+( |$)"
+AT_WORK = (
+    r"(?m)to be written|^(passed|inconclusive|not implemented:) |the panel is at|"
+    r"^ +\d+\.\d{6} |^(\S+\.py )?[.F]+( |$)"
+)
 """A skeleton has run, a test has a result, a cluster is up, a trace has an event, or pytest shows progress."""
 INTERRUPTED = re.compile(r"\nKeyboardInterrupt|\nTypeError: expected a message argument")
 """Python raises the second error if Ctrl-C comes while it formats the message of an `ImportError`."""

@@ -80,7 +80,7 @@ def _journal():
 
 
 def _go_on(said):
-    found = re.search("To go on: lab (.*)", said)
+    found = re.search("To continue: lab (.*)", said)
     return found and found[1]
 
 

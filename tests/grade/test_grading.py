@@ -279,7 +279,7 @@ def test_an_interrupted_grader_continues_where_it_stopped(tmp_path: Path, number
         grader.kill()
     assert grader.returncode == (130 if number == signal.SIGINT else -number)
     if number == signal.SIGINT:
-        assert "the same command goes on from here" in said
+        assert "the same command continues from here" in said
     until(lambda: not runs_of(out), "its tests to stop")
     done_before = finished_tests(out)
     so_far = json.loads((out / "gradescope" / "alice.json").read_text())

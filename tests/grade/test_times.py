@@ -17,7 +17,7 @@ from tests.grade.office import DUE, GOOD, OUT, WEAK, column, hand_in, write
 from tests.grade.platforms import Upload
 
 IN_TIME, LATE = datetime(2026, 3, 2, 12), datetime(2026, 3, 4, 9, 14)
-ASSUMED = "1 hand-in has no time. Nothing points to lateness, so it is taken as in time."
+ASSUMED = "1 hand-in has no time. Nothing points to lateness, so it is assumed to be on time."
 
 
 def text_of(page):

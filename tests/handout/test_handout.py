@@ -140,7 +140,7 @@ def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_
     for name in ("README.md", "pictures/views.svg", "roles.py"):
         assert (installed / "mine/lab1_pbservice" / name).is_file()
     ran = lab_of(installed, "test", "viewservice", "--world", "sim", "--seeds", "1", "-n", "0")
-    assert "lacking code" in ran.stdout, ran.stdout + ran.stderr
+    assert "not implemented" in ran.stdout, ran.stdout + ran.stderr
 
 
 @pytest.mark.slow

@@ -49,7 +49,7 @@ def edit(old, new, file=Path("manifest.toml")):
         (lambda: edit(', "roles.py"', ""), "would get no roles.py"),
         (lambda: Path("test_lock.py").unlink(), "test_lock.py"),
         (lambda: Path("test_lock_more.py").write_text("import helpers"), "No module named 'helpers'"),
-        (lambda: edit("[[suites]]", '[[suites]]\nhistory = ""'), "must stand above"),
+        (lambda: edit("[[suites]]", '[[suites]]\nhistory = ""'), "must come before"),
         (lambda: Path("course.toml").write_text('labs = ["."]\npoints.lok = 5'), "Did you mean 'lock'"),
     ],
 )

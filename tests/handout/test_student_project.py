@@ -55,7 +55,7 @@ def test_the_editors_launch_configuration_runs_the_students_code(repository):
     (launch,) = json.loads((repository / ".vscode/launch.json").read_text())["configurations"]
     answers = {"${input:test}": "kvpaxos::test_basic", "${input:seed}": "7"}
     words = [answers.get(word, word) for word in launch["args"]]
-    assert "lacking code" in run(repository, launch["module"], *words, status=1)
+    assert "not implemented" in run(repository, launch["module"], *words, status=1)
 
 
 def test_the_examples_of_the_guide_pass_only_with_a_solution(repository):

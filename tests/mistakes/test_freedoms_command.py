@@ -58,7 +58,7 @@ def test_a_freedom_that_loses_points_fails_the_command_with_a_replay_that_works(
         (DOCUMENTED + MORE, ["forgets"], "only freedoms for another --course or --edition"),
         (DOCUMENTED, ["--sandbox", "--seeds", "2"], "--seeds is for the simulation"),
         ("", [], "found no tables of freedoms"),
-        (DOCUMENTED + 'FREEDOMS += [Freedom("x", "", (), when="not")]', [], "'not' is no condition"),
+        (DOCUMENTED + 'FREEDOMS += [Freedom("x", "", (), when="not")]', [], "'not' is not a condition"),
         (DOCUMENTED + 'FREEDOMS += [Freedom("x", "", (), suites="lock")]', [], "`suites` must be a tuple"),
         (DOCUMENTED + 'FREEDOMS += [Freedom("x", "", (), suites=("look",))]', [], "lock has no suite 'look'"),
     ],

@@ -171,7 +171,7 @@ def test_a_mistake_without_a_conclusive_run_is_reported_as_unknown(interrupted: 
     with StringIO() as shown:
         Console(file=shown, width=200).print(*tables_of(came))
         said = shown.getvalue()
-    assert ("nobody knows whether the mistake 'dead late' is noticed" in said) == (not interrupted)
+    assert ("it is unknown whether the mistake 'dead late' is noticed" in said) == (not interrupted)
     assert [each.name for each in came.mistakes] == ([] if interrupted else ["dead late"])
     assert came.is_good == interrupted  # mistakes that were not measured are left out
     assert ("unknown: the machine was too busy" in document(inherited_course(), came, {}, "lab mistakes")) == (
@@ -293,7 +293,7 @@ def test_an_interrupted_run_saves_its_results_and_leaves_no_processes(tmp_path: 
     assert run.returncode == 130, errors
     assert not errors
     assert "dead after twenty intervals: test_death_after_five_intervals 10 of 10" in first
-    assert "interrupted: what was measured before is what you see" in said
+    assert "interrupted: these are the results so far" in said
     found = json.loads(file.read_text())
     assert found["interrupted"]
     assert found["mistakes"][0]["caught"]

@@ -320,7 +320,7 @@ def test_a_test_that_takes_too_long_reports_where_it_waits(bench: Bench) -> None
     report = bench.run(test, within=5.0)
     assert report.status == "failed"
     assert report.failure
-    assert "the test was not over after 5 s" in report.failure.message
+    assert "the test had not finished after 5 s" in report.failure.message
     assert 'await cluster.call("a", Echo("", seconds=1000.0), timeout=None)' in report.failure.where
     said = (Path(report.failure.folder) / "stuck.txt").read_text()
     assert report.failure.hang_report in said

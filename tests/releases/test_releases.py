@@ -203,7 +203,7 @@ def test_the_handout_of_an_edition_can_be_updated(newer_files, edition):
     assert update.version_of(old) == update.version_of(new)
     done = lab_of(old, "test", "shardmaster::test_basic", "--world", "sim", "--seed", 1)
     assert done.returncode == 1, done.stdout + done.stderr
-    assert "lacking code" in done.stdout
+    assert "not implemented" in done.stdout
     assert "> stage " in done.stdout
     assert "## Stage 1: " in roles.with_name("README.md").read_text()
 

@@ -118,7 +118,7 @@ def test_the_full_name_of_a_test_selects_only_that_test():
         ("viewservice::test_frist_backup", None, "Did you mean 'viewservice::test_first_backup'"),
         ("mine/test_viewservice.py::test_first_backup", None, "there is no file mine/test_viewservice.py"),
         ("lab1", "not lab1::Z9", "'lab1::Z9' names no test"),
-        *(("lab1", each, "no title of a test, and no expression") for each in ("a and", "a (b)", "( )", "(a", "a z")),
+        *(("lab1", each, "a test's title nor an expression") for each in ("a and", "a (b)", "( )", "(a", "a z")),
     ],
 )
 def test_a_wrong_name_gets_a_hint(name, keyword, complaint):

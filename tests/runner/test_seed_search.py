@@ -70,14 +70,14 @@ def test_the_tests_without_a_turn_are_named_and_whole_suites_only_once() -> None
     items = select(inherited_course(), ["paxos::test_max", "paxos::test_rivals", "kvpaxos::test_basic"])
     assert not_reached(items, [item.key for item in items]) == ""
     assert not_reached(items, ["paxos::test_max"]) == (
-        "2 of the 3 tests had no turn, so give them more time: paxos::test_rivals kvpaxos"
+        "2 of the 3 tests did not run, so give them more time: paxos::test_rivals kvpaxos"
     )
 
 
 @pytest.mark.slow
 def test_a_short_search_says_which_tests_it_did_not_reach(rare: Path, tmp_path: Path) -> None:
     done = commands.lab("test", rare, "--world", "sim", "--for", "0.001s", "-n", 1, folder=tmp_path, status=0)
-    assert re.search(r"^1 of the 2 tests had no turn.*test_rare.py::test_right$", done.stdout, re.MULTILINE)
+    assert re.search(r"^1 of the 2 tests did not run.*test_rare.py::test_right$", done.stdout, re.MULTILINE)
     assert "--seed" not in done.stdout
 
 

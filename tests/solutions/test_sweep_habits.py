@@ -72,7 +72,7 @@ def test_all_episodes_arise_although_the_servers_pause_for_nearly_a_second(tmp_p
 def test_a_server_may_ping_before_it_serves(tmp_path):
     whose = submission(tmp_path, STATES, PINGS_BEFORE_IT_SERVES)
     said = lab("test", "pbservice", "-k", "sweep", *whose, "--world", "sim", "--seed", 1, status=0).stdout
-    assert re.search(r"new backup.* 28 episodes, \d more did not arise\)", said)
+    assert re.search(r"new backup.* 28 episodes, \d more not triggered\)", said)
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])

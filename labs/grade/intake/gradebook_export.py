@@ -47,7 +47,7 @@ class SkipReason(Enum):
 
     EXCUSED = "excused"
     NO_WORK = "there is no work to grade"
-    AWAITED = "their work may still come. Grade a new download after their due date"
+    AWAITED = "their work may still arrive. Grade a new download after their due date"
     TYPED = "the number was entered or rounded in the gradebook"
     NO_NUMBER = "the cell has a text or formula. Empty it to get the points"
     ONLY_CORRECTED = "there is no work to grade, only a correction. Change the grade in the gradebook itself"

@@ -102,7 +102,7 @@ def _workbook(raw: bytes, values: bool) -> "Workbook":
         with warnings.catch_warnings(action="ignore"):  # about styles and extensions
             return openpyxl.load_workbook(io.BytesIO(raw), data_only=values)
     except Exception as error:  # openpyxl passes on the errors of its ZIP and XML readers
-        raise ValueError("it is no readable .xlsx workbook: save it as CSV, and pass that file") from error
+        raise ValueError("it is not a readable .xlsx workbook: save it as CSV, and pass that file") from error
 
 
 def _sheet(raw: bytes, trim: RowTrimmer) -> Sheet:

@@ -58,10 +58,10 @@ def arrival(evidence: ArrivalEvidence, deadline: Deadline, extension: Extension 
     if work.platform is None:
         return Arrival(doubt="is from an earlier release, and has no time. Grading its download again may be enough")
     if work.platform_marks_late:
-        source = f"taken as in time, because {work.platform} has not marked it"
+        source = f"assumed to be on time, because {work.platform} has not marked it"
         return Arrival(source=source, days_late=0, is_assumed=True)
     if evidence.came_first:
-        return Arrival(source="taken as in time", days_late=0, is_assumed=True)
+        return Arrival(source="assumed to be on time", days_late=0, is_assumed=True)
     return Arrival(doubt="was first seen after the due date, but has no time", likely=_listed_time(hints, deadline))
 
 

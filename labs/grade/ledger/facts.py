@@ -82,7 +82,7 @@ class Work(msgspec.Struct, frozen=True):
     """The platform that named the student's team, if this work came another way, such as by mail. Otherwise ""."""
     fingerprint: str = ""
     platform_marks_late: bool | None = None
-    """Whether the platform marks all late work, so that work without the mark is taken as in time."""
+    """Whether the platform marks all late work, so that work without the mark is assumed to be on time."""
 
     def __post_init__(self) -> None:
         # Journals of earlier releases lack this field. Of the platforms that they can name, only one marks late work.

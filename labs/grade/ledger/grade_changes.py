@@ -129,7 +129,7 @@ def _about_time(old: Grade, new: Grade) -> Iterator[str]:
     if new.is_awaited:
         yield f"the work is due {new.timing.own_due}, and no later download of the class has been graded"
     elif old.is_awaited and not new.digest:
-        yield "nothing that can be graded has come by the due date"
+        yield "nothing that can be graded was handed in by the due date"
     elif old.days_late and old.days_late != new.days_late:
         if new.days_late:
             lateness = new.lateness

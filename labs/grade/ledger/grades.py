@@ -147,9 +147,9 @@ class LatenessDetails(msgspec.Struct, frozen=True):
     handed_in: str = ""
     """The time of the hand-in that counts, or "" if it has none."""
     source: str = ""
-    """Where this time comes from, or why work without a time is in time."""
+    """Where this time comes from, or why work without a time is on time."""
     is_assumed: bool = False
-    """Whether the work is taken as in time only because nothing points to lateness."""
+    """Whether the work is assumed to be on time only because nothing points to lateness."""
 
     @property
     def extension_text(self) -> str:

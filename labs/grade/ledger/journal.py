@@ -314,7 +314,7 @@ def resume_course(folder: Path) -> Course | None:
     if file and not os.path.isfile(file):
         file = _todays_edition(Path(file)) or file
     if file and not os.path.isfile(file):
-        raise BadUsage(f"{folder} was graded with {file}, which is gone. Name its new place with --course")
+        raise BadUsage(f"{folder} was graded with {file}, which is gone. Name its new location with --course")
     return activate_course(Path(file)) if file else None
 
 
@@ -336,7 +336,7 @@ def _events(file: Path) -> list[JournalEvent]:
         lines = jsonlines.read(file, msgspec.Raw) if file.is_file() else []
         events: list[JournalEvent] = [msgspec.json.decode(line, type=JournalEvent) for line in lines]
     except msgspec.MsgspecError as error:
-        raise BadUsage(f"{file} is no journal that this version can read: {error}") from None
+        raise BadUsage(f"{file} is not a journal that this version can read: {error}") from None
     first = next((event for event in events if isinstance(event, Fact)), None)
     if first and not isinstance(first, JournalHeader):
         raise _damaged(file, "it does not begin with its tests")

@@ -164,7 +164,7 @@ def hidden_files(course: Course, folder: Path | None) -> list[str]:
     """Return the files of tests in this folder. Raises `BadUsage` if they cannot be used as hidden tests."""
     files = sorted(folder.resolve().glob("test_*.py")) if folder else []
     if folder and not folder.is_dir():
-        raise BadUsage(f"the hidden tests in {folder} are gone. Name their new place with --tests")
+        raise BadUsage(f"the hidden tests in {folder} are gone. Name their new location with --tests")
     if folder and not files:
         raise BadUsage(f"there are no tests in {folder}: their files are called test_*.py")
     if any(file.resolve().is_relative_to(root().resolve()) for file in files):  # see `grades.is_hidden`

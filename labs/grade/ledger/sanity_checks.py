@@ -32,7 +32,7 @@ def sanity_warnings(before: Ledger, after: Ledger, changed: list[GradeChange]) -
     awaited = [change.new.id for change in changed if change.new.is_awaited]
     if awaited and not before.last_collected:
         yield SanityWarning(
-            f"An earlier release has exported a grade for {', '.join(awaited)}, whose work may still come."
+            f"An earlier release has exported a grade for {', '.join(awaited)}, whose work may still arrive."
         )
     deadline = after.deadline
     if not deadline.due:

@@ -121,10 +121,10 @@ def _possible_times(likely: str, deadline: Deadline, extension: Extension | None
     punctual = due.isoformat(" ", "minutes")
     next_day = (due + timedelta(days=1)).isoformat(" ", "minutes")
     if likely and deadlines.days_late(likely, deadline, extension):
-        return {"if it was in time": punctual, "if that is its time": likely}
+        return {"if it was on time": punctual, "if that is its time": likely}
     if likely and not deadlines.has_wrong_year(likely, deadline):
         punctual = likely
-    return {"if it was in time": punctual, "if it was one day late": next_day}
+    return {"if it was on time": punctual, "if it was one day late": next_day}
 
 
 def _about_limit(ledger: Ledger, student: Student) -> Iterator[Question]:
@@ -154,7 +154,7 @@ def _about_limit(ledger: Ledger, student: Student) -> Iterator[Question]:
 
 
 def _about_extension(ledger: Ledger, student: Student) -> Iterator[Question]:
-    """Ask about an extension that may be lacking or mistyped, unless the work is in time without it."""
+    """Ask about an extension that may be lacking or mistyped, unless the work is on time without it."""
     if student.work.digest and compute_grades.arrival(ledger, student, student.number).days_late == 0:
         return
     if student.extension and student.extension.until:

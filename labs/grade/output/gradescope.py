@@ -33,7 +33,9 @@ def results(grade: Grade, lab: str = "") -> dict[str, Any]:
 
 def _headline(grade: Grade) -> str:
     if grade.outcome == "not built":
-        return f"This is no grade: {grade.remarks}\nIf that is a mistake of yours, submit again. Otherwise tell staff."
+        return (
+            f"This is not a grade: {grade.remarks}\nIf that is a mistake of yours, submit again. Otherwise tell staff."
+        )
     passed = f"{grade.count('passed')} of {len(grade.tests)} tests passed"
     before = f"before: {grade.before:g} points" if grade.before is not None else ""
     unclear = f"{len(grade.unclear)} inconclusive: submit again, or ask staff to grade again" if grade.unclear else ""

@@ -109,13 +109,13 @@ def publish(
     if waiting:
         message = (
             f"Not graded yet, and so in none of the files: {truncate_middle(', '.join(waiting))}. "
-            f"To go on: {commands.resume()}"
+            f"To continue: {commands.resume()}"
         )
         console.print(Text(printable_line(message), "yellow"), soft_wrap=True)
     if overdue := _overdue(journal.ledger):
         message = (
             f"No grade for {truncate_middle(', '.join(overdue))}, whose due date has passed since the last "
-            "download of the class. Grade a new one, or the same again if nothing has come"
+            "download of the class. Grade a new one, or the same again if nothing new was handed in"
         )
         console.print(Text(printable_line(message), "yellow"), soft_wrap=True)
     grades = {grade.id: grade for grade in result.submissions}

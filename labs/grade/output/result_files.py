@@ -54,7 +54,7 @@ def write_class(out: Path, result: ClassResult, plan: gradebook_export.ExportPla
         _write(out / IMPORT_WORKBOOK, plan.workbook)
     elif (out / IMPORT_WORKBOOK).exists():
         plan.lines.append(
-            f"{IMPORT_WORKBOOK} is not kept up to date, as the class list is no workbook. Use {IMPORT_FILE}."
+            f"{IMPORT_WORKBOOK} is not kept up to date, as the class list is not a workbook. Use {IMPORT_FILE}."
         )
 
 

@@ -106,7 +106,7 @@ def times_of(ledger: Ledger, student: Student) -> str:
         days = compute_grades.arrival(ledger, student, student.number).days_late
         parts.append(f"handed in {timing.handed_in_text}")
         if timing.handed_in:
-            parts.append(f"{pluralize(days, 'day')} late" if days else "in time")
+            parts.append(f"{pluralize(days, 'day')} late" if days else "on time")
     return "; ".join(parts)
 
 
@@ -170,7 +170,7 @@ def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
     if count:
         verb, subject = ("has", "it is") if count == 1 else ("have", "they are")
         hand_ins = pluralize(count, "hand-in")
-        yield f"{hand_ins} {verb} no time. Nothing points to lateness, so {subject} taken as in time."
+        yield f"{hand_ins} {verb} no time. Nothing points to lateness, so {subject} assumed to be on time."
 
 
 def _show_questions(
@@ -214,5 +214,5 @@ def _not_built(result: ClassResult) -> Iterator[str]:
     if students:
         yield "Install what is missing, or correct the submission. Then run the same lab grade again."
     if failed := [grade.id for grade in result.submissions if grade.not_loaded]:
-        advice = "If it works at home, see docs/staff/complaints.md"
+        advice = "If it works on the student's machine, see docs/staff/complaints.md"
         yield f"Did not build or import: {truncate_middle(', '.join(failed))}. {advice}"

@@ -181,7 +181,7 @@ def current_works(
                     kept = _kept(kept, new, known, teams)
             works[name] = kept
         elif old and _spoils(new, old):
-            doubt = f"the later work in {new.source} cannot be used: {new.refused}. Staff can mend or remove it"
+            doubt = f"the later work in {new.source} cannot be used: {new.refused}. Staff can fix or remove it"
             works[name] = replace(old, doubt=doubt)
         elif old and not has_labels:
             works[name] = old if old.digest and old.digest == new.digest else replace(new, name=old.name)

@@ -46,7 +46,7 @@ class LatenessSource(Enum):
     TIME_IN_DOWNLOAD = auto()
     """In `DownloadPart.time`, if at all. A time in the class list can only raise a question for staff."""
     MARK_IN_DOWNLOAD = auto()
-    """All late work has `DownloadPart.late`, so work without this mark is taken as in time."""
+    """All late work has `DownloadPart.late`, so work without this mark is assumed to be on time."""
     TIME_IN_CLASS_LIST = auto()
     """The download has no times, and the class list has the time of each student's newest upload."""
 
