@@ -171,7 +171,7 @@ def test_an_interrupted_regrade_continues_where_it_stopped(graded: Path, dry_run
     finally:
         regrade.kill()
     assert regrade.returncode == 130
-    assert "the same command goes on" in said
+    assert "the same command continues" in said
     assert "no grade changes" in said
     assert "keep their grade" not in said
     assert results(graded) == before

@@ -45,7 +45,7 @@ def edit(old, new, file=Path("manifest.toml")):
         (lambda: shutil.copy(SOLUTION, START), "same as in the solution"),
         (lambda: shutil.copy(SOLUTION, "start/lock_service/old.txt"), "same as in the solution"),
         (lambda: edit('"README.md"', '"**/*"'), "same as in the solution"),
-        (lambda: edit('"README.md"', '"../*"'), "no pattern for files inside"),
+        (lambda: edit('"README.md"', '"../*"'), "not a pattern for files inside"),
         (lambda: edit(', "roles.py"', ""), "would get no roles.py"),
         (lambda: Path("test_lock.py").unlink(), "test_lock.py"),
         (lambda: Path("test_lock_more.py").write_text("import helpers"), "No module named 'helpers'"),
