@@ -259,12 +259,13 @@ def _in_folder(
         is_top = not above
         for entry in _names_in(folder, only if is_top else ()):
             name = above + printable_filename(entry)
-            if not _is_wanted(name, only, skipped):
+            is_above_part = any(part.startswith(f"{name}/") for part in only) and not skipped.search(name)
+            if not is_above_part and not _is_wanted(name, only, skipped):
                 continue
             status = os.lstat(entry, dir_fd=folder)
             if stat.S_ISDIR(status.st_mode) and not _is_too_long(name):
                 yield from _in_folder(entry, only, skipped, f"{name}/", folder)
-            else:
+            elif _is_wanted(name, only, skipped):
                 yield FileEntry(name, status.st_mode, partial(_read, entry, folder), status.st_mtime)
         if not is_top:
             yield FileEntry(above.removesuffix("/"), stat.S_IFDIR, lambda: None)
@@ -280,9 +281,8 @@ def _names_in(folder: int, only: tuple[str, ...]) -> list[str]:
     wanted = {part.partition("/")[0] for part in only}
     if wanted and all(os.access(name, os.F_OK, dir_fd=folder) for name in wanted):
         return sorted(wanted)
-    return sorted(
-        os.listdir(folder)
-    )  # a wanted name may seem to be missing because `printable_filename` has changed it
+    # A wanted name may seem to be missing because `printable_filename` has changed it.
+    return sorted(os.listdir(folder))
 
 
 def _read(name: str, folder: int) -> IO[bytes]:

@@ -445,3 +445,13 @@ def test_a_second_file_with_the_name_of_a_student_cannot_replace_the_first(
         unpacking.unpack_submission(
             inherited_course(), tmp_path / "class", tmp_path / "out", tuple(f"{name}/" for name in parts)
         )
+
+
+def test_a_nested_file_of_a_download_is_read_from_a_folder_as_from_an_archive(tmp_path: Path) -> None:
+    archive = zipped(tmp_path / "class.zip", ("ann/lab.py", b"code"), ("ann/time.txt", b"noon"))
+    folder = tmp_path / "class"
+    unpacking.extract(archive, folder)
+    assert unpacking.read_file(archive, "ann/time.txt") == unpacking.read_file(folder, "ann/time.txt") == b"noon"
+    (folder / "bo").symlink_to("ann")
+    with pytest.raises(SubmissionRefused):
+        unpacking.read_file(folder, "bo/time.txt")

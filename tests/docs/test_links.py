@@ -40,3 +40,10 @@ def test_all_relative_links_resolve() -> None:
 
 def test_the_manual_lists_every_guide() -> None:
     assert not set(ROOT.glob("docs/*/*.md")) - {target for target, _ in links(ROOT / "docs/README.md")}
+
+
+def test_the_files_that_the_pages_for_contributors_name_exist() -> None:
+    text = (ROOT / "ARCHITECTURE.md").read_text() + (ROOT / "CONTRIBUTING.md").read_text()
+    paths = re.findall(r"\b(?:labs|tests|common|docs)/[\w/-]+(?:\.\w+)?", text)
+    assert paths
+    assert not [path for path in paths if not (ROOT / path).exists()]

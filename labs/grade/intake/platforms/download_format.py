@@ -27,15 +27,15 @@ class DownloadPart(NamedTuple):
     The path begins with the student's name and ends with a file name. Students choose both, and can put an id there.
     """
     time: str = ""
-    """When it was handed in, in ISO format, or ""."""
+    """When it was handed in, in ISO format, or "". Without an offset such as +00:00, it is in the due date's zone."""
     written_time: str = ""
-    """The same time as the platform wrote it. If this is set and `time` is "", we could not read it."""
+    """The same time as the platform wrote it. If this is set and `time` is "", staff are asked for the time."""
     other_times: tuple[str, ...] = ()
     """The times of other uploads, whose files are not in the download. A time that we cannot read is given as ""."""
 
 
 FileReader = Callable[[str], bytes]
-"""Returns the content of a file at the top of the download."""
+"""Returns the content of a file, given its path from the top of the download. Raises `BadUsage` if it cannot."""
 DownloadReader = Callable[[Sequence[str], FileReader], Iterable[DownloadPart]]
 """Gets the names at the top of a download. Returns a part for each owner of each name that it recognises."""
 
@@ -57,7 +57,10 @@ class DownloadFormat(NamedTuple):
     read: DownloadReader
     lateness: LatenessSource = LatenessSource.TIME_IN_DOWNLOAD
     outer_folder: str = ""
-    """A regular expression for the name of a folder that contains the whole download, or ""."""
+    """A regular expression for the name of a folder that contains the whole download, or "".
+
+    Only unpacked downloads need it. In an archive, a single outer folder is recognised whatever its name.
+    """
     has_only_files: bool = False
     """If true, a folder beside a student's archive is left out, because somebody has unpacked it there."""
 
