@@ -1,6 +1,6 @@
 """Choose the episodes that a sweep runs, and count them. Real processes and the simulation both use this loop.
 
-The invariant: an episode counts only if it arose, that is, if the message that it names was stopped, and
+The invariant: an episode counts only if it was triggered, that is, if the message that it names was stopped, and
 its meanwhile has run.
 """
 
@@ -11,9 +11,9 @@ from typing import Final, NamedTuple
 import msgspec
 
 MAX_REPLACEMENTS: Final = 8
-"""A sweep replaces at most this many episodes that did not arise. After that, it runs fewer."""
+"""A sweep replaces at most this many episodes that were not triggered. After that, it runs fewer."""
 FEW_EPISODES_WARNING: Final = (
-    "a sweep played few episodes or none, because it could not stop enough of the solution's messages. This costs no"
+    "a sweep ran few episodes or none, because it could not stop enough of the solution's messages. This costs no"
     " points"
 )
 
@@ -22,7 +22,7 @@ class EpisodeRun(NamedTuple):
     """The result of one try of an episode."""
 
     passed: bool
-    arose: bool
+    triggered: bool
 
 
 class EpisodeCounts(msgspec.Struct):
@@ -32,7 +32,7 @@ class EpisodeCounts(msgspec.Struct):
     """The number of episodes that the sweep has learned."""
     ran: set[str] = set()
     missed: set[str] = set()
-    """The episodes that were tried, but never arose."""
+    """The episodes that were tried, but never triggered."""
 
     def add(self, other: "EpisodeCounts") -> None:
         """Add the episodes of another seed."""
@@ -51,12 +51,12 @@ class EpisodeCounts(msgspec.Struct):
 def run_episodes(
     order: Sequence[str], size: int, run: Callable[[str], EpisodeRun], tries: int, seed: int = 1
 ) -> EpisodeCounts:
-    """Run episodes until `size` of them have arisen, or one does not pass.
+    """Run episodes until `size` of them were triggered, or one does not pass.
 
     `order` has the names of all episodes, and `run` runs one of them.
 
     The order is divided into blocks of `size` episodes. Seed 1 runs the first block, seed 2 the second, and so on.
-    After the last block, the next seed runs the first one again. An episode that does not arise in any of its `tries`
+    After the last block, the next seed runs the first one again. An episode triggered in none of its `tries`
     is replaced by the next one in the order.
     """
     blocks = max(1, math.ceil(len(order) / size))
@@ -65,10 +65,10 @@ def run_episodes(
     counts = EpisodeCounts(len(order))
     for name in order[first : first + size + MAX_REPLACEMENTS]:
         for _ in range(tries):
-            passed, arose = run(name)
-            if arose or not passed:
+            passed, triggered = run(name)
+            if triggered or not passed:
                 break
-        if arose:
+        if triggered:
             counts.ran.add(name)
         else:
             counts.missed.add(name)

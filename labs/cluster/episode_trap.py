@@ -64,7 +64,7 @@ class EpisodeTrap:
     def __init__(
         self, cluster: Cluster, roles: Roles, episode: Episode, on_step: Callable[[Message, str], None]
     ) -> None:
-        self.arisen = asyncio.Event()
+        self.triggered = asyncio.Event()
         """Set when the step has come."""
         self.is_released = False
         self._cluster = cluster
@@ -153,7 +153,7 @@ class EpisodeTrap:
         self._step = message
         self._stalled = stalled_server(self._episode.trap, message.src, message.dst) or ""
         self._on_step(message, self._stalled)
-        self.arisen.set()
+        self.triggered.set()
 
     def _is_like_the_step(self, message: Message) -> bool:
         """Whether a message has the step's caller, method and direction.

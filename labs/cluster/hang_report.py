@@ -93,7 +93,7 @@ async def _ask(cluster: Cluster, name: str) -> list[str]:
             return ""
         except CallFailed:
             return f"{asked} is not answered"
-        except AssertionError:  # a server has ended by itself, which is reported elsewhere
+        except AssertionError:  # a server has exited unexpectedly, which is reported elsewhere
             return ""
 
     lines = await asyncio.gather(*map(ask, cluster.rules.questions))

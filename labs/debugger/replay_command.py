@@ -53,7 +53,7 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
             console.print("It passes. It also passed when it was saved.")
         if schedule.failure and outcome.digest != schedule.digest:
             options = TestOptions(course=course, submission=submission, patience=schedule.patience)
-            console.print("\nChanged code can take another course, and still be wrong. To look for another failure:")
+            console.print("\nChanged code can take another path, and still be wrong. To look for another failure:")
             console.print(f"search  {item.search(options)}")
         return EXIT_PASSED
     logs = [f"\n{name} wrote\n{tail}" for name, tail in failure.logs.items()]

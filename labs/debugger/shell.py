@@ -47,7 +47,7 @@ class Shell:
         self._seen: dict[str, tuple[int, ServerSnapshot]] = {}
         """For each server, the state that was last shown to the user, and the moment to which it belongs."""
         self._line = ""
-        """The last line that was carried out."""
+        """The last line that was run."""
 
     async def do(self, line: str) -> bool:
         """Carry out a line, or repeat the last one if it is empty. Return whether it succeeded."""
@@ -215,7 +215,7 @@ class Shell:
         else:
             servers = [server for server in snapshot.servers if server.state != "killed"]
         if not servers:
-            raise CommandRefused("no server is running yet. Use `step` to go on")
+            raise CommandRefused("no server is running yet. Use `step` to continue")
         is_go = bool(self.session.timeline.outcome.go)
         if parts and is_go:
             raise CommandRefused(f"there is no server {shown(parts[0])}. {NO_GO_VARIABLES_MESSAGE}")
@@ -460,7 +460,7 @@ You can also change what happens: `flight` lists the messages in flight. `delive
 see whether the test still fails. An empty line repeats the last command."""
 
 MOVE_TOPIC: Final = "Move"
-INSPECT_TOPIC: Final = "Look"
+INSPECT_TOPIC: Final = "Inspect"
 CHANGE_TOPIC: Final = "Change what happens"
 MORE_TOPIC: Final = "More"
 

@@ -37,7 +37,7 @@ class RecordedRun(msgspec.Struct, tag=True):
 
 
 class RequestFailed(msgspec.Struct, tag=True):
-    """The order could not be carried out."""
+    """The order could not be run."""
 
     why: str
 

@@ -124,7 +124,7 @@ def _check_transactions(operations: list[Operation], step_limit: float, is_thoro
         return None, lambda: Verdict(
             None,
             f"gave up on the transactions: {step_limit:,} steps of the search were not enough to decide. Give each"
-            " write a value of its own, use fewer swaps or fewer clients at once, or allow more steps",
+            " write a value of its own, use fewer swaps or fewer concurrent clients, or allow more steps",
         )
     return ok, explain_others
 

@@ -22,7 +22,7 @@ How it works, and why:
   there are no taps, because such a session may last for months.
 * If an operation has no answer after a second, it continues in the background. Meanwhile the user can repair the
   cluster.
-* If a server stops by itself, the session continues. In a graded test, that would be a failure.
+* If a server exits unexpectedly, the session continues. In a graded test, that would be a failure.
 * Any page in the same browser can send requests to this machine. So the panel's address contains a secret token, and
   requests from other pages are refused.
 """

@@ -158,7 +158,7 @@ def choices_of(session: CommandSession) -> dict[str, list[str]]:
         "CLERK": clerks,
         "MESSAGE": list(requests_of(session.shape.lab)),
         "STATE": ["slow", "full", "failing", "sound", "lost", "damaged"],
-        "ODDS": [
+        "FAULTS": [
             "unreliable",
             "evil",
             "loss=10%",

@@ -32,7 +32,7 @@ POLL_TIMEOUT: Final = 0.5
 TABLE_COLUMNS: Final = 20
 """If the columns of the lab's state table are numbered, the panel shows this many of them."""
 RESTART_DELAY: Final = 2.0
-"""With `--data`, a server that has ended by itself is restarted after this many seconds."""
+"""With `--data`, a server that has exited unexpectedly is restarted after this many seconds."""
 FOREGROUND_TIMEOUT: Final = 1.0
 """Seconds that a command waits for an answer. After that, the operation continues in the background."""
 COMMAND_ERRORS = (BadCommand, CallFailed, CallRefused, ServerStopped, NotInTime, ForkServerFailed, PackageNotImported)
@@ -40,12 +40,12 @@ COMMAND_ERRORS = (BadCommand, CallFailed, CallRefused, ServerStopped, NotInTime,
 
 
 class UnexpectedAnswer(BadCommand):
-    """The command was carried out, and has found a wrong answer."""
+    """The command was run, and has found a wrong answer."""
 
 
 @dataclass(slots=True)
 class ExecutedCommand:
-    """A command that was carried out."""
+    """A command that was run."""
 
     began: float
     """The time on the cluster's clock, in seconds. The same holds for `ended`."""
@@ -168,7 +168,7 @@ class LiveSession:
         self.table.take_changes(event=0)
 
     async def _restart(self, name: str) -> None:
-        """Restart a server that has ended by itself. If this fails, the next `look` tries again."""
+        """Restart a server that has exited unexpectedly. If this fails, the next `look` tries again."""
         await self.cluster.sleep(RESTART_DELAY)
         if not self.cluster.running(name):
             with contextlib.suppress(*COMMAND_ERRORS):
@@ -313,7 +313,9 @@ class LiveSession:
         """
         ck = await self.free_clerk(clerk)
         text = await record(self, entry, ck, kind, key, value, _describe_answer)
-        return text or f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.idle_clerk()}"
+        return (
+            text or f"no answer yet. {clerk} keeps trying. You can continue with another clerk: by {self.idle_clerk()}"
+        )
 
     async def answer(
         self, entry: ExecutedCommand, task: "asyncio.Task[Any]", what: str, text: Callable[[Any], str]

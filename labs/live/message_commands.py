@@ -36,7 +36,7 @@ async def send(words: TypedCommand) -> str:
         words.entry.request = request
         task = session.cluster.spawn(session.cluster.call(name, request, timeout=None))
         answer = await session.answer(words.entry, task, f"{name}: {request!r}", repr)
-    return answer or "no answer yet. You can go on: it is shown when it comes"
+    return answer or "no answer yet. You can continue: it is shown when it comes"
 
 
 def _kind_of(request: Get | Put | Append) -> OperationKind:

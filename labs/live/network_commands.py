@@ -119,12 +119,12 @@ async def undeafen(words: TypedCommand) -> str:
 
 
 def _tap_code(words: TypedCommand) -> str:
-    """Return the code of `tap` or `untap` in a saved test. Only `tap` has ODDS."""
+    """Return the code of `tap` or `untap` in a saved test. Only `tap` has FAULTS."""
     dst = literal(words["DST"])
-    faults = _faults_code(parse_faults(words.arguments.get("ODDS", [])))
+    faults = _faults_code(parse_faults(words.arguments.get("FAULTS", [])))
     if "SRC" in words.arguments:
         return f"cluster.tap({dst}, {faults}, {literal([words['SRC']])})"
-    if "ODDS" in words.arguments:
+    if "FAULTS" in words.arguments:
         return f"cluster.tap({dst}, {faults})"
     return f"cluster.untap({dst})"
 
@@ -137,15 +137,15 @@ def _faults_code(faults: Faults) -> str:
     return changed_fields(faults, Faults())
 
 
-@command("tap DST [from SRC] ODDS...", NETWORK_TOPIC, "tap $A loss=10% reply-loss=20% delay=0.05", in_test=_tap_code)
+@command("tap DST [from SRC] FAULTS...", NETWORK_TOPIC, "tap $A loss=10% reply-loss=20% delay=0.05", in_test=_tap_code)
 async def tap(words: TypedCommand) -> str:
     """Lose, delay, duplicate or reorder requests to DST from now on.
 
-    If you name SRC, only requests from SRC are affected. ODDS are loss=N%, reply-loss=N%, duplicate=N%, reorder=N%,
+    If you name SRC, only requests from SRC are affected. FAULTS are loss=N%, reply-loss=N%, duplicate=N%, reorder=N%,
     delay=SECONDS and silent; or `unreliable`, as in MIT 6.824, or `evil`. The caller cannot tell a lost request from a
     lost reply. But if only the reply was lost, the request was executed.
     """
-    faults = parse_faults(words.arguments["ODDS"])
+    faults = parse_faults(words.arguments["FAULTS"])
     dst = words.server("DST")
     sources = [words.server("SRC")] if "SRC" in words.arguments else None
     words.session.cluster.tap(dst, faults, sources)

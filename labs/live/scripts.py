@@ -299,7 +299,7 @@ async def run_(words: TypedCommand) -> str:
     if file.suffix == ".py":
         raise BadCommand(f"{file} is a test, not a script. Run it with: lab test {file}")
     count = await run(words.session, file)
-    return f"{count} commands of {file} were carried out"
+    return f"{count} commands of {file} were run"
 
 
 async def execute_or_quit(session: CommandSession, line: str) -> str:

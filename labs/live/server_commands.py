@@ -83,7 +83,7 @@ async def restart(words: TypedCommand) -> str:
     """
     name = words.server()
     cluster = words.session.cluster
-    cluster.reap()  # a server that has just ended by itself now counts as dead
+    cluster.reap()  # a server that has just exited unexpectedly now counts as dead
     if cluster.running(name):
         raise BadCommand(f"{name} is running. Kill it first")
     await cluster.restart(name)

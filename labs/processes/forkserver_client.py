@@ -323,7 +323,7 @@ class ForkServerClient:
             data = b""
         self._descriptors += descriptors
         if not data:
-            self._shut_down("its fork server ended unexpectedly")
+            self._shut_down("its fork server exited unexpectedly")
             return
         *lines, self._received = (self._received + data).split(b"\n")
         for line in lines:
@@ -361,7 +361,7 @@ class ForkServerClient:
     async def _ask(self, **command: Any) -> dict[str, Any]:
         """Send a command to the fork server, and return its answer. Raises `ForkServerFailed`."""
         if self._process is None:
-            raise ForkServerFailed(f"the fork server of {self.package} has ended:\n{self._output}")
+            raise ForkServerFailed(f"the fork server of {self.package} has exited:\n{self._output}")
         command_id = next(self._command_ids)
         future: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
         self._answers[command_id] = future
@@ -420,7 +420,7 @@ class ForkServerClient:
         for future in waiting:
             if not future.done():
                 future.set_exception(
-                    ForkServerFailed(f"the fork server of {self.package} ended: {reason}\n{self._output}")
+                    ForkServerFailed(f"the fork server of {self.package} exited: {reason}\n{self._output}")
                 )
 
 

@@ -294,7 +294,7 @@ class LoadMonitor:
             running, waiting = self._starved[0]
             reasons.append(f"a server had to wait {waiting:.0f} s for a core, and could run for only {running:.1f} s")
         if self.steal > MAX_STEAL_FRACTION:
-            reasons.append(f"for a second, {self.steal:.0%} of the processors' time went to other virtual machines")
+            reasons.append(f"for a second, {self.steal:.0%} of the CPU time went to other virtual machines")
         if self.stall > MAX_IO_STALL_FRACTION and self.traffic().read <= MAX_DISK_READ_BYTES and not self._ignores_disk:
             reasons.append(f"for a second, programs waited for the disk {self.stall:.0%} of the time")
         if reasons and self.pressure:

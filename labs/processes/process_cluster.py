@@ -391,7 +391,7 @@ class ProcessCluster(Cluster):
         return messages
 
     def _reap(self, name: str, process: ServerProcess) -> None:
-        """Treat a server that has ended by itself as if the test had killed it."""
+        """Treat a server that has exited unexpectedly as if the test had killed it."""
         process.killed = True
         self._servers[name].endpoint = None
         self._unlink(name)
@@ -450,7 +450,7 @@ class ProcessCluster(Cluster):
 
     def _describe_death(self, name: str, server: Server) -> str:
         how = "" if server.process is None else server.process.how
-        text = f"{name} ({server.role}) ended by itself: {how}. A server runs until it is killed."
+        text = f"{name} ({server.role}) exited unexpectedly: {how}. A server runs until it is killed."
         if server.process is not None and server.process.code == -signal.SIGVTALRM:
             text += f"\n{BLOCKED}"
         return f"{text}\n{self._logs.last_error(name, server.role)}"

@@ -18,7 +18,7 @@ from labs.support.text import shown
 
 
 class BadCommand(ValueError):
-    """A command that cannot be carried out. The text says why, and what to do instead."""
+    """A command that cannot be run. The text says why, and what to do instead."""
 
 
 class Arguments(dict[str, list[str]]):

@@ -141,7 +141,7 @@ def _wait_until_confined(pid: int, ours: socket.socket) -> ConfinedProcess:
     message = ours.recv(MAX_MESSAGE_BYTES).decode()
     if not message.startswith(CONFINED_MESSAGE):
         os.waitpid(pid, 0)
-        raise ConfinementFailed(message or "the new process ended")
+        raise ConfinementFailed(message or "the new process exited")
     descriptor = message.removeprefix(CONFINED_MESSAGE)
     listener = foreign_socket.duplicate_descriptor(pid, int(descriptor)) if descriptor else None
     ours.send(PROCEED_MESSAGE)

@@ -79,7 +79,7 @@ class BuildResult(msgspec.Struct):
     path: str = ""
     """The PATH of the build. The built servers get it, too."""
     problem: str = ""
-    """Why the machine could not carry out the build, or ""."""
+    """Why the machine could not run the build, or ""."""
 
 
 def main() -> None:
@@ -239,7 +239,7 @@ def _excess(pids: list[int], limits: Limits) -> str:
     if memory > limits.memory:
         return f"it used more than {format_size(limits.memory)} of memory"
     if seconds > MAX_CPU_SECONDS:
-        return f"it computed for more than {MAX_CPU_SECONDS:g} s"
+        return f"it used more than {MAX_CPU_SECONDS:g} s of CPU time"
     return ""
 
 

@@ -68,7 +68,7 @@ class ConfinedLauncher(Launcher):
         except OSError as error:
             result = BuildResult(problem=str(error))
         if result.problem:
-            raise NotBuilt(f"this machine could not carry out the build: {printable(truncate_middle(result.problem))}")
+            raise NotBuilt(f"this machine could not run the build: {printable(truncate_middle(result.problem))}")
         build.check(Path(result.code), result.status, result.output)
         return SubmissionCommand(command.words, Path(result.code), readable=result.readable, path=result.path)
 
@@ -96,7 +96,7 @@ class ConfinedLauncher(Launcher):
             process.stdin.write(msgspec.json.encode(request) + b"\n")
             process.stdin.flush()
             line = process.stdout.readline()
-        return msgspec.json.decode(line, type=BuildResult) if line else BuildResult(problem="its process has ended")
+        return msgspec.json.decode(line, type=BuildResult) if line else BuildResult(problem="its process has exited")
 
     def original_paths(self, text: str) -> str:
         return original_paths(text)

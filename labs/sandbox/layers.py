@@ -30,12 +30,12 @@ PROBE_TIMEOUT: Final = 60.0
 
 LAYER_DESCRIPTIONS: Final[dict[LayerName, str]] = {
     "limits": "limits for memory and open files",
-    "privileges": "servers without root's rights",
-    "landlock": "Landlock, which closes other files to servers",
-    "calls": "a filter for system calls",
+    "privileges": "servers without root privileges",
+    "landlock": "Landlock, which restricts file access",
+    "calls": "a system call filter",
     "links": "a check of each connection",
     "processes": "servers that cannot see other processes",
-    "network": "a network of its own",
+    "network": "a separate network namespace",
     "user": "a separate user for each server",
 }
 """A short description of each layer of the sandbox."""

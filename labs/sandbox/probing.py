@@ -70,7 +70,7 @@ def _limits(_: ProbeTargets) -> str:
 
 def _privileges(_: ProbeTargets) -> str:
     if linux_api.has_capabilities():
-        raise LayerUnavailable("a process kept some of root's rights")
+        raise LayerUnavailable("a process kept some root privileges")
     return "no new privileges, no capabilities"
 
 
@@ -93,7 +93,7 @@ def _user(outside: ProbeTargets) -> str:
                 path.read_bytes()
         except PermissionError:
             raise LayerUnavailable(f"other users cannot read {path}") from None
-    return "a user of its own for each server"
+    return "a separate user for each server"
 
 
 def _calls(_: ProbeTargets) -> str:
@@ -179,7 +179,7 @@ def _confined(names: list[LayerName], checks: list[Callable[[ProbeTargets], str]
             untrusted_files.write(folder / "link", "")  # the harness must be able to write a server's links
             return str(answer["found"])
         finally:
-            with contextlib.suppress(ProcessLookupError, ChildProcessError):  # the process may have ended by itself
+            with contextlib.suppress(ProcessLookupError, ChildProcessError):  # the process may have exited already
                 os.kill(started.pid, signal.SIGKILL)
                 os.waitpid(started.pid, 0)
     finally:

@@ -33,8 +33,8 @@ MAX_MAPS_BYTES: Final = 4_000_000
 """At most this many bytes of the kernel's list of mapped files are read. A longer list would take seconds."""
 TOO_MANY_MAPS: Final = "too many"
 """Stands for a list of mapped files that is longer than `MAX_MAPS_BYTES`."""
-MAIN_THREAD_EXITED_REASON: Final = "it ended its first thread, so the harness cannot measure its memory and files"
-"""The reason for stopping a "headless" process: one whose first thread has ended while others still run."""
+MAIN_THREAD_EXITED_REASON: Final = "its main thread exited, so the harness cannot measure its memory and files"
+"""The reason for stopping a "headless" process: one whose main thread has ended while others still run."""
 UNREADABLE_REASON: Final = "it ran a program that nobody may read, so the harness cannot measure its files"
 THREAD_EXIT_TIMEOUT: Final = 1.0
 """When a process dies, its other threads may end this many seconds later than its first one."""
@@ -181,7 +181,7 @@ def hidden_files(processes: Iterable[int], epolls: "Iterable[select.epoll] | Non
 
 
 def _living_user(process: int) -> int | None:
-    """Return the user of a process, or None if its first thread has ended."""
+    """Return the user of a process, or None if its main thread has ended."""
     try:
         status = status_of(f"/proc/{process}")
     except OSError:
@@ -190,7 +190,7 @@ def _living_user(process: int) -> int | None:
 
 
 def _has_first_thread(status: dict[str, int]) -> bool:
-    """Whether the first thread of a process still runs. When it has ended, the status shows no memory."""
+    """Whether the main thread of a process still runs. When it has ended, the status shows no memory."""
     return "RssAnon" in status
 
 
@@ -207,7 +207,7 @@ def size_of_files(processes: Iterable[int], folder: Path, enough: int = sys.maxs
 
 
 def has_main_thread_exited(process: int) -> bool:
-    """Whether the first thread of a process has ended, while others still run.
+    """Whether the main thread of a process has ended, while others still run.
 
     Then the kernel shows the memory and the files of the process only under the ids of the other threads. These could
     replace each other faster than we can look at them.
@@ -223,7 +223,7 @@ def _is_headless_alive(process: int) -> bool:
     """Whether a process is headless, and lives on.
 
     A dying process is headless for a moment, too, so we wait and see. If the process stops being headless but is still
-    alive, it has got a new first thread by running a program. Then the result is True, too.
+    alive, it has got a new main thread by running a program. Then the result is True, too.
     """
     if not has_main_thread_exited(process):
         return False

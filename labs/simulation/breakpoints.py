@@ -54,7 +54,7 @@ class _Prompt(pdb.Pdb):
     def interaction(self, *arguments: Any) -> None:
         if self._loop.is_halted:
             return
-        self.message(f"{determinism_guard.running_name()} at {self._loop.now:.4f} s; the whole cluster stands still")
+        self.message(f"{determinism_guard.running_name()} at {self._loop.now:.4f} s; the whole cluster is paused")
         with determinism_guard.suspended():
             super().interaction(*arguments)
 

@@ -348,7 +348,7 @@ def _blocked_at(frame: types.FrameType) -> Runaway:
     frames = list(takewhile(lambda each: each.f_code is not SimLoop._run_all.__code__, stack))
     places = [CodeLine.of(each) for each in reversed(frames) if is_user_code(each.f_code.co_filename)]
     owner = OWNER.get()
-    return runaway(owner.name if owner else "", "does not go on", request_in(frames), places, BLOCKED)
+    return runaway(owner.name if owner else "", "makes no progress", request_in(frames), places, BLOCKED)
 
 
 @contextmanager

@@ -79,7 +79,7 @@ class SimCluster(Cluster):
         self._waiting: dict[asyncio.Future[Any], None] = {}
         """The futures that the test waits for, in the order in which it began to wait."""
         self._crash_message: str | None = None
-        """A message about the first server that ended by itself, or None."""
+        """A message about the first server that exited unexpectedly, or None."""
         self._crashed_server = ""
         """The name of that server."""
 
@@ -129,7 +129,7 @@ class SimCluster(Cluster):
         await self._unless_stopped(wake_up, timer)
 
     async def _unless_stopped(self, future: "asyncio.Future[R]", timer: SimHandle | None) -> R:
-        """Wait for `future`. If a server ends by itself in the meantime, raise `ServerStopped` at once."""
+        """Wait for `future`. If a server exits unexpectedly in the meantime, raise `ServerStopped` at once."""
         self._waiting[future] = None
         try:
             return await future
@@ -175,7 +175,9 @@ class SimCluster(Cluster):
         self.check()
         if process.handlers is None and process.alive:
             process.end()
-            raise ServerStopped(f"{name} ({role}) ended without serving anything: its role has to call host.serve(...)")
+            raise ServerStopped(
+                f"{name} ({role}) returned without serving anything: its role has to call host.serve(...)"
+            )
         if process.handlers is None:
             raise ServerStopped(f"{name} was killed while it started")
 
@@ -240,7 +242,7 @@ class SimCluster(Cluster):
             role, _, _ = self._started[process.name]
             self._crashed_server = process.name
             self._crash_message = (
-                f"{process.name} ({role}) ended by itself. A server runs until it is killed.\n"
+                f"{process.name} ({role}) exited unexpectedly. A server runs until it is killed.\n"
                 f"{with_error_summary(traceback)}"
             )
         for future in self._waiting:

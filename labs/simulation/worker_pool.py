@@ -242,7 +242,7 @@ class ChildProcess:
         printed = self._errors.read().decode(errors="replace")[-MAX_STDERR_LENGTH:]
         if status == -signal.SIGVTALRM:  # the guard ends the process with this signal if code blocks the event loop
             return f"{BLOCKED}\n{filter_traceback(printed)}"
-        return f"the simulation's process ended (exit status {status})\n{printed}"
+        return f"the simulation's process exited (exit status {status})\n{printed}"
 
     def stop(self) -> None:
         """End the process."""
@@ -305,7 +305,7 @@ class _WorkerProcess(ChildProcess):
     def give_up(self, limit: float | None) -> Outcome:
         """Stop the process, and return an error as the outcome of its current seed.
 
-        `limit` is the time limit that the seed has exceeded, or None if the process has ended by itself.
+        `limit` is the time limit that the seed has exceeded, or None if the process has exited unexpectedly.
         """
         if limit is not None:
             message = f"this seed took more than {limit:g} s of real time, and the simulation was stopped"

@@ -89,7 +89,7 @@ def last_line(run: TraceIndex) -> Line:
     end, client = events[focus.end], focus.subject.asked
     line = Line(end.t, "the test fails", kind="failure", event=focus.end)
     if end.kind == "crash":
-        return line._replace(text=f"{end.src} ends by itself: {end.text}", dst=(end.src,))
+        return line._replace(text=f"{end.src} exits unexpectedly: {end.text}", dst=(end.src,))
     if focus.halted:
         return line._replace(text=f"the test fails; {focus.halted} is still busy", dst=(focus.halted,))
     if focus.asked is None:

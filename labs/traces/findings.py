@@ -10,7 +10,7 @@ Cause = Literal["", "not loaded", "not built", "no start", "crash"]
 """Why a test failed, if the reason lies outside of the scenario that it is meant to check. Otherwise empty.
 
 - not loaded: the submission's package could not be imported, or its build has failed.
-- not built: the machine could not carry out the build, for example because it lacks a compiler.
+- not built: the machine could not run the build, for example because it lacks a compiler.
 - no start: a fixture could not reach the starting state, so the test's own scenario has not begun.
 - crash: the test itself or the harness raised an unexpected exception.
 """
@@ -63,7 +63,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     frames: tuple[Frame, ...] = ()
     """The lines of tests and their helpers in the traceback."""
     episode: Hint | None = None
-    """In a sweep, the hint of the episode. None if the run failed before the episode's situation had arisen."""
+    """In a sweep, the hint of the episode. None if the run failed before the episode was triggered."""
     server_error: ServerError | None = None
     """None until `labs.scoring.server_errors.with_server_error` has set it, and in the runs of earlier releases."""
     unwritten: UnwrittenCode | None = None

@@ -8,7 +8,7 @@ Kind = Literal[
     "start",  # The process begins. `text` is its role.
     "serve",  # The process now listens, and its socket file exists.
     "kill",  # The harness killed the process with SIGKILL.
-    "crash",  # The process ended by itself. `text` is the reason.
+    "crash",  # The process exited unexpectedly. `text` is the reason.
     "pause",
     "resume",
     "disk",  # The process used its disk. `text` describes the operation.

@@ -75,7 +75,7 @@ def _microseconds(seconds: float) -> int:
 
 def _thread_name(tid: int) -> str:
     if tid == LIFECYCLE_TID:
-        return "life"
+        return "lifecycle"
     if tid < FIRST_HANDLER_TID:
         return "calls"
     if tid < FIRST_FLOW_TID:
@@ -187,7 +187,7 @@ class _PerfettoExporter:
     def _draw(self, event: Event) -> None:
         info = event.info
         if event.kind == "start":
-            self._lives[event.src] = self._span(event, event.text or "lives")
+            self._lives[event.src] = self._span(event, event.text or "running")
         elif info.state == "dead":
             if life := self._lives.pop(event.src, None):
                 self._close(life, event)

@@ -359,5 +359,5 @@ def test_a_server_that_ends_by_itself_fails_the_test(play):
         await start(cluster)
         await cluster.call("b", Misbehave("exits"))
 
-    with pytest.raises(AssertionError, match=r"b \(echo\) ended by itself"):
+    with pytest.raises(AssertionError, match=r"b \(echo\) exited unexpectedly"):
         play(scenario)

@@ -181,7 +181,7 @@ def test_the_output_of_a_command_that_ends_at_once_is_shown(write: Callable[[str
     write("mine/lab.toml", FAILS)
     words = ["-k", "first_primary", "-n0", "--out", "run"]
     done = lab("test", "viewservice", "--submission", "mine", *words, folder=tmp_path, status=1)
-    assert "vs-1 (viewserver) ended by itself: exit status 3" in done.stdout
+    assert "vs-1 (viewserver) exited unexpectedly: exit status 3" in done.stdout
     assert "I am no server" in done.stdout
     assert "left behind" not in done.stdout
 

@@ -66,7 +66,7 @@ REFUSED: Final = (
     ("goto 1..5s", '"1..5" is not a number.'),
     ("next nothing", "there is no event with 'nothing' in it after this moment"),
     ("deliver 1", "no message in flight has the number 1. There are: none"),
-    ("state pb-9", "no server is running yet. Use `step` to go on"),
+    ("state pb-9", "no server is running yet. Use `step` to continue"),
     ("undo", "there is nothing to undo"),
     ("failure", "this run passes"),
     ("diverge", "this run passes"),

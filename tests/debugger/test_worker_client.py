@@ -153,7 +153,7 @@ def test_a_failed_import_is_reported() -> None:
 def test_a_worker_that_ends_is_reported_and_replaced() -> None:
     with backend_of("test_ends_the_process") as backend:
         for _ in range(2):
-            with pytest.raises(CommandRefused, match=r"process ended \(exit status 7\)"):
+            with pytest.raises(CommandRefused, match=r"process exited \(exit status 7\)"):
                 backend.record([])
 
 

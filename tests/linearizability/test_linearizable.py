@@ -84,7 +84,7 @@ def test_clients_may_be_numbers_and_returns_null_or_absent(tmp_path: Path) -> No
     [
         ("{", "line 2 cannot be read as JSON"),
         ("\ufeff" + PUT, "line 2 begins with a byte order mark"),
-        ('{"x": ' + "[" * 50_000 + "]" * 50_000 + "}", "line 2 has too many brackets within brackets"),
+        ('{"x": ' + "[" * 50_000 + "]" * 50_000 + "}", "line 2 is nested too deeply"),
         (PUT + PUT, "line 2 cannot be read as JSON"),
         (PUT.replace(", ", ",\n"), "line 2 cannot be read as JSON"),
         (PUT.replace('"1"', "1.5"), 'line 2: expected "client" to be a string or a whole number, got 1.5'),

@@ -116,7 +116,7 @@ def test_a_server_without_any_of_its_files_recovers_when_its_count_of_starts_is_
     (tmp_path / "data/lives/kv-0").write_text("1000\n")
     said = up("third", 0, "get k")
     assert '"kept"' in said
-    assert "ended by itself" not in said
+    assert "exited unexpectedly" not in said
 
 
 @pytest.mark.slow

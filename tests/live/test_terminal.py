@@ -141,15 +141,15 @@ def test_the_end_of_a_server_is_reported_and_it_can_be_restarted(tmp_path: Path)
         "    await host.serve({GetView: lambda _: View(0, '', ''), Ping: ping})\n"
         "ROLES = {'viewserver': viewserver}\n"
     )
-    lines = ("alive a", Told("vs (viewserver) ended by itself"), "status", "silence a", "restart vs", "ping a")
+    lines = ("alive a", Told("vs (viewserver) exited unexpectedly"), "status", "silence a", "restart vs", "ping a")
     done = up(tmp_path, "viewservice", *lines, options=("--submission", "mine"))
     said = answers(done)
-    assert "vs (viewserver) ended by itself" in done.stdout
+    assert "vs (viewserver) exited unexpectedly" in done.stdout
     assert "a mistake \\x1b[31m in red" in done.stdout
     assert "  vs  dead" in said["status"]
     assert said["restart vs"] == "vs is running again, without its data"
     # The failed Ping and the task that watches the servers both notice this, but only the faster one reports it.
-    assert said["ping a"].count("vs (viewserver) ended by itself") == 1
+    assert said["ping a"].count("vs (viewserver) exited unexpectedly") == 1
     assert said["ping a"].startswith("! ") or "\n! no reply to Ping" in said["ping a"]
     assert done.returncode == 1
 
@@ -254,7 +254,7 @@ class Terminal:
 
     def until_command_runs(self) -> None:
         """Wait until a command is running. Before that, the prompt itself handles the keys, not the terminal."""
-        self.wait_for(lambda: bool(termios.tcgetattr(self.master)[3] & termios.ICANON), "a command to be carried out")
+        self.wait_for(lambda: bool(termios.tcgetattr(self.master)[3] & termios.ICANON), "a command to be run")
 
     def wait_for(self, condition: Callable[[], bool], what: str) -> None:
         """Read the output until the condition is true."""

@@ -169,7 +169,7 @@ async def test_killing_a_server_kills_its_daemons(cluster: ProcessCluster) -> No
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can start processes of another user")
 @pytest.mark.slow
 async def test_a_fork_bomb_does_not_outlive_its_server(cluster: ProcessCluster, run: str) -> None:
-    with pytest.raises(ServerStopped, match="ended by itself: exit status 0"):
+    with pytest.raises(ServerStopped, match="exited unexpectedly: exit status 0"):
         await cluster.start("fork_bomb", "a")
     await cluster.close()
     assert not [process for process in belonging(run) if process.uids().real == BOMBER]
@@ -178,7 +178,9 @@ async def test_a_fork_bomb_does_not_outlive_its_server(cluster: ProcessCluster, 
 @pytest.mark.slow
 async def test_an_exception_in_a_server_is_shown_with_its_traceback(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
-    with pytest.raises(ServerStopped, match=r"(?s)a \(adder\) ended by itself: exit status 1.*mistake in the handler"):
+    with pytest.raises(
+        ServerStopped, match=r"(?s)a \(adder\) exited unexpectedly: exit status 1.*mistake in the handler"
+    ):
         await cluster.call("a", Crash())
     with pytest.raises(ServerStopped):
         cluster.check()
@@ -190,7 +192,7 @@ async def test_an_exception_in_a_server_is_shown_with_its_traceback(cluster: Pro
 async def test_a_server_can_end_by_a_signal_without_a_name(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     os.kill(cluster.pid("a"), signal.SIGRTMIN + 1)
-    with pytest.raises(ServerStopped, match=f"ended by itself: signal {signal.SIGRTMIN + 1}"):
+    with pytest.raises(ServerStopped, match=f"exited unexpectedly: signal {signal.SIGRTMIN + 1}"):
         await cluster.until(lambda: False, SOON, "the end of a")
 
 
@@ -203,7 +205,7 @@ async def test_the_end_of_a_server_is_noticed_even_if_nobody_calls_it(cluster: P
     process.wait(SOON)
     assert cluster.running("a"), "the end is only noticed in the next iteration of the event loop"
     assert cluster.memory("a") == 0
-    with pytest.raises(ServerStopped, match="ended by itself: signal SIGKILL"):
+    with pytest.raises(ServerStopped, match="exited unexpectedly: signal SIGKILL"):
         await cluster.until(lambda: False, SOON, "the end of a")
     async with asyncio.timeout(SOON):  # do not use `until`, which would raise the same exception again
         while psutil.pid_exists(daemon):
@@ -212,7 +214,7 @@ async def test_the_end_of_a_server_is_noticed_even_if_nobody_calls_it(cluster: P
 
 @pytest.mark.slow
 async def test_a_server_that_fails_to_start_is_shown_with_its_traceback(cluster: ProcessCluster) -> None:
-    with pytest.raises(ServerStopped, match=r"(?s)b \(broken\) ended by itself.*a mistake at the start"):
+    with pytest.raises(ServerStopped, match=r"(?s)b \(broken\) exited unexpectedly.*a mistake at the start"):
         await cluster.start("broken", "b")
 
 
@@ -443,7 +445,7 @@ def test_a_killed_fork_server_takes_its_servers_with_it_and_is_replaced(run: str
             await cluster.start("adder", "a")
             daemon, server = await cluster.call("a", Leave()), psutil.Process(cluster.pid("a"))
             psutil.Process(server.ppid()).kill()
-            with pytest.raises(ServerStopped, match="its fork server ended unexpectedly"):
+            with pytest.raises(ServerStopped, match="its fork server exited unexpectedly"):
                 await cluster.until(lambda: False, SOON, "the end of the fork server")
             assert not psutil.pid_exists(daemon)
             assert not server.is_running()
@@ -504,5 +506,5 @@ async def test_a_storm_reports_a_crash_although_it_has_nobody_left_to_kill(clust
         await cluster.start("adder", name)
     with pytest.raises(ServerStopped):
         await cluster.call("a", Crash(), SOON)
-    with pytest.raises(ServerStopped, match="ended by itself"):
+    with pytest.raises(ServerStopped, match="exited unexpectedly"):
         await Storm(cluster, ["a", "b", "c"], deaths=1).rage(0.5)

@@ -188,7 +188,7 @@ def test_cpu_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPat
     assert seen.pressure == pytest.approx(0.9)
     assert not seen.overload_reason(), "pressure alone does no harm"
     seen._add_counters(Counters(11.0, 5.3, 3.9, 0.0, 0.0), Counters(12.0, 6.3, 4.0, 0.0, 0.0))
-    assert "50% of the processors' time went to other virtual machines" in seen.overload_reason()
+    assert "50% of the CPU time went to other virtual machines" in seen.overload_reason()
     assert "90%" in seen.overload_reason()
 
 

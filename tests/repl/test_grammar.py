@@ -60,12 +60,12 @@ def test_words_are_assigned_to_arguments() -> None:
     put = "put KEY VALUE [by CLERK]"
     assert arguments_of(put, "put a 1") == {"KEY": ["a"], "VALUE": ["1"]}
     assert arguments_of(put, 'put a "b c" by ck-2') == {"KEY": ["a"], "VALUE": ["b c"], "CLERK": ["ck-2"]}
-    assert arguments_of("tap DST [from SRC] ODDS...", "tap a from b x y") == {
+    assert arguments_of("tap DST [from SRC] FAULTS...", "tap a from b x y") == {
         "DST": ["a"],
         "SRC": ["b"],
-        "ODDS": ["x", "y"],
+        "FAULTS": ["x", "y"],
     }
-    assert arguments_of("tap DST [from SRC] ODDS...", "tap a x y") == {"DST": ["a"], "ODDS": ["x", "y"]}
+    assert arguments_of("tap DST [from SRC] FAULTS...", "tap a x y") == {"DST": ["a"], "FAULTS": ["x", "y"]}
     assert arguments_of("stop [CLERK]", "stop") == {}
 
 

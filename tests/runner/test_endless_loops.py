@@ -54,7 +54,7 @@ def test_an_endless_loop_is_named_by_its_first_line_and_keeps_its_trace(tmp_path
     """
     failure = failure_with(code, tmp_path)
     first, place, advice = failure.message.splitlines()
-    assert first.endswith("vs-1 does not go on while it handles Ping")
+    assert first.endswith("vs-1 makes no progress while it handles Ping")
     assert place.endswith(" in ping: while request.me:")
     assert "why its condition stays true" in advice
     *_, last_output, verdict = Path(failure.folder, "trace.jsonl").read_text().splitlines()

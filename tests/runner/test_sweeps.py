@@ -89,7 +89,7 @@ def test_a_sweep_whose_episodes_are_not_triggered_says_so_and_keeps_its_points(c
     changed(counter_sweep, 'SUITE = "counter"', 'SUITE = "counter"\nlabs.cluster.sweep.STEP_TIMEOUT = 0.05')
     said = lab("test", counter_sweep, "--world", world, "--seed", 1, status=0).stdout
     assert "0 episodes, 5 more not triggered)" in said
-    assert "* in 1 test, a sweep played few episodes or none" in said
+    assert "* in 1 test, a sweep ran few episodes or none" in said
     assert re.search(r"1/1 +points", said)
 
 

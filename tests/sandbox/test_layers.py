@@ -203,7 +203,7 @@ def test_a_thread_cannot_wait_for_another_one_as_in_vfork(offered: Offered) -> N
 @pytest.mark.skipif(sys.platform != "linux", reason="this depends on how Linux delivers signals")
 @pytest.mark.slow
 def test_a_pause_stops_the_other_threads_if_the_first_one_waits_in_the_kernel(tmp_path: Path) -> None:
-    """The first thread waits until its child runs a program, and the child waits for ever to open a pipe."""
+    """The main thread waits until its child runs a program, and the child waits for ever to open a pipe."""
     os.mkfifo(tmp_path / "pipe")
     code = (
         "import os, signal, threading\n"
@@ -302,7 +302,7 @@ def test_the_filter_ignores_an_argument_that_a_call_does_not_use(offered: Offere
 
 
 def test_a_server_cannot_keep_its_closed_connections_for_longer(offered: Offered) -> None:
-    """Without a network of its own, these would occupy the ports of all later submissions."""
+    """Without a separate network namespace, these would occupy the ports of all later submissions."""
     needs(offered, "calls")
 
     def set_option(level: int, option: int) -> str:
@@ -516,7 +516,7 @@ def test_a_file_cannot_hide_by_changing_its_name(tmp_path: Path, monkeypatch: py
 def test_a_process_cannot_hide_by_getting_a_new_first_thread(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, then: dict[str, int], hidden: bool
 ) -> None:
-    """A process that is dying is also without its first thread for a moment, but does not get a new one."""
+    """A process that is dying is also without its main thread for a moment, but does not get a new one."""
     statuses = itertools.chain([{"Threads": 2}], itertools.repeat(then))
     monkeypatch.setattr(resource_monitor, "status_of", lambda _: next(statuses))
     assert bool(resource_monitor.measure_usage([os.getpid()], tmp_path, Limits()).hidden) == hidden

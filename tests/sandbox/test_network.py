@@ -665,7 +665,7 @@ async def test_no_server_runs_on_if_the_harness_fails_to_note_its_start(
 
 @pytest.mark.slow
 async def test_the_harness_follows_no_link_in_the_folder_of_a_server(cluster: ConfinedCluster, tmp_path: Path) -> None:
-    """A server could make such a link on a machine without a filter for system calls."""
+    """A server could make such a link on a machine without a system call filter."""
     precious = tmp_path / "precious"
     precious.write_text("results")
     await cluster.start("rogue", "a")
@@ -828,5 +828,5 @@ async def test_memory_is_not_reported_as_0_if_the_first_thread_has_ended(
 ) -> None:
     await cluster.start("rogue", "a")
     monkeypatch.setattr(resource_monitor, "has_main_thread_exited", lambda _: True)
-    with pytest.raises(ServerStopped, match="it ended its first thread"):
+    with pytest.raises(ServerStopped, match="its main thread exited"):
         cluster.memory("a")

@@ -128,9 +128,7 @@ def check_at_once(place: str, came: Graded) -> None:
 def check_missing_layers_are_named(came: Graded) -> None:
     missing = {"landlock", "links", "network", "processes"}
     assert set(came.grade("good")["missing_layers"]) == missing
-    assert (
-        "the sandbox of this machine lacks landlock (Landlock, which closes other files to servers), links" in came.said
-    )
+    assert "the sandbox of this machine lacks landlock (Landlock, which restricts file access), links" in came.said
     assert "submissions can ignore cut links" in came.said
     assert "The submissions run one after the other" in came.said
     gradescope = json.loads(next(came.out.glob("gradescope/good*.json")).read_text())

@@ -234,7 +234,7 @@ def why_stopped(submission: Path, limits: str, offered: Offered) -> str:
         ("fills_disk", "disk=100MiB", "was stopped by the sandbox: it had files of"),
         ("maps_files", "disk=100MiB,files=4096", "was stopped by the sandbox: it mapped more files"),
         ("hides_in_memory", "disk=100MiB", "was stopped by the sandbox: it hid a deleted file"),
-        ("loses_its_head", "disk=100MiB", "was stopped by the sandbox: it ended its first thread"),
+        ("loses_its_head", "disk=100MiB", "was stopped by the sandbox: its main thread exited"),
         ("watches", "files=1024", "was stopped by the sandbox: it watched more than 10000 files"),
         ("hides_an_epoll", "files=1024", "was stopped by the sandbox: it watched the same file more than 100 times"),
         ("makes_epolls", "files=1024", "Too many open files"),

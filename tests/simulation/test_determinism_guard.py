@@ -105,7 +105,7 @@ def test_code_that_never_waits_is_stopped() -> None:
     outcome = misbehave("endless_loop")
     assert outcome.status == "failed"
     assert outcome.runaway
-    assert "Runaway: s-1 does not go on while it handles Misbehave\n" in outcome.message
+    assert "Runaway: s-1 makes no progress while it handles Misbehave\n" in outcome.message
     assert "at echo_lab/mischief.py:" in outcome.message
     assert " in endless_loop: while True:" in outcome.message
 

@@ -42,7 +42,7 @@ def test_a_role_that_serves_nothing_is_an_error() -> None:
 
     outcome = play(scenario)
     assert outcome.status == "failed"
-    assert "a (silent) ended without serving anything" in outcome.message
+    assert "a (silent) returned without serving anything" in outcome.message
 
 
 async def test_a_server_gets_a_copy_of_its_arguments(cluster: SimCluster) -> None:
@@ -239,7 +239,7 @@ def test_an_exception_in_a_handler_stops_the_server_and_the_test() -> None:
 
     outcome = play(scenario)
     assert outcome.status == "failed"
-    assert "s-1 (echo) ended by itself. A server runs until it is killed.\nKeyError" in outcome.message
+    assert "s-1 (echo) exited unexpectedly. A server runs until it is killed.\nKeyError" in outcome.message
     assert "roles.py" in outcome.message
     assert "KeyError: 'no such misdeed'" in outcome.message
     assert "asyncio" not in outcome.message  # only the lines of the server are shown
@@ -253,7 +253,7 @@ def test_a_server_must_not_exit() -> None:
 
     outcome = play(scenario)
     assert outcome.status == "failed"
-    assert "s-1 (echo) ended by itself" in outcome.message
+    assert "s-1 (echo) exited unexpectedly" in outcome.message
     assert "in exits\n    sys.exit(0)\n" in outcome.message
     assert outcome.message.endswith("SystemExit: 0")
 
@@ -265,7 +265,7 @@ def test_an_exception_in_a_server_ends_a_wait_of_the_test_at_once() -> None:
 
     outcome = play(scenario)
     assert outcome.status == "failed"
-    assert "s-1 (broken) ended by itself. A server runs until it is killed.\nZeroDivisionError" in outcome.message
+    assert "s-1 (broken) exited unexpectedly. A server runs until it is killed.\nZeroDivisionError" in outcome.message
     assert "ZeroDivisionError: one of its own" in outcome.message
     assert outcome.virtual_seconds < 1
 

@@ -77,7 +77,7 @@ def test_the_guard_is_installed_before_the_test_is_imported(worker: SimWorker) -
 def test_a_seed_that_ends_the_worker_does_not_stop_the_others(worker: SimWorker) -> None:
     outcomes = run(worker, "test_ends_the_worker", [1, 2, 3, 4, 5])
     assert [outcome.status for outcome in outcomes] == ["passed", "error", "passed", "error", "passed"]
-    assert "the simulation's process ended (exit status 7)" in outcomes[1].message
+    assert "the simulation's process exited (exit status 7)" in outcomes[1].message
 
 
 def test_a_worker_that_always_ends_is_not_restarted_forever(worker: SimWorker) -> None:

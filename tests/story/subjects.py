@@ -21,7 +21,7 @@ def check_story(header, trace):
         assert not subject.asked
         return
     if verdict.symptom == "stop":
-        assert all(f"{name} ends by itself" in story.lines[-1].text for name in subject.servers)
+        assert all(f"{name} exits unexpectedly" in story.lines[-1].text for name in subject.servers)
         return
     if subject.asked:
         assert subject.asked in story.lines[-1].text

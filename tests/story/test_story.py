@@ -205,7 +205,7 @@ def test_a_crash_shows_the_last_message_and_does_not_repeat_the_panic():
     run.events += [Event(1.0 + at / 1000, "log", "pb-1", text=line) for at, line in enumerate(lines)]
     run.events.append(Event(1.1, "crash", "pb-1", text="exit status 2"))
     run.message(0.9, "ck-1", "pb-1", "Write", [])
-    told = run.told("pb-1 ended by itself", 1.2)
+    told = run.told("pb-1 exited unexpectedly", 1.2)
     assert "ck-1 → pb-1: Write()" in told
     assert "goroutine" not in told
 

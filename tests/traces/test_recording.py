@@ -99,7 +99,7 @@ def in_simulation(folder: Path) -> list[Event]:
         await script(cluster)
 
     outcome = play(scenario, folder=folder)
-    assert "ended by itself" in outcome.message
+    assert "exited unexpectedly" in outcome.message
     assert outcome.digest == play(_unrecorded).digest, "recording has changed the run"
     return read(folder / FILE)[1]
 

@@ -46,7 +46,7 @@ def _tidy(data: bytes) -> bytes:
         try:
             data = data.decode("utf-16").encode()
         except UnicodeDecodeError:
-            raise BadLine("the text begins as UTF-16, but does not go on like that. Save it as UTF-8") from None
+            raise BadLine("the text begins as UTF-16, but does not continue like that. Save it as UTF-8") from None
     return data.removeprefix(codecs.BOM_UTF8).replace(b"\r\n", b"\n").replace(b"\r", b"\n")
 
 

@@ -10,8 +10,8 @@ MAX_FILE_BYTES: Final = 1024**3
 MAX_SLOW_FORMAT_BYTES: Final = 64 * 1024**2
 """The maximum size in bytes of a file that is not in JSON lines. The other formats are much slower to read."""
 MAX_DEPTH: Final = 100
-"""The maximum number of brackets within brackets."""
-TOO_DEEP_MESSAGE: Final = f"has too many brackets within brackets (the limit is {MAX_DEPTH})"
+"""The maximum nesting depth of brackets."""
+TOO_DEEP_MESSAGE: Final = f"is nested too deeply (the limit is {MAX_DEPTH})"
 
 
 class BadLine(ValueError):
