@@ -17,8 +17,8 @@ from labs import cli
 from labs.__main__ import main
 from labs.support import html
 
-MODULES = "debugger.cause report.showing runner.searching"
-STAFF_MODULES = "grade.grading_run handout"
+MODULES = "debugger.auto_shrink report.show_command runner.seed_search"
+STAFF_MODULES = "grade.grade_command handout"
 
 
 def become(words, folder, environment, streams):

@@ -180,7 +180,7 @@ class EpisodeTrap:
         """
         cluster = self._cluster
         began = cluster.starting.get(message.src)
-        if began is None or not cluster.episode_arose:
+        if began is None or not cluster.episode_triggered:
             return False
         seconds_left = began + BLOCKED_AFTER_SECONDS * cluster.patience - cluster.now()
 

@@ -122,10 +122,10 @@ def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -
     )
     for line in outcome.message.strip().splitlines():
         console.print(Text(printable_line(line), "red"))
-    if debugged.item.episode and outcome.status == "passed" and not outcome.arose:
+    if debugged.item.episode and outcome.status == "passed" and not outcome.triggered:
         console.print(Text(debugged.item.with_episode(NOT_TRIGGERED_NOTE)))
     elif debugged.item.episode:
-        console.print(Text(debugged.item.with_episode("", outcome.arose).strip()))
+        console.print(Text(debugged.item.with_episode("", outcome.triggered).strip()))
     go_warning = debugged.schedule.about_go(outcome) if debugged.schedule else ""
     if go_warning:
         console.print(Text(go_warning, "yellow"))

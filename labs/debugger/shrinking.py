@@ -96,7 +96,7 @@ def shrink(
     if again.digest != best.digest:
         console.print("Repeating the shrunk run gave a different run, so nothing was saved.")
         return EXIT_FAILED
-    message = item.with_episode(best.message.strip(), best.arose)
+    message = item.with_episode(best.message.strip(), best.triggered)
     Schedule.of(item, patience, message, best).write(out)
     console.print(
         f"before  {describe_counts(first.choices)}; {first.messages} messages in {first.virtual_seconds:.1f} s"

@@ -155,6 +155,6 @@ def _gave_up(key: str, step_limit: float, reason: str) -> str:
     return (
         f"gave up on key {shown(key)}: {step_limit:,} steps of the search were not enough to decide. {reason}, and the"
         " number of orders to try grows exponentially with the operations that overlap. Give each write a value of its"
-        ' own, with a mark at its end so that none runs into the next ("1;", "2;"), use more keys or fewer clients at'
-        " once, or allow more steps"
+        ' own, with a mark at its end so that none runs into the next ("1;", "2;"), use more keys or fewer concurrent'
+        " clients, or allow more steps"
     )

@@ -136,11 +136,11 @@ class GradedItem:
         defaults = {"limit": self.grade.within * options.patience, "episode": self.episode}
         return replace_fields(job, **(defaults | fields))
 
-    def with_episode(self, message: str, arose: bool = True) -> str:
+    def with_episode(self, message: str, triggered: bool = True) -> str:
         """Add the description of the episode, if there is one, to the message of a failure."""
         if not self.episode:
             return message
-        if not arose:
+        if not triggered:
             return f"{message}\n{BEFORE_EPISODE_NOTE}"
         return f"{message}\nThe episode's plan: {Episode.named(self.episode).in_words()}."
 

@@ -238,7 +238,7 @@ class ProcessRunner:
             status = await process_run.run(limit)
             self.has_hung = process_run.has_hung
             self._learned = cluster.episodes
-            self._arose = cluster.episode_arose
+            self._arose = cluster.episode_triggered
             failure.tidy()
             failure.message = item.with_episode(failure.message, self._arose)
             failure.episode = item.episode

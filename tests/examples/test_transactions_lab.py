@@ -132,7 +132,7 @@ def test_senseless_replies_crash_no_episode(kind, monkeypatch):
 
     async def lie(cluster, address, request, timeout):
         reply = await peek(cluster, address, request, timeout)
-        return random.choice(LIES[kind](reply)) if cluster.episode_arose and type(reply).__name__ == kind else reply
+        return random.choice(LIES[kind](reply)) if cluster.episode_triggered and type(reply).__name__ == kind else reply
 
     monkeypatch.setattr(SimCluster, "peek", lie)
     for item in (each for each in graded_items(COURSE, *LAB.suites).values() if each.grade.episodes):

@@ -42,7 +42,7 @@ def test_every_kind_of_event_is_described_with_an_example() -> None:
 
 @pytest.mark.parametrize("struct", [Event, Header, RunVerdict])
 def test_every_field_is_described(struct: type[msgspec.Struct]) -> None:
-    for field in struct.__struct_fields__:
+    for field in struct.__struct_encode_fields__:
         assert f"`{field}`" in TEXT or f'"{field}"' in TEXT, field
 
 
