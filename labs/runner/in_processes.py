@@ -67,7 +67,7 @@ class ProcessRunner:
         self._programs = programs
         self._learned: list[str] = []
         """The names of the episodes that the latest run of a sweep has found."""
-        self._arose = False
+        self._triggered = False
         """Whether the episode of the latest run has been triggered."""
         self.has_hung = False
         """Whether the latest run has hung."""
@@ -127,7 +127,7 @@ class ProcessRunner:
             self._room = bytes_left
             report = self._conclusively(item.for_episode(name), seed, folder)
             starved += report.starved
-            return episode_selection.EpisodeRun(report.status == "passed", self._arose)
+            return episode_selection.EpisodeRun(report.status == "passed", self._triggered)
 
         if not item.episode and not run_episode("").passed:  # the run without an episode fills `_learned`
             return report
@@ -238,9 +238,9 @@ class ProcessRunner:
             status = await process_run.run(limit)
             self.has_hung = process_run.has_hung
             self._learned = cluster.episodes
-            self._arose = cluster.episode_triggered
+            self._triggered = cluster.episode_triggered
             failure.tidy()
-            failure.message = item.with_episode(failure.message, self._arose)
+            failure.message = item.with_episode(failure.message, self._triggered)
             failure.episode = item.episode
             if status == "failed":
                 failure.catches = translate_hint(program.language, item.hint_for(failure.finding))

@@ -8,13 +8,13 @@ from hypothesis import strategies as st
 from labs.cluster.episode_selection import MAX_REPLACEMENTS, EpisodeCounts, EpisodeRun, run_episodes
 
 
-def ran(order, size, seed=1, tries=2, arises_at=None, failing=""):
-    """Return the tally and all runs. `arises_at` has the try in which an episode arises, if that is not the first."""
+def ran(order, size, seed=1, tries=2, triggers_at=None, failing=""):
+    """Return the tally and all runs. `triggers_at` has the try in which an episode arises, if that is not the first."""
     runs = []
 
     def run(name):
         runs.append(name)
-        return EpisodeRun(name not in failing, runs.count(name) >= (arises_at or {}).get(name, 1))
+        return EpisodeRun(name not in failing, runs.count(name) >= (triggers_at or {}).get(name, 1))
 
     return run_episodes(order, size, run, tries, seed), "".join(runs)
 
@@ -25,22 +25,22 @@ def test_seeds_go_through_the_order_and_begin_again():
 
 
 def test_an_episode_gets_a_second_try_and_then_the_next_one_replaces_it():
-    assert ran("abcde", 3, arises_at={"a": 2, "b": 3}) == (EpisodeCounts(5, set("acd"), {"b"}), "aabbcd")
+    assert ran("abcde", 3, triggers_at={"a": 2, "b": 3}) == (EpisodeCounts(5, set("acd"), {"b"}), "aabbcd")
 
 
 def test_a_failure_ends_the_sweep_without_a_second_try():
     assert ran("abcde", 4, failing="b") == (EpisodeCounts(5, set("ab")), "ab")
-    assert ran("abcde", 4, failing="b", arises_at={"b": 2}) == (EpisodeCounts(5, {"a"}, {"b"}), "ab")
+    assert ran("abcde", 4, failing="b", triggers_at={"b": 2}) == (EpisodeCounts(5, {"a"}, {"b"}), "ab")
 
 
 @given(st.lists(st.integers(1, 3), max_size=60), st.integers(1, 30))
-def test_only_episodes_that_arose_count_and_the_runs_have_a_limit(needed_tries, size):
-    arises_at = {chr(ord("A") + number): each for number, each in enumerate(needed_tries)}
-    order = "".join(arises_at)
-    counts, runs = ran(order, size, arises_at=arises_at)
+def test_only_triggered_episodes_count_and_the_runs_have_a_limit(needed_tries, size):
+    triggers_at = {chr(ord("A") + number): each for number, each in enumerate(needed_tries)}
+    order = "".join(triggers_at)
+    counts, runs = ran(order, size, triggers_at=triggers_at)
     tried = "".join(Counter(runs))
     assert order.startswith(tried)
-    assert counts.ran == {name for name in tried if arises_at[name] <= 2}
+    assert counts.ran == {name for name in tried if triggers_at[name] <= 2}
     assert counts.missed == set(tried) - counts.ran
     assert len(tried) <= size + MAX_REPLACEMENTS
     assert len(counts.ran) == size or tried == order[: size + MAX_REPLACEMENTS]
