@@ -13,7 +13,7 @@ logs of the run.
 import asyncio
 import math
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from textwrap import indent
 from typing import Any, Final, NamedTuple
@@ -231,12 +231,12 @@ def _long_waits(waits: list[WaitingCall], snapshots: Mapping[str, Snapshot]) -> 
 
 
 def _faults(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> list[str]:
-    """Describe the servers that are paused or killed, and the links that do not work."""
-    lines = []
-    for state in ("paused", "killed"):
-        names = [name for name, snapshot in snapshots.items() if snapshot.state == state]
-        if names:
-            lines.append(f"{state}: {', '.join(names)}")
+    """Describe the servers that are killed or have another fault, and the links that do not work."""
+    servers_by_fault = defaultdict(list)
+    for name, snapshot in snapshots.items():
+        for fault in ["killed"] if snapshot.state == "killed" else cluster.faults_of(name):
+            servers_by_fault[fault].append(name)
+    lines = [f"{fault}: {', '.join(names)}" for fault, names in servers_by_fault.items()]
     return lines + describe_cuts(cluster)
 
 

@@ -9,8 +9,9 @@ from typing import Any
 from labs.cluster.request_log import RequestLog
 from labs.cluster.waiting import Timing
 from labs.traces.events import NO_DATA, Event, EventData, Kind, LastAnswer
+from labs.traces.fault_states import FaultStates
 from labs.traces.history import History, Operation
-from labs.traces.kinds import Subkind
+from labs.traces.kinds import PROCESS_CHANGES, Subkind
 from labs.traces.message_bodies import MAX_BODY_LENGTH, truncate_text
 from labs.traces.message_shapes import Shape
 from labs.traces.recorder import Recorder
@@ -63,6 +64,7 @@ class Recording(Timing):
         """What the servers have said about their state after the test (`query_final_state`)."""
         self.started_as: dict[str, str] = {}
         """The role of each server and clerk."""
+        self._process_states = FaultStates()
         self.seen = MessageCounts()
         """What the simulated network has counted, such as `repeated` and `duplicates`."""
 
@@ -82,11 +84,17 @@ class Recording(Timing):
         """Add an event to the trace, with the current time. See `labs.traces.events.Event`."""
         if kind == "start":
             self.started_as[src] = text
+        if kind in PROCESS_CHANGES:
+            self._process_states.add(0, Event(self.now(), kind, src))  # without a trace, an event has no index
         if self.recorder is not None:
             if kind == "start" and not self._has_started:
                 self._has_started = True
                 body = self.shapes or None
             self.recorder.add(Event(self.now(), kind, src, dst, number, method, body, text, subkind, data))
+
+    def faults_of(self, name: str) -> list[str]:
+        """Return the faults that a living process has now, such as "paused". They follow from the table `KINDS`."""
+        return [state for state in self._process_states.of((name,)) if state != "dead"]
 
     def stop_recording(self) -> None:
         """End the recording, because the test is over. Calling this again does nothing."""

@@ -51,7 +51,8 @@ def _server(cluster: SimCluster, name: str) -> ServerSnapshot:
     snapshot = cluster.snapshot_now(name)
     lines = cluster.log(name).splitlines()[-LOG_TAIL_LINES:]
     role = cluster._started[name][0]
-    result = ServerSnapshot(name, role, snapshot.state, log=[printable_line(line) for line in lines])
+    state = ", ".join(cluster.faults_of(name)) or snapshot.state
+    result = ServerSnapshot(name, role, state, log=[printable_line(line) for line in lines])
     if process is not None and process.alive:
         if process.handlers is not None:
             result.fields = fields_of(process.handlers, (SimHost, SimProcess, Network, MemoryDisk))

@@ -64,7 +64,7 @@ class ServerSnapshot(msgspec.Struct):
     name: str
     role: str
     state: str
-    """One of "running", "paused" and "killed"."""
+    """Either "running", "killed", or the faults of the process, such as "paused"."""
     fields: list[Field] = []
     tasks: list[TaskSnapshot] = []
     calls: list[str] = []

@@ -19,7 +19,7 @@ MAX_READ_BYTES: Final = 64 * 1024
 """At most this many new bytes of a log are read at a time. If more are new, the older ones are skipped."""
 HALF_A_DAY: Final = timedelta(hours=12)
 
-_MARK: Final = re.compile(r"--- \d+\.\d{3} s: (start as|killed|paused|resumed)")
+_MARK: Final = re.compile(r"--- \d+\.\d{3} s: ")
 """A line that the harness wrote to the log."""
 _TIMESTAMPED_LINE: Final = re.compile(r"(?P<time>\d\d:\d\d:\d\d\.\d{6}) (?P<name>\S+) (?P<text>.*)")
 """A line that was written by `Host.log`."""

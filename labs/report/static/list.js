@@ -1,5 +1,6 @@
 /** The list of events beside the picture. Only the visible rows exist as elements, so it can be very long. */
 
+import {INFO} from "./kinds.js";
 import {KINDS, groupOf} from "./model.js";
 import {el} from "./dom.js";
 
@@ -68,7 +69,7 @@ export class EventList {
     const row = el("div", {class: classes.filter(Boolean).join(" "), role: "option", id: `event-${event}`,
       "aria-selected": event === this.selected, "aria-posinset": place + 1, "aria-setsize": this.events.length},
     el("span", {class: "when"}, trace.t[event].toFixed(3)), el("span", {class: "who"}, lane),
-    el("span", {class: "sign", title: group}, SIGNS[group]), el("span", {class: "what"}, trace.describe(event).split("\n", 1)[0].slice(0, 400)));
+    el("span", {class: "sign", title: group}, INFO[kind].sign || SIGNS[group]), el("span", {class: "what"}, trace.describe(event).split("\n", 1)[0].slice(0, 400)));
     row.style.top = `${place * ROW}px`;
     row.dataset.event = event;
     return row;
