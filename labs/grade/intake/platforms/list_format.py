@@ -161,6 +161,7 @@ class ListWriter:
     def write(self, rows: list[list[str]], position: int) -> bytes:
         """Return the file. `rows` are the headings and all rows of the list, with the points in column `position`.
 
+        A cell that gets no grade keeps its old text. In a list with semicolons, points may have a decimal comma.
         Leave out the grades of other assignments if the platform would import them, too. They may be out of date.
         """
         return spreadsheet.as_csv(rows, self.table.sheet.separator, self.table.sheet.encoding)
