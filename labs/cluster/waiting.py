@@ -46,13 +46,13 @@ class Timing(ABC):
 
     async def timed_sleep(self, seconds: float) -> float:
         """Sleep, and return how many seconds too long that took because the machine was busy with other programs."""
-        began, computed_before = self.now(), self.cpu_time()
+        began, computed_before = self.now(), self.processor_time()
         await self.sleep(seconds)
         overslept = self.now() - began - seconds
-        computed = self.cpu_time() - computed_before
+        computed = self.processor_time() - computed_before
         return max(0.0, overslept - computed)
 
-    def cpu_time(self) -> float:
+    def processor_time(self) -> float:
         """Return the seconds for which the servers and the harness have computed. The simulation counts none."""
         return 0.0
 

@@ -248,7 +248,7 @@ class ProcessCluster(Cluster):
         self._spawned.add(task)
         return task
 
-    def cpu_time(self) -> float:
+    def processor_time(self) -> float:
         return self.processors.seconds() + time.process_time()
 
     # --- servers -----------------------------------------------------------------------------------------------------
