@@ -98,15 +98,15 @@ class UsageMeter:
     def is_due(self, processes: list[int]) -> bool:
         """Whether the server must be measured again. If so, the caller has to do that now, and to set `usage`."""
         try:
-            cpu_time = sum(time.clock_gettime(cpu_clock_of(process)) for process in processes)
+            processor_time = sum(time.clock_gettime(cpu_clock_of(process)) for process in processes)
         except OSError:  # a process has just ended
             return True
         now = time.monotonic()
-        is_idle = processes == self._processes and cpu_time - self._cpu_time < REMEASURE_CPU_SECONDS
+        is_idle = processes == self._processes and processor_time - self._cpu_time < REMEASURE_CPU_SECONDS
         if is_idle and now - self._measured_at < MAX_MEASUREMENT_AGE:
             return False
         self._processes = processes
-        self._cpu_time = cpu_time
+        self._cpu_time = processor_time
         self._measured_at = now
         return True
 
