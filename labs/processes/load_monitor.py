@@ -14,6 +14,7 @@ start of tests, so that tests which run side by side seldom reach this limit.
 
 Linux prefers a thread that mostly sleeps to one that computes. So a server that handles long messages can starve while
 the harness's delays stay short. For this case, the harness also asks how long each server has waited for a core.
+It asks the same about its own event loop, which sends the test's Pings and forwards the messages of taps.
 
 Linux also reports "steal": CPU time that the hypervisor gave to other virtual machines. If too much time is
 stolen, the machine counts as busy, too. The same holds if tasks wait for the disk most of the time: then servers can be
@@ -69,6 +70,10 @@ MAX_WAIT_RATIO: Final = 10
 Both times are sums over its threads and its whole life. Only servers that are alive at the failure are checked.
 Beside the other tests of `lab test`, the ratio is up to 8 for our solution in Go, and up to 4 for a textbook Paxos.
 """
+MAX_LOOP_WAIT_FRACTION: Final = 0.85
+"""The highest acceptable share of time in which the event loop waits for a core. Waiting for a lock does not count."""
+LOOP_WAIT_SAMPLES: Final = 8
+"""That share is measured over this many samples, about 0.4 s. If a Ping is this late, its sender seems dead."""
 MAX_STEAL_FRACTION: Final = 0.2
 """The highest acceptable share of CPU time that other virtual machines take, measured over one second."""
 MAX_IO_STALL_FRACTION: Final = 0.5
@@ -179,6 +184,10 @@ class LoadMonitor:
         """
         self._lags = deque[float](maxlen=MEAN_LAG_SAMPLES)
         """The latest delays. A delay counts as 0 if the test's servers or the harness itself caused it."""
+        self._loop_thread = threading.get_native_id()
+        self._loop_waited = 0.0
+        self._loop_waits = deque[tuple[float, float]](maxlen=MEAN_LAG_SAMPLES)
+        """For each of the latest samples: how long the event loop waited for a core, and how long the sample took."""
         self._scheduler_times = scheduler_times
         self._starved: list[SchedulerTimes] = []
         self.used = used
@@ -195,6 +204,7 @@ class LoadMonitor:
     def start(self) -> None:
         """Start measuring."""
         self._kills_before = self._kills = memory_kills()
+        self._loop_waited = run_queue_seconds(self._loop_thread)
         self._thread.start()
 
     def stop(self) -> None:
@@ -230,7 +240,8 @@ class LoadMonitor:
         took = time.monotonic() - began
         harness_time = time.process_time() - harness_time_before
         server_time = self.used()
-        self._add_tick(took, harness_time, server_time - server_time_before)
+        waited_before, self._loop_waited = self._loop_waited, run_queue_seconds(self._loop_thread)
+        self._add_tick(took, harness_time, server_time - server_time_before, self._loop_waited - waited_before)
         return server_time
 
     def _check_tcp_memory(self) -> None:
@@ -240,20 +251,29 @@ class LoadMonitor:
             if self._has_own_network and self._buffered <= MAX_BUFFERED_BYTES:
                 self._buffered = sum(each.waiting for each in tcp_table.read())
 
-    def _add_tick(self, took: float, harness_time: float, server_time: float) -> None:
+    def _add_tick(self, took: float, harness_time: float, server_time: float, loop_wait: float = 0.0) -> None:
         """Add the measurement of a sleep that lasted `took` seconds.
 
-        The other arguments are the CPU time that the harness and the test's own servers used meanwhile.
+        The other arguments are the CPU time that the harness and the test's own servers used meanwhile, and
+        the time for which the event loop waited for a core.
         """
         lag = took - SAMPLE_INTERVAL
         available_time = cores() * took - harness_time
         if server_time > MAX_SERVER_CPU_FRACTION * available_time:
             self.own_lag = max(self.own_lag, lag)
-            lag = 0.0
+            lag = loop_wait = 0.0
         elif harness_time > MAX_HARNESS_CPU_SECONDS:
             lag = 0.0
         self.lag = max(self.lag, lag)
         self._lags.append(lag)
+        self._loop_waits.append((loop_wait, took))
+
+    def _loop_wait_fraction(self) -> float:
+        """Return the highest share of time in which the event loop has lately waited for a core."""
+        samples = list(self._loop_waits)
+        windows = (samples[end - LOOP_WAIT_SAMPLES : end] for end in range(LOOP_WAIT_SAMPLES, len(samples) + 1))
+        shares = (sum(wait for wait, _ in window) / sum(took for _, took in window) for window in windows)
+        return min(1.0, max(shares, default=0.0))
 
     def _add_counters(self, before: Counters, now: Counters) -> None:
         """Add the measurement of one window, from the counters at its start and at its end."""
@@ -293,6 +313,8 @@ class LoadMonitor:
         elif self._starved and mean > LOW_MEAN_LAG:
             running, waiting = self._starved[0]
             reasons.append(f"a server had to wait {waiting:.0f} s for a core, and could run for only {running:.1f} s")
+        elif (share := self._loop_wait_fraction()) > MAX_LOOP_WAIT_FRACTION:
+            reasons.append(f"for a moment, the harness had to wait for a core {share:.0%} of the time")
         if self.steal > MAX_STEAL_FRACTION:
             reasons.append(f"for a second, {self.steal:.0%} of the CPU time went to other virtual machines")
         if self.stall > MAX_IO_STALL_FRACTION and self.traffic().read <= MAX_DISK_READ_BYTES and not self._ignores_disk:
@@ -319,6 +341,14 @@ class LoadMonitor:
                 f"{traffic / 2**20:.1f} MiB on its disk."
             )
         return ""
+
+
+def run_queue_seconds(thread: int) -> float:
+    """Return how long a thread of this process has waited for a core so far, or 0 if the system does not count that."""
+    with contextlib.suppress(OSError, ValueError):
+        _, waited, *_ = _read(f"/proc/self/task/{thread}/schedstat").split()
+        return int(waited) / 1e9
+    return 0.0
 
 
 def has_free_ports() -> bool:

@@ -149,6 +149,33 @@ def test_a_server_that_starves_is_reported_even_if_the_harness_does_not(running,
     assert seen.overload_reason().startswith("a server had to wait") == is_excused
 
 
+@pytest.mark.parametrize(
+    ("shares", "own", "is_excused"),
+    [
+        ([0.1] * 30 + [0.95] * 8 + [0.1] * 5, 0.1, True),
+        ([0.7] * 40, 0.1, False),
+        ([0.95] * 4, 0.1, False),  # too short to make a server seem dead
+        ([0.95] * 8 + [0.1] * 200, 0.1, False),  # long before the failure
+        ([0.95] * 40, 0.9, False),  # the servers have taken the cores
+    ],
+)
+def test_an_event_loop_that_starves_is_reported_even_if_the_monitor_wakes_in_time(shares, own, is_excused):
+    seen = LoadMonitor()
+    took = load_monitor.SAMPLE_INTERVAL
+    for share in shares:
+        seen._add_tick(took, harness_time=0.0, server_time=own * took * cores(), loop_wait=share * took)
+    assert ("wait for a core 95%" in seen.overload_reason()) if is_excused else not seen.overload_reason()
+
+
+def test_each_sample_has_the_new_waits_of_the_event_loop(monkeypatch):
+    monkeypatch.setattr(load_monitor, "_read", Mock(side_effect=[b"7 1000000000 3\n", b"8 3000000000 4\n"]))
+    seen = LoadMonitor()
+    seen._stopped.set()  # so that it does not sleep
+    for _ in range(2):
+        seen._tick(0.0)
+    assert [wait for wait, _ in seen._loop_waits] == [1.0, 2.0]
+
+
 @pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this system does not count the waits for a core")
 def test_processes_that_share_a_core_wait_for_it():
     code = f"""
