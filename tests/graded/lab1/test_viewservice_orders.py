@@ -40,6 +40,8 @@ GRADED: Final = [
 LENGTH: Final = 3
 SEEDS: Final = 20
 """This many seeds in a row play all orders of `LENGTH` events."""
+MAX_PROCESSES: Final = 6
+"""This many real view servers run at once. With more, the test cannot send its Pings in time on a busy machine."""
 
 
 def next_events(order: list[Event]) -> Iterator[Event]:
@@ -67,14 +69,16 @@ def all_orders() -> list[list[Event]]:
 async def play_side_by_side(cluster: Cluster, orders: list[list[Event]]) -> None:
     """Play each order on a view server of its own."""
     starting = asyncio.Lock()
+    running = asyncio.Semaphore(MAX_PROCESSES if cluster.world == "process" else len(orders))
 
     async def play(name: str, order: list[Event]) -> None:
-        async with starting:  # many starts at once would delay the Pings of the others
-            await cluster.start("viewserver", name)
-        players = Players(cluster, name)
-        with about_newest_view(players):
-            await Order.play(players, order)
-        await cluster.kill(name)
+        async with running:
+            async with starting:  # many starts at once would delay the Pings of the others
+                await cluster.start("viewserver", name)
+            players = Players(cluster, name)
+            with about_newest_view(players):
+                await Order.play(players, order)
+            await cluster.kill(name)
 
     names = [f"order{number}-vs" for number, _ in enumerate(orders, len(cluster.names) + 1)]
     await cluster.gather(*map(play, names, orders))
