@@ -48,6 +48,6 @@ The command line:
 Each server starts in `common/main.py`, which imports the code of a submission.
 """
 
-from labs import compat
+from labs import legacy_imports
 
-compat.install()
+legacy_imports.install()

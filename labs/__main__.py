@@ -5,7 +5,7 @@ import os
 import signal
 import sys
 
-from labs.support.environment import drop_tool_variables
+from labs.support.clean_environment import drop_tool_variables
 
 
 def main() -> None:

@@ -3,16 +3,7 @@
 These names keep their meaning in later releases.
 """
 
-from labs.cluster import (
-    CallFailed,
-    Clerk,
-    Cluster,
-    ForbiddenReply,
-    Held,
-    Link,
-    NotInTime,
-    ServerStopped,
-)
+from labs.cluster import CallFailed, Clerk, Cluster, ForbiddenReply, Held, Link, NotInTime, ServerStopped
 from labs.cluster.attack import Attack
 from labs.cluster.background_tasks import Actor, Stream, held_request
 from labs.cluster.disks import DiskFaults, Remains, ServerDisk

@@ -19,8 +19,8 @@ from labs.course import Course
 from labs.course.submission import SubmissionCommand, check_runnable, code_folder, commands, packages, unused_changes
 from labs.go import go_submission
 from labs.presubmit import checks
+from labs.presubmit.import_graph import imported_names, parse
 from labs.presubmit.mentioned_files import quoted_paths
-from labs.presubmit.python_modules import imported_names, parse
 from labs.starter import official_files
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.files import EXCLUDED_PATHS

@@ -24,7 +24,7 @@ from labs.linearizability import STEP_LIMIT, by_key, check
 from labs.linearizability.files.detect_format import read
 from labs.linearizability.keys.search import Budget, search
 from labs.linearizability.micro_operations import MicroOperation, transaction
-from labs.linearizability.values import encode_value
+from labs.linearizability.non_string_values import encode_value
 from labs.traces.history import Operation
 
 TARGET_CHECK_MS: Final = 300.0

@@ -18,13 +18,7 @@ from typing import NoReturn
 
 import click
 
-from labs.cli import (  # noqa: F401 (importing these modules adds their commands to `lab`)
-    course_commands,
-    debugging_commands,
-    grading_commands,
-    maintainer_commands,
-    student_commands,
-)
+from labs.cli import course_commands, debugging_commands, grading_commands, maintainer_commands, student_commands  # noqa: F401 (importing these modules adds their commands to `lab`)
 from labs.cli.root_command import lab
 from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_INTERRUPTED, BadUsage, redirect_to_devnull
 from labs.support.paths import HARNESS_FOLDER

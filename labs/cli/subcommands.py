@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, editions, inherited_course, parameters
+from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, editions, inherited_course, parameter_validation
 from labs.runner.options import FOLDER, C
 from labs.support.exit_status import EXIT_BROKEN_PIPE, BadUsage, redirect_to_devnull
 
@@ -85,7 +85,7 @@ class Subcommand(click.Command):
         """Call the command's function, with the chosen course if `has_course` is true."""
         if self.has_course:
             course = ctx.params["course"] = chosen_course()
-            for warning in parameters.warnings(course):
+            for warning in parameter_validation.warnings(course):
                 click.echo(f"Warning: {course.file}: {warning}", err=True)
             _accept_archive_as_submission(course, ctx)
             _accept_package_as_submission(course, ctx.params)

@@ -1,8 +1,6 @@
 """What a cluster writes down: the trace, and the history of its clerks."""
 
-from collections.abc import (
-    Mapping,
-)
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 

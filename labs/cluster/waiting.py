@@ -3,11 +3,7 @@
 import asyncio
 import inspect
 from abc import ABC, abstractmethod
-from collections.abc import (
-    Awaitable,
-    Callable,
-    Coroutine,
-)
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Final, Literal, TypeVar, overload
 
 from labs.cluster.errors import NotInTime

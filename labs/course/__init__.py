@@ -4,7 +4,7 @@
 * `stages`: The steps in which students solve a lab.
 * `editions`: Our labs under the rules of one course, such as EECS 491.
 * `conditions`: Expressions such as `not B12`, which limit a passage of an assignment or a freedom to some courses.
-* `parameters`: Checks the `[parameters]` of a course against the manifests.
+* `parameter_validation`: Checks the `[parameters]` of a course against the manifests.
 * `file_imports`, `assertion_rewriting`: Import a lab's files. In tests, `assert` shows the values that it has compared.
 * `helper_imports`: Finds the modules that lie beside a lab's tests.
 * `mistakes`, `freedoms`: Tables of changes to a lab's solution. Its tests must notice mistakes, and accept freedoms.
@@ -55,7 +55,7 @@ RULE_ID: Final = re.compile(r"[A-Z]\d+")
 
 
 class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The content of `course.toml`. `labs.runner.course_tests` applies the settings about tests."""
+    """The content of `course.toml`. `labs.runner.course_overrides` applies the settings about tests."""
 
     labs: Annotated[tuple[str, ...], msgspec.Meta(min_length=1)] = ()
     """Names of labs that come with the harness, and folders of others. By default, all that come with the harness."""

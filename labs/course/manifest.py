@@ -16,7 +16,7 @@ import msgspec
 from labs.course.file_imports import load_module
 from labs.course.helper_imports import suite_files
 from labs.course.stages import LabStage, repeated_names
-from labs.support import size_limit
+from labs.support import input_size_limit
 from labs.support.exit_status import BadUsage
 from labs.support.paths import HARNESS_FOLDER, lab_folders, packages_folder
 
@@ -218,7 +218,7 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
 
     content: dict[str, Any] = {}
     try:
-        content = tomllib.loads(size_limit.read(file).decode("utf-8-sig"))
+        content = tomllib.loads(input_size_limit.read(file).decode("utf-8-sig"))
         not_in_file = ("folder", "edition") if kind is Lab else ()
         keys = [key for key in kind.__struct_encode_fields__ if key not in not_in_file]
         if unknown := content.keys() - keys:

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from labs.debugger.fault_descriptions import random_faults
 from labs.debugger.fault_search import FaultSearch
 from labs.debugger.schedule_files import Schedule, job_of, run
-from labs.runner.failures import failure_of, save_artifacts
+from labs.runner.failure_artifacts import failure_of, save_artifacts
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one

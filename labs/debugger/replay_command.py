@@ -7,7 +7,7 @@ from rich.console import Console
 
 from labs.course import Course
 from labs.debugger.schedule_files import Schedule, describe_counts, listing
-from labs.runner.failures import failure_of, save_artifacts
+from labs.runner.failure_artifacts import failure_of, save_artifacts
 from labs.runner.options import TestOptions
 from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
 from labs.support.files import is_empty

@@ -19,7 +19,7 @@ from labs.course import Course
 from labs.course.submission import check_runnable
 from labs.runner.built_programs import simulated_program
 from labs.runner.discovery import warn_once
-from labs.runner.failures import header_of_simulation
+from labs.runner.failure_artifacts import header_of_simulation
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one

@@ -17,7 +17,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from labs.support.environment import for_servers
+from labs.support.clean_environment import for_servers
 from labs.support.text import printable, truncate_middle
 
 _DEFAULT_GO_VARIABLE: Final = "LAB_DEFAULT_GO"

@@ -19,15 +19,7 @@ from labs.grade.intake import find_submissions, gradebook_export, roster
 from labs.grade.intake.points_column import is_blank
 from labs.grade.intake.student_entry import StudentEntry
 from labs.grade.ledger import compute_grades, points_scale
-from labs.grade.ledger.facts import (
-    DatesChanged,
-    Fact,
-    GradingSettings,
-    JournalHeader,
-    Selection,
-    Tested,
-    WorkResults,
-)
+from labs.grade.ledger.facts import DatesChanged, Fact, GradingSettings, JournalHeader, Selection, Tested, WorkResults
 from labs.grade.ledger.grades import Grade, test_grades
 from labs.grade.ledger.journal import JOURNAL_FILE, ColumnChosen, Journal, locked, now, resume_course
 from labs.grade.ledger.suggested_commands import CommandBuilder
@@ -36,7 +28,7 @@ from labs.grade.output.publishing import prepare, publish, write_class
 from labs.grade.running import submission_store
 from labs.grade.running.copy_submissions import Submission, import_submission
 from labs.grade.running.grader import Grader, GradingResources, make_console
-from labs.scoring.confidence import Policy
+from labs.scoring.pass_rate import Policy
 from labs.scoring.results import Attempt
 from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 from labs.support.files import is_empty

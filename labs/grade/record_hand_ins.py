@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from labs.course import Course
 from labs.grade import time_hints
 from labs.grade.intake import roster
-from labs.grade.ledger import compute_grades, deadlines, hand_ins
+from labs.grade.ledger import compute_grades, counted_hand_in, deadlines
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import Dropped, Fact, HandedIn, SetAside, Withdrawn, Work
 from labs.grade.ledger.journal import now
@@ -75,7 +75,7 @@ def _attempts(received: list[Submission], graded: set[str], ledger: Ledger) -> d
     for submission in received:
         history = ledger.history(submission.entry.id)
         works = [attempt.work(graded) for attempt in (*submission.others, submission)]
-        attempts[submission.entry.id] = [hand_ins.as_known(work, history) for work in works]
+        attempts[submission.entry.id] = [counted_hand_in.as_known(work, history) for work in works]
     return attempts
 
 
@@ -83,7 +83,7 @@ def _other_new_attempts(found: WorkByStudent, attempts: dict[str, list[Work]], l
     """Return the attempts that are neither in the ledger nor the student's work in `found`."""
     others = []
     for name, newest in found.items():
-        others += [work for work in attempts.get(name, ()) if not hand_ins.are_same(work, newest)]
+        others += [work for work in attempts.get(name, ()) if not counted_hand_in.are_same(work, newest)]
     return [work for work in others if not ledger.number_of(work)]
 
 
@@ -135,7 +135,7 @@ def students_to_redate(before: Ledger, after: Ledger, received: list[Submission]
         return []
     if not works and any(each.refused for each in received):  # the command reports the refusal instead
         return []
-    counting = [work for work in works if hand_ins.are_same(work, after.students[work.id].work)]
+    counting = [work for work in works if counted_hand_in.are_same(work, after.students[work.id].work)]
     if without_time := [work.id for work in counting if _lacks_time(after, after.students[work.id])]:
         return without_time
     return _to_correct(after, counting, time)
@@ -173,7 +173,7 @@ def _to_correct(ledger: Ledger, works: list[Work], time: str) -> list[str]:
 def _first_source(work: Work, student: Student) -> str:
     """Return the first of the student's sources whose last hand-in is this work, or ""."""
     for source, last_hand_in in student.last_work_by_source.items():
-        if hand_ins.are_same(last_hand_in, work):
+        if counted_hand_in.are_same(last_hand_in, work):
             return source
     return ""
 
@@ -188,7 +188,7 @@ def _newest(attempts: list[Work]) -> Work:
     newest = attempts[0]
     for attempt in attempts[1:]:
         would_lose_files = newest.digest and not attempt.digest
-        if not hand_ins.objection(attempt, newest, [newest], {}) and not would_lose_files:
+        if not counted_hand_in.objection(attempt, newest, [newest], {}) and not would_lose_files:
             newest = attempt
     return newest
 
@@ -222,7 +222,7 @@ def _listed_sources(ledger: Ledger, earlier_list: Path) -> set[str]:
     return {known[name].source for row, name in rows if name in known and table.cell(row, "path")}
 
 
-def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Ledger) -> SetAside:
+def _set_aside(objections: Iterator[tuple[Work, counted_hand_in.Objection]], ledger: Ledger) -> SetAside:
     """Print why each of these hand-ins does not count, and return the fact that records them."""
     fact = SetAside([], now())
     for new, objection in objections:
@@ -230,7 +230,7 @@ def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Le
         number = ledger.number_of(new) or len(student.history) + 1
         text = f"hand-in {number} ({new.label}) {objection.reason}"
         print(printable_line(f"{new.id}: {text}. Hand-in {student.number} ({student.work.label}) still counts"))
-        if new.source not in student.last_work_by_source or not hand_ins.are_same(
+        if new.source not in student.last_work_by_source or not counted_hand_in.are_same(
             student.last_work_by_source[new.source], new
         ):
             fact.works.append(new)

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.grade.intake import adjustment_table, roster
-from labs.grade.intake.owners import name_key
+from labs.grade.intake.submission_owners import name_key
 from labs.grade.ledger.grades import Grade
 from labs.grade.output.result_files import ROSTER_FILE
 from labs.support.exit_status import BadUsage

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from labs.grade.intake import dates, platforms
 from labs.grade.intake.platforms.download_format import LatenessSource
-from labs.grade.ledger import hand_ins
+from labs.grade.ledger import counted_hand_in
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import Collected, ListedExtension, TimeHints, Work
 from labs.grade.ledger.student import Student
@@ -35,8 +35,8 @@ def collect_time_hints(
         extension = _extension(entry.listed_extension)
         if entry.has_row and extension != student.listed_extension:
             fact.extensions[entry.id] = extension
-        work = hand_ins.as_known(submission.work(), student.history)
-        number = hand_ins.number_of(work, student.history)
+        work = counted_hand_in.as_known(submission.work(), student.history)
+        number = counted_hand_in.number_of(work, student.history)
         if not (number and submission.digest):
             continue
         old_hints = student.hints.get(number, TimeHints())

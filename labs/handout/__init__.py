@@ -19,7 +19,7 @@ from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.course.version_hash import version
 from labs.handout.course_files import add_course, lab_folder
 from labs.handout.guides import add_guides
-from labs.runner.course_tests import load_course
+from labs.runner.course_overrides import load_course
 from labs.runner.discovery import check_stages, check_tests
 from labs.starter import Language
 from labs.starter.official_files import save_originals

@@ -16,7 +16,7 @@ from labs import starter
 from labs.course import COURSE_FILE, Course, built_in_labs, editions, helper_imports
 from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.handout.guides import for_handout
-from labs.runner.course_tests import course_tests
+from labs.runner.course_overrides import course_tests
 from labs.runner.discovery import graded_items
 from labs.scoring.results import round_points
 from labs.starter import Language

@@ -5,8 +5,8 @@ A history is linearizable if a single server that does one operation at a time c
 * `keys`: Checks gets, puts and appends, one key at a time. The tests of labs 1 to 3 need only this.
 * `transactions`: Checks keys that transactions or swaps tie together.
 * `files`: The commands `lab linearizable` and `lab recheck`, which read histories from files.
-* `values`, `micro_operations`, `operation_text`: Values that are not strings, the parts of a transaction, and the words
-  that describe an operation.
+* `non_string_values`, `micro_operations`, `operation_text`: Values that are not strings, the parts of a transaction,
+  and the words that describe an operation.
 * `timestamp_ranks`: Replaces the times of a history by their order.
 
 The search gives up after a number of steps, not after a time, so a history has the same verdict on every machine. If
@@ -19,9 +19,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from labs.linearizability.keys.check_keys import UndecidedKey, decide
-from labs.linearizability.keys.explain import explain, order_before
+from labs.linearizability.keys.explain_violation import explain, order_before
 from labs.linearizability.keys.search import Budget, LimitExceeded
-from labs.linearizability.values import shown
+from labs.linearizability.non_string_values import shown
 from labs.support.gc_tuning import gc_disabled
 from labs.traces.history import Operation
 

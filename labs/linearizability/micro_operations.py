@@ -10,7 +10,7 @@ keys had before the transaction ([1 2] in the second example), and the last writ
 from collections.abc import Container, Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
-from labs.linearizability.values import encode_list, encode_value, literal, marked, shown
+from labs.linearizability.non_string_values import encode_list, encode_value, literal, marked, shown
 from labs.traces.history import Operation
 
 Verb = Literal["read", "write", "append"]

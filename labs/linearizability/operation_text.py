@@ -4,8 +4,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from labs.linearizability.micro_operations import MicroOperation, Transaction
+from labs.linearizability.non_string_values import EdnName, format_pair, marked, shown
 from labs.linearizability.timestamp_ranks import original
-from labs.linearizability.values import EdnName, format_pair, marked, shown
 from labs.traces.history import Operation
 
 MAX_CLIENT_NAME_LENGTH: Final = 60

@@ -9,7 +9,7 @@
 * `command_table`: The table of commands, and the function that runs one.
 * `key_value_commands`, `server_commands`, `network_commands`, `message_commands`, `session_commands`: The commands.
   Their docstrings are the help texts.
-* `scripts`, `python_literals`: Save a session as a script, or as a graded test.
+* `session_scripts`, `python_literals`: Save a session as a script, or as a graded test.
 * `terminal`: The prompt, with a line below it that shows all servers.
 * `web_panel`: The page in the browser. Its scripts are in `static`.
 

@@ -15,14 +15,14 @@ from labs.building import build_submission
 from labs.cluster import hang_report
 from labs.course import Course
 from labs.course.submission import check_runnable, commands, module_path
-from labs.live import key_value_commands, network_commands, scripts, server_commands
+from labs.live import key_value_commands, network_commands, server_commands, session_scripts
 from labs.live.command_table import CommandSession, LiveCommand, open_session
 from labs.live.data_folder import DataFolder
 from labs.live.layouts import INITIAL_CLERKS, Launch, Layout, load_layout
 from labs.live.live_session import COMMAND_ERRORS
 from labs.live.message_commands import messages, send
-from labs.live.scripts import Quit, ScriptFailed
 from labs.live.session_commands import experiments, help_, until_answered, wait
+from labs.live.session_scripts import Quit, ScriptFailed
 from labs.live.terminal import run_prompt
 from labs.processes import leftovers
 from labs.processes.forkserver_client import ForkServerPool
@@ -121,7 +121,7 @@ def commands_of(course: Course, layout: Layout) -> list[LiveCommand]:
     # A lab without Get, Put and Append still gets the command `check` if it has its own check of histories.
     own_check = [key_value_commands.check] if course.rules(layout.suite.package).check else []
     operations = key_value_commands.COMMANDS if layout.clerk is not None else own_check
-    session_commands = (wait, until_answered, scripts.save_, scripts.run_, help_, experiments)
+    session_commands = (wait, until_answered, session_scripts.save_, session_scripts.run_, help_, experiments)
     faults = [_with_names(each, layout) for each in (*server_commands.COMMANDS, *network_commands.COMMANDS)]
     lab_commands = [each for each in layout.commands if isinstance(each, LiveCommand)]
     if len(lab_commands) < len(layout.commands):
@@ -237,7 +237,7 @@ async def _take_commands(options: UpOptions, session: CommandSession) -> int:
     try:
         if options.script is not None:
             session.hearers.append(show)
-            await scripts.run(session, options.script)
+            await session_scripts.run(session, options.script)
             session.hearers.remove(show)
         return await run_prompt(session, needs_quit=options.web or options.data is not None)
     except Quit:
@@ -293,5 +293,5 @@ def _save_session(session: CommandSession) -> None:
     folder = session.cluster.folder
     assert folder is not None
     with contextlib.suppress(OSError):
-        (folder / SCRIPT_FILE).write_text(scripts.as_script(session))
+        (folder / SCRIPT_FILE).write_text(session_scripts.as_script(session))
         session.cluster.save_history(even_if_empty=True)

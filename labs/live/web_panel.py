@@ -16,7 +16,7 @@ from typing import Any, Final
 import msgspec
 from aiohttp import WSMsgType, web
 
-from labs.live import scripts
+from labs.live import session_scripts
 from labs.live.command_table import SESSION_TOPIC, CommandSession, LiveCommand, choices_of, complete
 from labs.live.live_session import COMMAND_ERRORS, ExecutedCommand
 from labs.live.network_commands import NETWORK_TOPIC
@@ -211,16 +211,18 @@ class Panel:
         if ask.complete is not None:
             answer["completions"] = complete(self._session, ask.complete)
         if ask.save is not None:
-            answer["text"] = scripts.as_test(self._session) if ask.save == "py" else scripts.as_script(self._session)
+            answer["text"] = (
+                session_scripts.as_test(self._session) if ask.save == "py" else session_scripts.as_script(self._session)
+            )
         await self._send(socket, answer)
 
     async def _execute(self, line: str) -> dict[str, Any]:
         """Carry out a command from a page, and return the fields for the answer."""
         first_new = len(self._session.entries)
         try:
-            answer = await scripts.execute_or_quit(self._session, line)
+            answer = await session_scripts.execute_or_quit(self._session, line)
             failed = False
-        except scripts.Quit:
+        except session_scripts.Quit:
             self._session.ended_by_panel.set()
             answer = "the session ends"
             failed = False

@@ -23,6 +23,6 @@ mistake is a small change of the code, with a list of the tests that must notice
   every run.
 """
 
-from labs import compat
+from labs import legacy_imports
 
-__getattr__ = compat.fallback(__name__, "labs.course.mistakes")
+__getattr__ = legacy_imports.fallback(__name__, "labs.course.mistakes")

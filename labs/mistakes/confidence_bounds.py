@@ -1,6 +1,6 @@
 """Compute how certain a measured rate is, given the number of seeds.
 
-The interval in `labs/scoring/confidence.py` is an approximation. This module uses an exact bound instead, because many
+The interval in `labs/scoring/pass_rate.py` is an approximation. This module uses an exact bound instead, because many
 rates here are close to 0, where approximations are worst.
 """
 

@@ -21,10 +21,10 @@ from labs.course.mistakes import Mistake, plant
 from labs.mistakes import confidence_bounds
 from labs.mistakes.trial import Trial, TrialRun, trial_of
 from labs.processes import process_control
-from labs.runner.course_tests import course_tests
+from labs.runner.course_overrides import course_tests
 from labs.runner.discovery import graded_items
 from labs.runner.graded_item import GradedItem
-from labs.runner.names import resolve_name
+from labs.runner.name_resolution import resolve_name
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
 from labs.sandbox.policy import Sandbox

@@ -6,10 +6,11 @@ usual causes.
 
 * `checks`: Runs all checks, and says what they have covered.
 * `grader_libraries`: The modules that the grader has installed.
-* `compare_runs`: Runs the start of a few tests as the grader would, and repeats their failures as `lab test` would.
+* `local_vs_grader`: Runs the start of a few tests as the grader would, and repeats their failures as `lab test` would.
 * `worker`, `worker_protocol`: The process that runs these tests, and its messages.
-* `python_modules`: Finds the Python code that can run in grading.
-* `python_source`, `python_versions`, `go_source`, `mentioned_files`: Look for the usual causes in the source.
+* `import_graph`: Finds the Python code that can run in grading.
+* `python_sandbox_lint`, `python_versions`, `go_sandbox_lint`, `mentioned_files`: Look for the usual causes in the
+  source.
 """
 
 from typing import Final, NamedTuple

@@ -9,7 +9,14 @@ from labs.course import Course
 from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand, code_folder, commands
 from labs.go import installation
-from labs.presubmit import Discrepancy, compare_runs, go_source, grader_libraries, mentioned_files, python_source
+from labs.presubmit import (
+    Discrepancy,
+    go_sandbox_lint,
+    grader_libraries,
+    local_vs_grader,
+    mentioned_files,
+    python_sandbox_lint,
+)
 from labs.starter import official_files
 from labs.support import paths
 
@@ -18,17 +25,17 @@ def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Pat
     """Return the differences between a student's `original` folder and its `unpacked` archive in grading."""
     package = suites[0].package
     command = commands(course, original).get(package)
-    seconds = compare_runs.PROGRAM_TEST_TIMEOUT if command else compare_runs.PYTHON_TEST_TIMEOUT
+    seconds = local_vs_grader.PROGRAM_TEST_TIMEOUT if command else local_vs_grader.PYTHON_TEST_TIMEOUT
     print("Rehearsing the grading", flush=True)
     with TemporaryDirectory() as scratch, ThreadPoolExecutor(1) as thread:
         harness = official_files.pristine_folder(paths.packages_folder(), Path(scratch))
         modules = grader_libraries.grader_modules(course, package, harness)
         reading = thread.submit(_in_source, course, package, command, unpacked, modules)
         try:
-            rehearsal = compare_runs.rehearse(
+            rehearsal = local_vs_grader.rehearse(
                 course, suites, original, unpacked, harness, modules, seconds, _own_go(command)
             )
-        except compare_runs.RehearsalFailed as error:
+        except local_vs_grader.RehearsalFailed as error:
             print(f"Not checked: whether your servers start in grading. This machine could not try it: {error}")
             return reading.result()
     for line in _coverage(rehearsal, is_python=command is None):
@@ -58,15 +65,15 @@ def _in_source(
     code = code_folder(course, unpacked, package) or unpacked
     found = list(mentioned_files.case_mismatches(code))
     if command is None:
-        found += python_source.differences(code, package, modules)
+        found += python_sandbox_lint.differences(code, package, modules)
     elif command.kit:
-        found += go_source.differences(code, installation.find(command.go_chosen_in(is_trusted=True)))
+        found += go_sandbox_lint.differences(code, installation.find(command.go_chosen_in(is_trusted=True)))
     if given := course.given.get(package):
         found = [each for each in found if given.is_editable(Path(each.place.rpartition(":")[0]))]
     return list(dict.fromkeys(found))
 
 
-def _coverage(rehearsal: compare_runs.RehearsalResult, is_python: bool) -> Iterator[str]:
+def _coverage(rehearsal: local_vs_grader.RehearsalResult, is_python: bool) -> Iterator[str]:
     if rehearsal.roles:
         where = "in the sandbox" if rehearsal.has_sandbox else "from the archive"
         yield f"Started {where}: {', '.join(sorted(rehearsal.roles))}"

@@ -7,7 +7,7 @@ import tokenize
 from collections.abc import Collection, Iterator
 from typing import Final
 
-from labs.presubmit.python_modules import SourceModule, imported_names, parse
+from labs.presubmit.import_graph import SourceModule, imported_names, parse
 
 MIN_PYTHON_VERSION: Final = (3, 11)
 _STDLIB_ADDITIONS: Final = {

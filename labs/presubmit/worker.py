@@ -30,7 +30,7 @@ from labs.processes import shutdown_signals
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster
 from labs.runner.built_programs import Program, ProgramCache
-from labs.runner.course_tests import course_tests, load_course
+from labs.runner.course_overrides import course_tests, load_course
 from labs.runner.discovery import graded_items
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions

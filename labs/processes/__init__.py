@@ -7,7 +7,7 @@
 * `taps`: A tap sits on one link. It counts, delays, loses, duplicates, reorders or holds the messages.
 * `paced_channel`: Keeps a flood of messages from blocking the harness.
 * `disk_server`: Serves the disk of one server from the harness's memory.
-* `harness_client`: The harness's own calls to servers.
+* `bounded_rpc_client`: The harness's own calls to servers.
 * `logs`, `cluster_logs`: Read the servers' logs, and cut those that grow too long.
 * `stack_snapshots`, `resource_usage`: Find out what a server is doing, and how much memory and CPU time it uses.
 * `load_monitor`: Decides whether the machine was so busy that a failed test does not count.

@@ -14,16 +14,7 @@ from common import links
 from common.disk import DiskFailed
 from common.host import BadRequest
 from common.protocol import Done
-from common.storage import (
-    AppendToFile,
-    DiskError,
-    ListFiles,
-    ReadFile,
-    RemoveFile,
-    RenameFile,
-    SyncDisk,
-    WriteFile,
-)
+from common.storage import AppendToFile, DiskError, ListFiles, ReadFile, RemoveFile, RenameFile, SyncDisk, WriteFile
 from common.tcp import MAX_RUNNING, MAX_UNSENT, Served, TcpHost
 from common.wire import Malformed, RequestFrame, ResponseFrame
 from labs.cluster.disks import MemoryDisk

@@ -28,15 +28,15 @@ from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.failure_subjects import attach
 from labs.cluster.faults import NONE, Slowdown
 from labs.processes import logs, process_control, stack_snapshots, untrusted_files
+from labs.processes.bounded_rpc_client import BYTES_PER_ELEMENT, MAX_TOTAL_REPLY_BYTES, HarnessClient, count_elements
 from labs.processes.cluster_logs import ClusterLogs
 from labs.processes.disk_server import DiskServer
 from labs.processes.forkserver_client import ForkServerClient, PackageNotImported, ServerProcess
-from labs.processes.harness_client import BYTES_PER_ELEMENT, MAX_TOTAL_REPLY_BYTES, HarnessClient, count_elements
 from labs.processes.load_monitor import NO_DISK_IO
 from labs.processes.resource_usage import CpuTimeMeter, memory_of
 from labs.processes.taps import Tap
 from labs.support.files import remove_tree
-from labs.traces import saved_calls
+from labs.traces import saved_test_requests
 from labs.traces.events import Subject
 from labs.traces.message_shapes import loaded_shapes
 from labs.traces.recorder import Recorder
@@ -234,8 +234,8 @@ class ProcessCluster(Cluster):
         if self.history or self.rules.check or even_if_empty:
             self.history.write(self.folder / "history.jsonl")
         if self.rules.check:
-            calls = saved_calls.as_text(self.package, self.history)
-            (self.folder / saved_calls.FILE).write_text(calls, encoding="utf-8")
+            calls = saved_test_requests.as_text(self.package, self.history)
+            (self.folder / saved_test_requests.FILE).write_text(calls, encoding="utf-8")
 
     def now(self) -> float:
         return time.monotonic() - self._began

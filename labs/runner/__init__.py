@@ -2,7 +2,8 @@
 
 * `options`: The options of `lab test`. No other module declares them.
 * `discovery`: Decides what a graded test is, and checks the files of tests before anything runs.
-* `names`: The names of tests. `course_tests` resolves the names in `course.toml`, and `selection` those in a command.
+* `name_resolution`: The names of tests. `course_overrides` resolves the names in `course.toml`, and `selection` those
+  in a command.
 * `keyword_expression`: The parser for the expressions of `-k`.
 * `run_suites`: Starts pytest on the selected tests, and writes the results.
 * `built_programs`: The built servers of a submission. `prebuild_plugin` builds them before the first test.
@@ -12,9 +13,9 @@
 * `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
 * `graded_item`: A test, the commands that repeat it, and its result.
 * `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `seed_budget`.
-* `failures`: Describes a failed run, and saves its logs, trace and history.
+* `failure_artifacts`: Describes a failed run, and saves its logs, trace and history.
 * `display`: The terminal while the tests run. `progress_file` supplies the state of running tests.
-* `last_screen`: The end of a run, with the figures of `summary` and the rows of `failure_text`.
+* `last_screen`: The end of a run, with the figures of `points_summary` and the rows of `failure_text`.
 * `result_changes`: What was fixed or newly fails since the last run.
 * `shown_failure`: Saves the failure of the last screen for plain `lab debug` and `lab shrink`.
 * `hang_warning`: Explains an essential test that has hung, so that the user need not wait for its second run.
@@ -26,7 +27,7 @@ How it works, and why:
 
 * Unfinished code fails with almost any seed. So the simulation gives each test one seed before any test gets a second.
   After a failure, a test gets no more seeds.
-* A sweep runs once to learn its episodes, and then once for each episode (`labs/cluster/episode_selection.py`). Only
+* A sweep runs once to learn its episodes, and then once for each episode (`labs/cluster/sweep_episode_loop.py`). Only
   the files of its last run are kept.
 * Tests with real processes mostly wait, so several of them run at the same time on each core.
 * If a test fails on a busy machine, it is repeated while no other test runs. Some failures count at once, because a

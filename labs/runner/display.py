@@ -23,15 +23,15 @@ from rich.table import Table
 from rich.text import Text
 
 from labs.processes.process_control import CRASH_SIGNALS
-from labs.runner import captured_output, failure_text, summary
+from labs.runner import captured_output, failure_text, points_summary
 from labs.runner.graded_item import GradedItem
 from labs.runner.hang_warning import HangWarning
 from labs.runner.in_simulation import SeedsInterrupted
 from labs.runner.last_screen import FinishedRun, LastScreen, Simplifier, gets_ctrl_c
 from labs.runner.options import TestOptions
 from labs.runner.parametrization import blank_attempts
+from labs.runner.points_summary import STATUS_COLOURS
 from labs.runner.pytest_plugin import RUN_KEY
-from labs.runner.summary import STATUS_COLOURS
 from labs.scoring.failure_headlines import unimplemented_headline
 from labs.scoring.results import (
     ATTEMPTS_FILE,
@@ -281,7 +281,7 @@ class Reporter:
         head = Text.assemble(
             (self.heading, "bold"),
             f"  {self._finished} of {len(self._expected)}  ",
-            summary.tally(self.results()),
+            points_summary.tally(self.results()),
             f"  {now - self._started:.0f} s",
         )
         bar = Table.grid()  # without the table, no line break would follow the progress bar

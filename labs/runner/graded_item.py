@@ -9,14 +9,14 @@ from typing import Any, Final, Literal
 from msgspec.structs import replace as replace_fields
 
 from common.host import CallRefused
-from labs.cluster.episode_selection import EpisodeCounts
 from labs.cluster.episodes import Episode
 from labs.cluster.grading import GradedTest, GradingInfo
+from labs.cluster.sweep_episode_loop import EpisodeCounts
 from labs.course.manifest import Suite
 from labs.course.stages import StagePosition
 from labs.course.submission import module_path
 from labs.runner.options import TestOptions
-from labs.scoring.confidence import Decision
+from labs.scoring.pass_rate import Decision
 from labs.scoring.results import Failure, RepeatStatus, Status, worst
 from labs.simulation.job import SimJob
 from labs.support.exit_status import BadUsage

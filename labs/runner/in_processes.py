@@ -11,7 +11,7 @@ from typing import Final
 
 from common import platforms
 from common.main import STAMP_OUTPUT
-from labs.cluster import episode_selection
+from labs.cluster import sweep_episode_loop
 from labs.course.submission import module_path
 from labs.go.hint_translation import translate_hint
 from labs.processes.launcher import Launcher
@@ -20,12 +20,12 @@ from labs.processes.load_throttle import LoadThrottle
 from labs.processes.shutdown_signals import run
 from labs.runner import captured_output
 from labs.runner.built_programs import ProgramCache
-from labs.runner.failures import header_of, verdict_of
+from labs.runner.failure_artifacts import header_of, verdict_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
 from labs.runner.process_run import ProcessRun
 from labs.runner.progress_file import progress_file
-from labs.scoring.confidence import MAX_RUNS, RunCounts, decide
+from labs.scoring.pass_rate import MAX_RUNS, RunCounts, decide
 from labs.scoring.results import REMARK_FILE, Failure, Status
 from labs.scoring.server_errors import with_server_error
 from labs.support.paths import display_path
@@ -121,18 +121,18 @@ class ProcessRunner:
         starved = 0
         report = WorldReport("passed", 1)
 
-        def run_episode(name: str) -> episode_selection.EpisodeRun:
+        def run_episode(name: str) -> sweep_episode_loop.EpisodeRun:
             nonlocal report, starved
             shutil.rmtree(folder, ignore_errors=True)
             self._room = bytes_left
             report = self._conclusively(item.for_episode(name), seed, folder)
             starved += report.starved
-            return episode_selection.EpisodeRun(report.status == "passed", self._triggered)
+            return sweep_episode_loop.EpisodeRun(report.status == "passed", self._triggered)
 
         if not item.episode and not run_episode("").passed:  # the run without an episode fills `_learned`
             return report
         order = [item.episode] if item.episode else self._learned
-        tally = episode_selection.run_episodes(order, item.grade.episodes, run_episode, MAX_EPISODE_ATTEMPTS)
+        tally = sweep_episode_loop.run_episodes(order, item.grade.episodes, run_episode, MAX_EPISODE_ATTEMPTS)
         if item.episode and report.status == "passed" and not tally.ran:
             return WorldReport.not_triggered(item, self.options, "process", seed, folder)
         return replace(report, starved=starved, tally=tally)

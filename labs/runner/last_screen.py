@@ -15,7 +15,7 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
-from labs.runner import failure_text, result_changes, summary
+from labs.runner import failure_text, points_summary, result_changes
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import are_whole_labs, select, whole_original_labs
@@ -165,7 +165,7 @@ class LastScreen:
         # If tests are repeated, always show the table, because it has their pass rates.
         if options.table or options.until_confident or options.repeat is not None:
             for lab, tests in self._by_lab().items():
-                self._console.print(summary.table_of_tests(lab, tests, self._total_label))
+                self._console.print(points_summary.table_of_tests(lab, tests, self._total_label))
 
     def _progress(self) -> list[Text]:
         """Return the points of each lab, the stages of the lab to work on, and the changes."""
@@ -176,11 +176,11 @@ class LastScreen:
         for lab, tests in labs.items():
             results = [summarise(attempts) for attempts in tests]
             if all(result.status != "skipped" for result in results):  # an unfinished test has lost no points
-                lines += summary.points_of_lab(f"{lab} {self._total_label}", results)
+                lines += points_summary.points_of_lab(f"{lab} {self._total_label}", results)
                 if lab in scaled:
-                    lines.append(summary.out_of_100(lab, results))
+                    lines.append(points_summary.out_of_100(lab, results))
             if len(labs) == 1 or (current and current.lab == lab):
-                lines += summary.stages(options.course.known[lab], results, current)
+                lines += points_summary.stages(options.course.known[lab], results, current)
         for number, line in enumerate(self._changes.splitlines()):
             lines.append(Text(line))
             if number:  # a list of titles
@@ -190,8 +190,8 @@ class LastScreen:
     def _effort(self) -> list[Text]:
         """Say how hard the simulation has looked for a failure."""
         simulated = [attempt for attempt in self._run.attempts if attempt.world == "sim"]
-        seeds = summary.seeds(simulated) if self._options.seeds_by_time else ""
-        sweeps = summary.sweeps(
+        seeds = points_summary.seeds(simulated) if self._options.seeds_by_time else ""
+        sweeps = points_summary.sweeps(
             ran=sum(attempt.episodes[0] for attempt in simulated),
             missed=sum(attempt.missed_episodes for attempt in simulated),
             known=sum(attempt.episodes[1] for attempt in simulated),
@@ -199,7 +199,7 @@ class LastScreen:
         return [Text(line) for line in (seeds, sweeps) if line]
 
     def _counts(self) -> Text:
-        counts = summary.tally([summarise(attempts) for attempts in by_test(self._run.attempts)])
+        counts = points_summary.tally([summarise(attempts) for attempts in by_test(self._run.attempts)])
         stopped = ("interrupted: ", "red") if self._run.interrupted else ""
         return Text.assemble(stopped, counts, f" in {self._run.seconds:.1f} s")
 

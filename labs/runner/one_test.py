@@ -8,7 +8,7 @@ from pathlib import Path
 from labs.course.submission import check_runnable
 from labs.processes.launcher import Launcher
 from labs.runner.built_programs import ProgramCache
-from labs.runner.course_tests import course_tests
+from labs.runner.course_overrides import course_tests
 from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.in_processes import ProcessRunner
 from labs.runner.in_simulation import SimRunner

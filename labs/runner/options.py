@@ -18,7 +18,7 @@ import click
 from labs.cluster.episodes import Episode
 from labs.course import Course, inherited_course
 from labs.course.submission import default_submission
-from labs.scoring.confidence import POLICIES, Policy
+from labs.scoring.pass_rate import POLICIES, Policy
 from labs.support.exit_status import BadUsage
 
 C = TypeVar("C", bound=Callable[..., Any])

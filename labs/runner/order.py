@@ -15,7 +15,7 @@ import msgspec
 
 from labs.course import Course
 from labs.runner.graded_item import GradedItem
-from labs.support import size_limit
+from labs.support import input_size_limit
 
 T = TypeVar("T")
 
@@ -68,7 +68,7 @@ def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
 
 def _listed(file: Path) -> list[str]:
     try:
-        return msgspec.toml.decode(size_limit.read(file), type=_OrderFile).tests
+        return msgspec.toml.decode(input_size_limit.read(file), type=_OrderFile).tests
     except (OSError, ValueError, msgspec.DecodeError):  # the tests can run in any order
         return []
 

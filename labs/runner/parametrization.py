@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from labs.runner.course_tests import course_tests
+from labs.runner.course_overrides import course_tests
 from labs.runner.graded_item import GradedItem, World
 from labs.runner.options import TestOptions
 from labs.runner.order import ranks

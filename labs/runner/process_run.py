@@ -15,7 +15,7 @@ from labs.cluster.verdicts import NotLinearizable, describe, judge, message_of, 
 from labs.processes.forkserver_client import PackageNotImported
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
-from labs.runner.failures import line_of_test, log_tails
+from labs.runner.failure_artifacts import line_of_test, log_tails
 from labs.runner.graded_item import GradedItem
 from labs.scoring.results import Failure, Status
 from labs.simulation import task_errors

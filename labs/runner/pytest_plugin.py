@@ -29,13 +29,13 @@ import msgspec
 import psutil
 import pytest
 
-from labs.cluster.episode_selection import FEW_EPISODES_WARNING
 from labs.cluster.grading import grading_info_of
+from labs.cluster.sweep_episode_loop import FEW_EPISODES_WARNING
 from labs.course.file_imports import load_tests
 from labs.processes import available_resources, leftovers, process_control
 from labs.processes.shutdown_signals import hide_errors_of_abandoned_generators
 from labs.runner import captured_output, hang_warning
-from labs.runner.course_tests import load_course
+from labs.runner.course_overrides import load_course
 from labs.runner.discovery import tests_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.one_test import Runner

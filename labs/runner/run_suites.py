@@ -15,7 +15,7 @@ from labs.course.manifest import Suite
 from labs.course.submission import CONFIG_FILE as LAB_TOML
 from labs.course.submission import check_runnable, commands, module_path, packages, unused_changes
 from labs.processes import available_resources
-from labs.runner.course_tests import load_course
+from labs.runner.course_overrides import load_course
 from labs.runner.discovery import warn_once
 from labs.runner.display import Reporter, Terminal
 from labs.runner.graded_item import GradedItem

@@ -12,8 +12,8 @@ from typing import Final
 
 from rich.console import Console
 
-from labs.cluster.episode_selection import EpisodeCounts
-from labs.runner import run_suites, summary
+from labs.cluster.sweep_episode_loop import EpisodeCounts
+from labs.runner import points_summary, run_suites
 from labs.runner.built_programs import simulated_program
 from labs.runner.discovery import warn_once
 from labs.runner.graded_item import GradedItem
@@ -143,7 +143,7 @@ class _SeedSearch:
         """Say how many runs passed, with which seeds, and which tests did not run."""
         reached = {self._items[test].key for test in self._passed}
         tallies = self._tallies.values()
-        sweeps = summary.sweeps(
+        sweeps = points_summary.sweeps(
             ran=sum(len(tally.ran) for tally in tallies),
             missed=sum(len(tally.missed) for tally in tallies),
             known=sum(tally.known for tally in tallies),

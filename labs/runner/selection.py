@@ -1,7 +1,8 @@
 """Select the tests of a command. Every command asks this module, and pytest only runs the result.
 
-A target says which tests the user wants. It is a name as `names.py` describes them, such as `lab1` or `pbservice::B5`.
-On a command line it can also be a file or a folder of tests, `FILE::TEST`, or a test without its suite.
+A target says which tests the user wants. It is a name as `name_resolution.py` describes them, such as `lab1` or
+`pbservice::B5`. On a command line it can also be a file or a folder of tests, `FILE::TEST`, or a test without its
+suite.
 """
 
 import re
@@ -16,7 +17,7 @@ from labs.course import Course
 from labs.course.manifest import MANIFEST_FILE, Lab, Suite, suggestion
 from labs.course.submission import CONFIG_FILE as LAB_TOML
 from labs.course.submission import packages
-from labs.runner.course_tests import course_tests
+from labs.runner.course_overrides import course_tests
 from labs.runner.discovery import (
     check_stages,
     check_tests,
@@ -28,7 +29,7 @@ from labs.runner.discovery import (
 )
 from labs.runner.graded_item import GradedItem
 from labs.runner.keyword_expression import InvalidExpression, evaluate
-from labs.runner.names import matching_tests, require_matches, resolve_name
+from labs.runner.name_resolution import matching_tests, require_matches, resolve_name
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order, ranks
 from labs.scoring.results import Attempt
@@ -299,7 +300,8 @@ def _with_word(course: Course, items: Sequence[GradedItem], word: str) -> list[G
     """Return the tests for which one word of an expression is true.
 
     As in pytest, these are the tests that have the word in the name of their function, file, folder, lab or marks. If
-    there are none, return the tests with the word in their titles. A word with `::` is a name as in `names.py`.
+    there are none, return the tests with the word in their titles. A word with `::` is a name as in
+    `name_resolution.py`.
     """
     if "::" in word:
         return named_by_keyword(course, items, word) or resolve_name(course, word)

@@ -9,13 +9,13 @@
 * `confined_build`, `build_seccomp`: Builds a submission in a compiled language, and limits what the build can reach.
 * `emulation`, `emulated_launcher`: The same restrictions on a student's machine, for `lab pack`. They protect nothing.
 * `toolchains`: Finds the compilers of a build, wherever they are installed.
-* `layers`, `probing`: The sandbox's independent protections ("layers"), and the test of which ones work here.
+* `layers`, `feature_detection`: The sandbox's independent protections ("layers"), and the test of which ones work here.
 * `policy`: The sandbox of one run: the active layers, and the files that servers may read.
 * `jail`: What all servers of a submission share: a group of users, and a compiled copy of the code.
 * `bytecode_cache`: Compiles a submission's modules once for all its servers.
 * `confine`: Confines a new process before it runs any code of the submission.
 * `syscall_allowlist`: The system calls that servers may make.
-* `permissions`: Closes our files to other users, if no other layer protects them.
+* `file_permissions`: Closes our files to other users, if no other layer protects them.
 * `connection_broker`: Opens each connection that a server asks for, but only to its own taps, to its disk and to
   itself.
 * `foreign_socket`: Uses a server's socket without blocking the other threads of the harness.

@@ -93,7 +93,7 @@ def probe(results: Path) -> ProbeResult:
         return msgspec.json.decode(os.environ[PROBE_RESULT_ENV_VAR], type=ProbeResult)
     try:
         done = subprocess.run(
-            [sys.executable, "-P", "-m", "labs.sandbox.probing", results],
+            [sys.executable, "-P", "-m", "labs.sandbox.feature_detection", results],
             capture_output=True,
             timeout=PROBE_TIMEOUT,
             check=True,

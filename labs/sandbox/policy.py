@@ -16,11 +16,11 @@ import msgspec
 from labs.course import Course, is_built_in
 from labs.course.submission import SubmissionCommand, reference_labs
 from labs.processes import process_control
-from labs.sandbox import layers, namespaces, permissions
+from labs.sandbox import file_permissions, layers, namespaces
 from labs.sandbox.confine import KERNEL_LIMIT_FACTOR, SandboxSettings
 from labs.sandbox.layers import Layer, LayerName
 from labs.sandbox.limits import NO_CORE_DUMP, Limits
-from labs.support.environment import for_servers
+from labs.support.clean_environment import for_servers
 from labs.support.exit_status import BadUsage
 from labs.support.paths import is_checkout, packages_folder
 
@@ -155,11 +155,13 @@ class Sandbox(msgspec.Struct, frozen=True):
         The paths must be resolved already, because a student could put a link in the place of a submission.
         """
         if self.has("user") and not self.has("landlock"):
-            permissions.deny_access([*self._own_files(), *secret])
+            file_permissions.deny_access([*self._own_files(), *secret])
             for code in (packages_folder() / "common", Path(sys.prefix), Path(sysconfig.get_path("stdlib"))):
-                permissions.make_read_only(code)  # root runs this code, too
+                file_permissions.make_read_only(code)  # root runs this code, too
         elif self.has("user") and not self.has("processes") and self.results:
-            permissions.hide(Path(self.results))  # Landlock does not hide which files exist, and how large they are
+            file_permissions.hide(
+                Path(self.results)
+            )  # Landlock does not hide which files exist, and how large they are
 
     def _own_files(self) -> list[Path]:
         """Return the files and folders of the harness and of the labs that no server needs."""

@@ -4,7 +4,7 @@
 * `failure_headlines`: Says in one line how a test has failed.
 * `server_errors`: Classifies the error that a server has printed, such as that of code that is not written yet.
 * `points`: Adds up the points of tests. A failed essential test limits the points of its suite.
-* `confidence`: Estimates how often a test passes and how certain that is, and decides how many points it gets.
+* `pass_rate`: Estimates how often a test passes and how certain that is, and decides how many points it gets.
 
 How it works, and why:
 

@@ -7,7 +7,7 @@ from typing import Final, Literal, TypeVar
 
 import msgspec
 
-from labs.scoring.confidence import Decision, Policy, RunCounts, interval, judge
+from labs.scoring.pass_rate import Decision, Policy, RunCounts, interval, judge
 from labs.support import jsonlines
 from labs.support.text import MAX_TEXT_LENGTH, printable, truncate_middle
 from labs.traces.findings import Cause as Cause

@@ -44,7 +44,7 @@ from labs.simulation.errors import (
 )
 from labs.simulation.event_loop import OWNER, SimLoop
 from labs.simulation.network import request_in
-from labs.simulation.output import Output
+from labs.simulation.server_stdout import Output
 
 
 class _ActiveRun:

@@ -20,7 +20,7 @@ from common.mistakes import BLOCKED
 from labs.course.tracebacks import filter_traceback
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
-from labs.support.environment import for_servers
+from labs.support.clean_environment import for_servers
 from labs.support.paths import python_path
 
 MAX_CONSECUTIVE_CRASHES: Final = 3

@@ -10,9 +10,9 @@ import msgspec
 from labs.course import Course, editions
 from labs.course.conditions import holds
 from labs.course.manifest import Lab, read_toml
-from labs.runner.course_tests import course_tests
+from labs.runner.course_overrides import course_tests
 from labs.runner.discovery import graded_items, warn_once
-from labs.starter import passages
+from labs.starter import assignment_passages
 from labs.support.exit_status import BadUsage
 from labs.support.files import copy, glob_files
 from labs.support.paths import display_path
@@ -123,8 +123,8 @@ def _adapt(course: Course, lab: Lab, name: Path, page: Path, command: str) -> No
     before = page.read_text(encoding="utf-8-sig", errors="surrogateescape")
     changes = _changes(before, chosen, dropped, course, lab)
     if course_tests(course).leaves_out_tests:  # otherwise `lab new` need not import the tests
-        changes += passages.without_tests(before, _left_out_titles(course, parts))
-    text = passages.apply(before, changes).replace("./lab ", f"{command} ")
+        changes += assignment_passages.without_tests(before, _left_out_titles(course, parts))
+    text = assignment_passages.apply(before, changes).replace("./lab ", f"{command} ")
     if text != before:
         page.write_text(text, encoding="utf-8", errors="surrogateescape")
     for rule in dropped:
@@ -134,27 +134,27 @@ def _adapt(course: Course, lab: Lab, name: Path, page: Path, command: str) -> No
 
 def _changes(
     text: str, chosen: list[Passage], dropped: list[str], course: Course, lab: Lab
-) -> list[passages.Replacement]:
+) -> list[assignment_passages.Replacement]:
     """Return the changes for the chosen passages and the dropped rules."""
-    changes: list[passages.Replacement] = []
+    changes: list[assignment_passages.Replacement] = []
     instead: dict[str, str] = {}
     for passage in chosen:
         new = _filled(passage.new, course.parameters(lab.package))
         words = passage.old or passage.after or f"**{passage.rule}.**"  # a passage has exactly one of the three
-        place = None if passage.rule else passages.find(text, words)
+        place = None if passage.rule else assignment_passages.find(text, words)
         if passage.rule and words in text:
             instead.setdefault(passage.rule, new.strip())
         elif place and passage.old:
-            changes.append(passages.Replacement(place.start, place.end, new))
+            changes.append(assignment_passages.Replacement(place.start, place.end, new))
         elif place:
-            changes.append(passages.Replacement(place.end, place.end, new))
+            changes.append(assignment_passages.Replacement(place.end, place.end, new))
         else:  # staff may have edited the assignment, and must still be able to hand it out
             warn_once(
                 f"The assignment of {lab.name} may not fit your course: {display_path(lab.folder / PASSAGES_FILE)}"
                 f" expects these words exactly once: {words!r}"
             )
     for rule in dropped:
-        changes += passages.without_rule(text, rule, instead.get(rule, ""))
+        changes += assignment_passages.without_rule(text, rule, instead.get(rule, ""))
     return changes
 
 

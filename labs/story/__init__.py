@@ -5,11 +5,11 @@ The *subject* is what the failure is about: a key, a shard, an instance or a vie
 
 A story has four kinds of evidence. They do not compete for room, and nothing is added to fill the screen.
 
-* `faults`: The faults that the failure needs, and those that have hit the story's servers.
+* `fault_evidence`: The faults that the failure needs, and those that have hit the story's servers.
 * `conflicting_answers`: The answers that the check has compared.
-* `value_flow`: How far the right value got, and where the wrong one first appeared. `proposals` follows it through
-  Paxos.
-* `hangs`: The calls that still repeat or wait at the end.
+* `value_flow`: How far the right value got, and where the wrong one first appeared. `paxos_proposals` follows it
+  through Paxos.
+* `hang_evidence`: The calls that still repeat or wait at the end.
 
 The last two lead to a server. `server_inputs` finds what this server had last heard, and `role_changes` adds who was in
 charge.
@@ -18,6 +18,6 @@ To read the trace, `failure_focus` finds the failing operation, with `subject_fr
 subject. `call_outcomes` finds what became of each request, `relevance` what it is about, and `server_groups` which
 servers belong together. `trace_index` offers all this to the evidence.
 
-To write the story, `build_story` collects the evidence, and `narrator` turns calls into `lines`, with `shortening` for
-long messages. `attach_to_failure` adds the story and the `table_text` to a `Failure`.
+To write the story, `build_story` collects the evidence, and `call_narrator` turns calls into `lines`, with
+`abbreviate_messages` for long messages. `attach_to_failure` adds the story and the `table_text` to a `Failure`.
 """

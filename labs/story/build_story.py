@@ -4,11 +4,11 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from labs.course import Course
-from labs.story import conflicting_answers, faults, hangs, value_flow
+from labs.story import conflicting_answers, fault_evidence, hang_evidence, value_flow
+from labs.story.call_narrator import CallSeries, Narrator
 from labs.story.call_outcomes import Call
 from labs.story.failure_focus import focus_of, verdict_in
 from labs.story.lines import Line
-from labs.story.narrator import CallSeries, Narrator
 from labs.story.role_changes import role_lines
 from labs.story.trace_index import TraceIndex
 from labs.support.gc_tuning import gc_disabled
@@ -89,11 +89,11 @@ def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last:
     needed = [fault for fault in verdict.faults if fault.is_needed and fault.time <= last.time]
     calls, exact, ongoing = _chosen_calls(run, {verdict.decisive_call_id, *(fault.call for fault in needed)})
     servers = {*run.named, last.src, *(name for call in calls for name in (call.src, call.dst))}
-    of_servers = faults.server_faults(run, servers if run.has_all_messages else servers | run.servers, calls)
-    calls += faults.first_calls(run, of_servers, calls)
+    of_servers = fault_evidence.server_faults(run, servers if run.has_all_messages else servers | run.servers, calls)
+    calls += fault_evidence.first_calls(run, of_servers, calls)
     lines = [
-        *faults.server_lines(run, of_servers, calls),
-        *faults.meanwhile_lines(run),
+        *fault_evidence.server_lines(run, of_servers, calls),
+        *fault_evidence.meanwhile_lines(run),
         *conflicting_answers.compared_operations(run),
         *value_flow.describe_missed_writes(run),
         *role_lines(run, course, calls),
@@ -101,8 +101,8 @@ def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last:
     ]
     calls = [call for call in calls if call.request.id not in last.calls]
     lines += Narrator(run, _with_repeats(run, calls, exact, ongoing), [*lines, last], ongoing).lines()
-    lines += faults.cut_lines(run, [*lines, last])
-    return faults.mark_needed_faults(run, lines, needed)
+    lines += fault_evidence.cut_lines(run, [*lines, last])
+    return fault_evidence.mark_needed_faults(run, lines, needed)
 
 
 class _ChosenCalls(NamedTuple):
@@ -118,16 +118,18 @@ class _ChosenCalls(NamedTuple):
 def _chosen_calls(run: TraceIndex, hit_ids: Collection[int]) -> _ChosenCalls:
     """Collect the calls of all four kinds of evidence. `hit_ids` are those of the needed faults."""
     hit = [call for call in run.calls if call.stopped or call.request.id in hit_ids]
-    exact = [*hit, *faults.retries(run, hit), *conflicting_answers.compared_calls(run)]
+    exact = [*hit, *fault_evidence.retries(run, hit), *conflicting_answers.compared_calls(run)]
     followed = list(value_flow.value_flow_calls(run))
     ongoing = []
     if run.focus.is_hang or not (exact or run.wrong_call or run.subject.values or run.focus.halted):
-        ongoing = hangs.unfinished_calls(run)  # without any answer to compare, the check may have counted these calls
+        ongoing = hang_evidence.unfinished_calls(
+            run
+        )  # without any answer to compare, the check may have counted these calls
     if run.focus.is_hang:
         repeated = {(call.src, call.method) for call in ongoing if run.subject.view is None}
         followed = [call for call in followed if (call.src, call.method) not in repeated]
-        exact += hangs.answered_too_late(run)
-        followed += hangs.stuck_server_inputs(run, ongoing)
+        exact += hang_evidence.answered_too_late(run)
+        followed += hang_evidence.stuck_server_inputs(run, ongoing)
     return _ChosenCalls([*exact, *_with_their_rounds(run, [*hit, *followed, *ongoing])], exact, ongoing)
 
 

@@ -7,8 +7,8 @@ from functools import cached_property
 from typing import Final, Literal
 
 from common.protocol import Done
+from labs.story.abbreviate_messages import is_status, parts_of
 from labs.story.relevance import enclosed_name
-from labs.story.shortening import is_status, parts_of
 from labs.traces.event_text import NamedMessage, content, scalars
 from labs.traces.events import HARNESS, Event
 from labs.traces.fault_states import StateSpan

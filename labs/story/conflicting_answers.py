@@ -3,10 +3,10 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from labs.story.abbreviate_messages import shortened
 from labs.story.call_outcomes import Call, attempts, request_ids
 from labs.story.lines import Line
 from labs.story.relevance import wanted_texts
-from labs.story.shortening import shortened
 from labs.story.trace_index import TraceIndex
 from labs.traces.event_text import NamedMessage, content, format_value
 from labs.traces.events import HARNESS, Event

@@ -7,9 +7,9 @@ import msgspec
 from msgspec.structs import replace
 
 from common.protocol import shard_of
+from labs.story.abbreviate_messages import parts_of
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS
 from labs.story.relevance import configurations, disputed_values_in, numbers_named
-from labs.story.shortening import parts_of
 from labs.story.subject_from_message import guess_subject
 from labs.support.text import first_difference
 from labs.traces.event_text import content

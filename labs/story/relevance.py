@@ -10,7 +10,7 @@ from typing import Any, Final, Literal
 import msgspec
 
 from common.protocol import DoneUpTo, Join, Leave, Query
-from labs.story.shortening import is_count, is_id, parts_of
+from labs.story.abbreviate_messages import is_count, is_id, parts_of
 from labs.traces.event_text import NamedMessage, content, format_value
 from labs.traces.events import Event, Subject
 from labs.traces.field_names import bytes_from_hex

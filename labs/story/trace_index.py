@@ -8,11 +8,11 @@ from typing import Final
 from msgspec.structs import replace
 
 from common.protocol import DoneUpTo, Min
+from labs.story.abbreviate_messages import parts_of
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call, calls_of, group_calls
 from labs.story.failure_focus import Focus, written_by
 from labs.story.relevance import Topic, disputed_values_in, has_text, topic_of
 from labs.story.server_groups import ServerGroups, stem
-from labs.story.shortening import parts_of
 from labs.traces.event_text import content, is_lower_layer
 from labs.traces.events import HARNESS, Event, Header, has_gap
 from labs.traces.fault_states import spans

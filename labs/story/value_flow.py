@@ -4,9 +4,10 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Any, Final
 
+from labs.story.abbreviate_messages import shortened
 from labs.story.call_outcomes import Call, attempts, group_calls, last_of_each
 from labs.story.lines import Line
-from labs.story.proposals import (
+from labs.story.paxos_proposals import (
     competing_proposal,
     deciding_rounds,
     entries_of_changes,
@@ -15,7 +16,6 @@ from labs.story.proposals import (
 )
 from labs.story.relevance import disputed_values_in, has_empty_table, has_text, numbers_named, stored_value
 from labs.story.server_inputs import between_retries, last_calls_by_method, last_changes, last_received
-from labs.story.shortening import shortened
 from labs.story.trace_index import TraceIndex
 from labs.traces.event_text import content, scalars
 from labs.traces.events import HARNESS

@@ -1,4 +1,4 @@
-"""The modules and names of earlier releases that have moved. `labs/compat.py` makes them importable."""
+"""The modules and names of earlier releases that have moved. `labs/legacy_imports.py` makes them importable."""
 
 _ACTORS = "labs.cluster.background_tasks lab1_live_helpers lab3_live_helpers"
 _SERVICES = "viewservice pbservice paxos paxosrsm kvpaxos shardmaster shardkv durability sharddurability"

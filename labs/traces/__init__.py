@@ -8,7 +8,7 @@ Real processes and the simulation write the same file format, so every tool that
 * `legacy`: Upgrades the events of old traces when they are read.
 * `findings`: Why a run has failed, as a value.
 * `recorder`: Collects the events of a run, passes them on to subscribers, and writes the file.
-* `saved_calls`: Saves the requests of a test, for labs that check histories with a function of their own.
+* `saved_test_requests`: Saves the requests of a test, for labs that check histories with a function of their own.
 * `history`: The clients' operations and their results. The linearizability check reads it.
 * `message_bodies`: Converts messages to JSON for the trace, and cuts long ones.
 * `causality`: Finds which events can have influenced which others.

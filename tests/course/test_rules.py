@@ -7,7 +7,7 @@ import pytest
 
 from labs.course import inherited_course, read_course
 from labs.course.conditions import holds
-from labs.course.parameters import warnings
+from labs.course.parameter_validation import warnings
 from labs.runner.selection import catalogue, select
 from tests.commands import ROOT, lab, refused
 

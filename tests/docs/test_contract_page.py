@@ -14,15 +14,7 @@ from typing import Final
 import pytest
 
 from common import links, protocol, storage
-from common.wire import (
-    FrameReader,
-    Methods,
-    Request,
-    RequestFrame,
-    ResponseFrame,
-    decode_frame,
-    decode_result,
-)
+from common.wire import FrameReader, Methods, Request, RequestFrame, ResponseFrame, decode_frame, decode_result
 from labs.course import inherited_course
 from labs.course.submission import commands
 from labs.processes.forkserver_client import ForkServerClient

@@ -10,7 +10,7 @@ from labs import starter
 from labs.course import editions, inherited_course, read_course
 from labs.handout import handout
 from labs.runner.selection import select
-from labs.starter import passages, update
+from labs.starter import assignment_passages, update
 from tests.commands import ROOT, lab, lab_of
 
 EDITIONS = ["eecs491", "mit2015"]
@@ -81,7 +81,7 @@ def test_no_failure_sends_a_student_to_a_rule_that_the_course_lacks(name):
 def test_each_passage_is_found_in_the_assignment(name):
     table = tomllib.loads((ROOT / "tests/graded" / name / "passages.toml").read_text())["passages"]
     words = [each.get("old") or each.get("after") or f"**{each['rule']}.**" for each in table]
-    assert not [each for each in words if passages.find(ours(name), each) is None]
+    assert not [each for each in words if assignment_passages.find(ours(name), each) is None]
 
 
 @pytest.mark.parametrize("name", LABS)

@@ -10,7 +10,7 @@ from labs import starter
 from labs.course import inherited_course
 from labs.grade.intake import dates
 from labs.grade.intake.platforms import gradescope
-from labs.grade.ledger import deadlines, hand_ins
+from labs.grade.ledger import counted_hand_in, deadlines
 from labs.grade.ledger.facts import Deadline
 from labs.grade.running import grader, progress
 from labs.support.exit_status import BadUsage
@@ -107,7 +107,7 @@ def test_a_refused_call_is_not_remembered(office, monkeypatch):
 
 def test_the_choices_of_an_earlier_release_stay_but_need_attention(office, monkeypatch):
     with monkeypatch.context() as old_rules:
-        old_rules.setattr(hand_ins, "objection", lambda *_: None)
+        old_rules.setattr(counted_hand_in, "objection", lambda *_: None)
         for path, code in {"a/lee_7_50001_lab": WEAK, "b/7": GOOD, "c/lee_7_50001_lab": WEAK}.items():
             hand_in(office, path, code)
     events = [*map(json.loads, Path("out/journal.jsonl").read_text().splitlines())]

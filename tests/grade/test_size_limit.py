@@ -8,7 +8,7 @@ import pytest
 from labs.course import read_course
 from labs.grade.intake import adjustment_table, roster
 from labs.support.exit_status import BadUsage
-from labs.support.size_limit import MAX_BYTES
+from labs.support.input_size_limit import MAX_BYTES
 
 READERS = {
     "class.csv": roster.read,

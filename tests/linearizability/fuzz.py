@@ -18,7 +18,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from labs.linearizability import STEP_LIMIT, check, legal_prefix
-from labs.linearizability.keys.explain import NO_SMALL_PROOF_TEXT, BoundedChecker, expected_value, relaxed
+from labs.linearizability.keys.explain_violation import NO_SMALL_PROOF_TEXT, BoundedChecker, expected_value, relaxed
 from labs.linearizability.keys.fast_path import likely_order_fits
 from labs.linearizability.keys.search import Budget, search
 from labs.linearizability.keys.unique_writes import AmbiguousHistory, find_violation, legal_order, return_time

@@ -8,7 +8,7 @@ import pytest
 from labs.benchmark.checker import list_appends, transactions
 from labs.linearizability import check
 from labs.linearizability.files.timeline_page import page
-from labs.linearizability.keys.explain import history_until, without_answer
+from labs.linearizability.keys.explain_violation import history_until, without_answer
 from labs.linearizability.micro_operations import MicroOperation, transaction
 from labs.linearizability.transactions import anomalies, counterexample
 from labs.linearizability.transactions.anomalies import NO_PROOF_TEXT

@@ -13,7 +13,7 @@ from labs.linearizability.files import check_commands, detect_format
 from labs.linearizability.files.detect_format import read
 from labs.linearizability.files.parsed_history import BadLine
 from labs.linearizability.keys.check_keys import decide
-from labs.linearizability.keys.explain import explain
+from labs.linearizability.keys.explain_violation import explain
 from labs.support.exit_status import BadUsage
 from labs.traces.history import History, Operation
 

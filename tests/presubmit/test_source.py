@@ -7,8 +7,8 @@ import pytest
 
 from labs.course import inherited_course
 from labs.go.installation import GoInstallation
-from labs.presubmit import go_source, grader_libraries, mentioned_files, python_source, python_versions
-from labs.presubmit.python_modules import SourceModule
+from labs.presubmit import go_sandbox_lint, grader_libraries, mentioned_files, python_sandbox_lint, python_versions
+from labs.presubmit.import_graph import SourceModule
 from tests.commands import ROOT
 
 NEW_PYTHON = pytest.mark.skipif(sys.version_info < (3, 12), reason="this Python cannot read the code at all")
@@ -30,7 +30,7 @@ def written(files):
 def in_python(code):
     roles = "from .parts import server\nHERE = Path(__file__).parent\nDUMP = HERE / 'a'"
     files = {"kv/roles.py": roles, "kv/parts/server.py": code, "kv/plot.py": "import matplotlib"}
-    return [str(each) for each in python_source.differences(written(files), "kv", {"msgspec"})]
+    return [str(each) for each in python_sandbox_lint.differences(written(files), "kv", {"msgspec"})]
 
 
 @pytest.mark.parametrize(
@@ -123,7 +123,7 @@ def in_go(code, go_mod="go 1.19"):
     if go_mod:
         written({"mine/go.mod": go_mod})
     installed = GoInstallation("go1.24", 24, "", Path("root"), "", "")
-    return [str(each) for each in go_source.differences(Path("mine"), installed)]
+    return [str(each) for each in go_sandbox_lint.differences(Path("mine"), installed)]
 
 
 @pytest.mark.parametrize(

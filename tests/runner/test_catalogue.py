@@ -5,7 +5,7 @@ import pytest
 from labs.course import ENVIRONMENT_VARIABLE, inherited_course
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
-from labs.runner.course_tests import load_course
+from labs.runner.course_overrides import load_course
 from labs.runner.discovery import current_id, read_tests
 from labs.runner.selection import catalogue
 from labs.support.exit_status import BadUsage

@@ -31,14 +31,14 @@ from labs.course import inherited_course, read_course
 from labs.processes import process_control, resource_usage, untrusted_files
 from labs.sandbox import (
     confined_forkserver,
+    feature_detection,
+    file_permissions,
     foreign_socket,
     landlock,
     layers,
     linux_api,
     namespaces,
-    permissions,
     policy,
-    probing,
     resource_monitor,
     seccomp,
     syscall_allowlist,
@@ -766,7 +766,7 @@ def test_without_landlock_servers_cannot_change_code_that_root_runs(
     subprocess.run(["chmod", "-R", "777", tmp_path], check=True)
     monkeypatch.setattr(policy, "packages_folder", lambda: tmp_path)
     monkeypatch.setattr(sys, "prefix", str(tmp_path / ".venv"))
-    monkeypatch.setattr(permissions, "deny_access", lambda _: None)  # it would close this machine's /tmp
+    monkeypatch.setattr(file_permissions, "deny_access", lambda _: None)  # it would close this machine's /tmp
     monkeypatch.setattr(atexit, "register", lambda *_: None)
     Sandbox([layers.Layer("user", True, "")], Limits()).close_files()
     assert {path.stat().st_mode & 0o777 for path in tmp_path.rglob("*")} == {0o775}
@@ -813,8 +813,8 @@ def test_a_layer_that_kills_the_process_counts_as_missing(monkeypatch: pytest.Mo
         os._exit(3)
 
     monkeypatch.setenv("LAB_RUN", "test")
-    with pytest.raises(probing.LayerUnavailable, match="it ended the process"):
-        probing._confined(["limits"], [check], probing.ProbeTargets([], tmp_path, 0))
+    with pytest.raises(feature_detection.LayerUnavailable, match="it ended the process"):
+        feature_detection._confined(["limits"], [check], feature_detection.ProbeTargets([], tmp_path, 0))
 
 
 def test_a_server_is_measured_again_when_it_has_worked_or_ended(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -838,7 +838,7 @@ def test_a_secret_that_cannot_be_closed_stops_the_grading(monkeypatch: pytest.Mo
 
     monkeypatch.setattr(os, "fchmod", read_only)
     with pytest.raises(BadUsage, match="Every submission could read /usr"):
-        permissions.deny_access([Path("/usr")])
+        file_permissions.deny_access([Path("/usr")])
 
 
 def test_a_file_system_that_ignores_chmod_stops_the_grading(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -846,13 +846,13 @@ def test_a_file_system_that_ignores_chmod_stops_the_grading(monkeypatch: pytest.
     monkeypatch.setattr(os, "fchmod", lambda *_: None)
     monkeypatch.setattr(atexit, "register", lambda *_: None)
     with pytest.raises(BadUsage, match=r"Every submission could read /usr.*ignores chmod"):
-        permissions.deny_access([Path("/usr")])
+        file_permissions.deny_access([Path("/usr")])
 
 
 def test_files_that_are_added_to_read_only_code_are_read_only_too(tmp_path: Path) -> None:
     before = os.umask(0)
     try:
-        permissions.make_read_only(tmp_path)
+        file_permissions.make_read_only(tmp_path)
         (tmp_path / "__pycache__").mkdir()
     finally:
         os.umask(before)
@@ -865,8 +865,8 @@ def test_permissions_are_restored_but_not_through_a_link(tmp_path: Path, monkeyp
     for name, mode in (("alice", 0o755), ("eve", 0o777), ("python", 0o755)):
         (tmp_path / name).mkdir()
         (tmp_path / name).chmod(mode)
-    permissions.hide(tmp_path / "alice")
-    permissions.hide(tmp_path / "eve")
+    file_permissions.hide(tmp_path / "alice")
+    file_permissions.hide(tmp_path / "eve")
     (tmp_path / "eve").rmdir()
     (tmp_path / "eve").symlink_to("python")
     assert (tmp_path / "alice").stat().st_mode & 0o777 == 0o750

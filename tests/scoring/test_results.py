@@ -8,10 +8,10 @@ import pytest
 
 from labs.cluster.grading import GradingInfo
 from labs.course import inherited_course
-from labs.runner.failures import line_of_test
+from labs.runner.failure_artifacts import line_of_test
 from labs.runner.graded_item import GradedItem
 from labs.runner.run_suites import _status
-from labs.scoring.confidence import Policy, RunCounts
+from labs.scoring.pass_rate import Policy, RunCounts
 from labs.scoring.results import Attempt, Failure, Status, count_runs, folder_name, summarise
 from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED
 from labs.traces.findings import Frame

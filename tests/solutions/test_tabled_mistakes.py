@@ -7,7 +7,7 @@ import pytest
 from labs.course import inherited_course
 from labs.course.mistakes import changed_files, load_all, plant
 from labs.mistakes.detection_rates import expected_tests
-from labs.runner.failures import failure_of, header_of_simulation, save_artifacts
+from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
 from labs.runner.options import TestOptions as Options
 from labs.simulation.worker_pool import SimWorker
 from labs.traces import events

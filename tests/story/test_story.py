@@ -8,7 +8,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from labs.story import build_story
-from labs.story.shortening import shortened
+from labs.story.abbreviate_messages import shortened
 from labs.traces.event_text import NamedMessage, is_lower_layer
 from labs.traces.events import HARNESS, Event, Header
 from labs.traces.field_names import named_run

@@ -4,7 +4,7 @@
 * `find_submissions`: Finds the submissions, also in the `downloads` of platforms. Each becomes a `student_entry`.
 * `roster`: Reads a class list, with `spreadsheet` for its file and `column_headings` for the names of its columns.
 * `adjustment_table`: Reads a table of extensions or corrections in the same way. `dates` reads the times in all tables.
-* `matching`: Combines the class list with the submissions. `owners` finds the students of one submission,
+* `matching`: Combines the class list with the submissions. `submission_owners` finds the students of one submission,
   with the help of `name_comparison`.
 * `gradebook_export`: Writes the points back into the class list. `points_column` chooses their column, and
   `manual_grades` protects the numbers that staff have entered there.

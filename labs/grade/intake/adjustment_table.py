@@ -25,7 +25,7 @@ from labs.grade.intake.column_headings import (
     key,
 )
 from labs.grade.intake.spreadsheet import Row, Sheet
-from labs.support import size_limit
+from labs.support import input_size_limit
 from labs.support.exit_status import BadUsage
 
 HEADINGS: Final = {
@@ -127,7 +127,7 @@ def _sheet(file: Path, kinds: list[Sequence[str]]) -> Sheet:
         return []
 
     try:
-        return spreadsheet.read(size_limit.read(file), from_headings)
+        return spreadsheet.read(input_size_limit.read(file), from_headings)
     except (OSError, ValueError, csv.Error) as error:
         raise BadUsage(f"{file} cannot be read: {error}") from None
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from labs.archives import unpacking
 from labs.grade.intake import dates, points_column, roster
-from labs.grade.intake.owners import OwnerIndex, similar_teams
 from labs.grade.intake.student_entry import StudentEntry
+from labs.grade.intake.submission_owners import OwnerIndex, similar_teams
 from labs.support.exit_status import BadUsage
 from labs.support.text import printable_filename
 

@@ -28,7 +28,7 @@ from labs.grade.intake.name_comparison import MAX_ID_LENGTH
 from labs.grade.intake.platforms import PLATFORMS
 from labs.grade.intake.platforms.list_format import ListReader, ListWriter
 from labs.grade.intake.spreadsheet import Row, Sheet
-from labs.support import size_limit
+from labs.support import input_size_limit
 from labs.support.exit_status import BadUsage
 
 __all__ = ["ID_HEADINGS", "IdIndex", "Roster", "Row", "canonical_id", "loose_id", "normalize_name", "read"]
@@ -323,7 +323,7 @@ def loose_id(name: str) -> str:
 def read(file: Path) -> Roster:
     """Read a class list. Its format and the line with the columns are detected. Raises `BadUsage`."""
     try:
-        sheet = spreadsheet.read(size_limit.read(file), column_headings.drop_title_rows)
+        sheet = spreadsheet.read(input_size_limit.read(file), column_headings.drop_title_rows)
     except (OSError, ValueError, csv.Error) as error:
         raise BadUsage(f"cannot read the roster {file}: {error}") from None
     if not sheet.rows:

@@ -12,7 +12,7 @@ from contextlib import suppress
 from datetime import datetime, time
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from labs.support import size_limit
+from labs.support import input_size_limit
 from labs.support.paths import how_to_install
 
 if TYPE_CHECKING:
@@ -108,7 +108,7 @@ def _workbook(raw: bytes, values: bool) -> "Workbook":
 def _sheet(raw: bytes, trim: RowTrimmer) -> Sheet:
     """Return the sheet that was open when the workbook was saved, or else the first one with column names."""
     with suppress(zipfile.BadZipFile, NotImplementedError), zipfile.ZipFile(io.BytesIO(raw)) as archive:
-        size_limit.check(sum(each.file_size for each in archive.infolist()), "the unpacked workbook")
+        input_size_limit.check(sum(each.file_size for each in archive.infolist()), "the unpacked workbook")
     book = _workbook(raw, values=True)  # this reports a damaged archive
     tables = {}
     for sheet in sorted(book.worksheets, key=lambda each: each is not book.active):
@@ -140,7 +140,7 @@ def _filled_rows(sheet: Any) -> list[Row]:
     texts = {place: _shown(cell.value, cell.number_format) for place, cell in _cells(sheet).items()}
     lines = sorted({line for (line, _), text in texts.items() if text.strip()})
     width = sheet.max_column
-    size_limit.check(len(lines) * width, f"with its {width} columns, the sheet {sheet.title!r}")
+    input_size_limit.check(len(lines) * width, f"with its {width} columns, the sheet {sheet.title!r}")
     return [Row(line, [texts.get((line, column), "") for column in range(width)]) for line in lines]
 
 

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from labs.grade.ledger import arrival_times, deadlines, hand_ins
+from labs.grade.ledger import arrival_times, counted_hand_in, deadlines
 from labs.grade.ledger.facts import (
     Adjustment,
     Collected,
@@ -154,7 +154,7 @@ class Ledger:
 
     def number_of(self, work: Work) -> int:
         """Return the number of a hand-in among those of its student, or 0 if it is new."""
-        return hand_ins.number_of(work, self.history(work.id))
+        return counted_hand_in.number_of(work, self.history(work.id))
 
     def members(self, team: str | None) -> tuple[str, ...]:
         """Return the students of a team. There are none for "" and None."""

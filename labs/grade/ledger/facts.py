@@ -13,7 +13,7 @@ import msgspec
 
 from labs.grade.ledger.grades import Grade, Outcome, TestGrade
 from labs.sandbox.layers import LayerName
-from labs.scoring.confidence import Policy
+from labs.scoring.pass_rate import Policy
 from labs.scoring.results import Attempt, Points
 
 T = TypeVar("T")

@@ -6,7 +6,7 @@ from typing import Final, Literal, get_args
 import msgspec
 
 from labs.sandbox.layers import LayerName
-from labs.scoring.confidence import Policy
+from labs.scoring.pass_rate import Policy
 from labs.scoring.points import cap_explanations, total
 from labs.scoring.results import (
     Attempt,

@@ -10,7 +10,7 @@ from datetime import time, timedelta
 
 from msgspec.structs import replace
 
-from labs.grade.ledger import compute_grades, deadlines, decisions, hand_ins
+from labs.grade.ledger import compute_grades, counted_hand_in, deadlines, decisions
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.double_counting import justified_part, overlap
@@ -69,7 +69,7 @@ def _alternatives(ledger: Ledger, student: Student) -> list[int]:
     teammates = [ledger.students[name] for name in ledger.members(student.work.team)]
     numbers = []
     for number, work in enumerate(student.history, 1):
-        is_known_to_all = all(hand_ins.number_of(work, partner.history) for partner in teammates)
+        is_known_to_all = all(counted_hand_in.number_of(work, partner.history) for partner in teammates)
         suits_team = work.team in ("", student.work.team) or is_known_to_all
         if number != student.number and work.is_usable and suits_team:
             numbers.append(number)

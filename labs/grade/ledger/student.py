@@ -3,7 +3,7 @@
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from labs.grade.ledger import hand_ins
+from labs.grade.ledger import counted_hand_in
 from labs.grade.ledger.facts import Adjustment, Extension, ListedExtension, TimeHints, Work, WorkResults
 from labs.grade.ledger.grades import Grade, TestGrade, points
 from labs.scoring.results import Points
@@ -62,7 +62,7 @@ class Student:
     @property
     def number(self) -> int:
         """The number of the hand-in that counts, or 0 if there is none."""
-        return hand_ins.number_of(self.work, self.history)
+        return counted_hand_in.number_of(self.work, self.history)
 
     @property
     def tests(self) -> list[TestGrade]:
@@ -77,13 +77,13 @@ class Student:
 
     def hints_of(self, work: Work) -> TimeHints:
         """Return the hints about one of the hand-ins."""
-        return self.hints.get(hand_ins.number_of(work, self.history), TimeHints())
+        return self.hints.get(counted_hand_in.number_of(work, self.history), TimeHints())
 
     def remember(self, work: Work, time: float) -> None:
         """Add a hand-in to the history, or bring its entry up to date."""
         if work.is_missing or work.unmatched:
             return
-        number = hand_ins.number_of(work, self.history) or len(self.history) + 1
+        number = counted_hand_in.number_of(work, self.history) or len(self.history) + 1
         self.history = (*self.history[: number - 1], work, *self.history[number:])
         self.found_at = {number: time, **self.found_at}  # an earlier entry stays
         if work.dated:
@@ -98,7 +98,7 @@ class Student:
 
     def take(self, work: Work, time: float, is_chosen: bool = False) -> None:
         """Let this work count."""
-        is_other = not hand_ins.are_same(work, self.work)
+        is_other = not counted_hand_in.are_same(work, self.work)
         if is_other or is_chosen:
             self.question = "" if is_chosen else self._question_about_going_back(work)
             self.is_chosen = is_chosen
@@ -117,7 +117,7 @@ class Student:
         """
         if work.platform is not None or work.source in self.last_work_by_source or work.team != self.work.team:
             return ""
-        number = hand_ins.number_of(work, self.history)
+        number = counted_hand_in.number_of(work, self.history)
         if number and self.work.digest:
             return f"an earlier release let hand-in {number} replace later work"
         return ""

@@ -17,7 +17,7 @@ from labs.course.submission import packages
 from labs.grade.intake import platforms
 from labs.grade.intake.platforms.download_format import LatenessSource
 from labs.grade.intake.student_entry import StudentEntry
-from labs.grade.ledger import deadlines, hand_ins
+from labs.grade.ledger import counted_hand_in, deadlines
 from labs.grade.ledger.compute_grades import Ledger, arrival
 from labs.grade.ledger.facts import Work, by_team
 from labs.grade.ledger.grades import join_notes
@@ -190,7 +190,7 @@ def current_works(
     return {name: _with_team(work, works, known) if work.team else work for name, work in works.items()}
 
 
-def retained_work(new: Work, ledger: Ledger, teams: TeamByStudent) -> tuple[Work, hand_ins.Objection] | None:
+def retained_work(new: Work, ledger: Ledger, teams: TeamByStudent) -> tuple[Work, counted_hand_in.Objection] | None:
     """If the student or the team has work that this hand-in does not replace, return that work and the reason."""
     teammates = (ledger.students[name] for name in ledger.members(new.team) if teams.get(name, new.team) == new.team)
     own = [ledger.students[new.id]] if new.id in ledger.students else []
@@ -202,7 +202,7 @@ def retained_work(new: Work, ledger: Ledger, teams: TeamByStudent) -> tuple[Work
             continue
         if counting.team not in ("", new.team) and counting.team in teams.values():
             continue  # this work stays with the former team
-        why = hand_ins.objection(new, counting, student.history, student.last_work_by_source) or _by_time(
+        why = counted_hand_in.objection(new, counting, student.history, student.last_work_by_source) or _by_time(
             new, student, ledger
         )
         if why and (_names_team(counting, new) or not _is_parted(_handed_to(new, counting), ledger.works, teams)):
@@ -220,7 +220,7 @@ def _names_team(counting: Work, new: Work) -> bool:
     return bool(new.team_platform or not new.team)
 
 
-def _by_time(new: Work, student: Student, ledger: Ledger) -> hand_ins.Objection | None:
+def _by_time(new: Work, student: Student, ledger: Ledger) -> counted_hand_in.Objection | None:
     """Object if `new` is, or may be, older than the hand-in that counts.
 
     Two hand-ins from the same platform are not compared here, because `hand_ins.objection` does that.
@@ -234,11 +234,11 @@ def _by_time(new: Work, student: Student, ledger: Ledger) -> hand_ins.Objection 
     new_time = new.time or new.dated
     if deadline.due and new_time and arrived.time:
         is_earlier = deadlines.local_time(new_time, deadline) < deadlines.local_time(arrived.time, deadline)
-        return hand_ins.Objection("was handed in earlier") if is_earlier else None
+        return counted_hand_in.Objection("was handed in earlier") if is_earlier else None
     is_first_download = new.platform and counting.platform is not None and _is_new_platform(new.platform, ledger)
     is_punctual_after_late = new.platform_marks_late and not new.late and arrived.days_late
     if is_first_download or is_punctual_after_late:
-        return hand_ins.Objection("may be older than the work that counts", is_certain=False)
+        return counted_hand_in.Objection("may be older than the work that counts", is_certain=False)
     return None
 
 
@@ -252,12 +252,12 @@ def _is_new_platform(platform: str, ledger: Ledger) -> bool:
 
 def set_aside(
     found: WorkByStudent, works: WorkByStudent, ledger: Ledger, has_labels: bool
-) -> Iterator[tuple[Work, hand_ins.Objection]]:
+) -> Iterator[tuple[Work, counted_hand_in.Objection]]:
     """Yield the hand-ins in `found` that `current_works` has not let count, each with the reason."""
     teams = {name: work.team for name, work in found.items()} if has_labels else {}
     for name, new in found.items():
-        if not (new.is_missing or new.unmatched or hand_ins.are_same(new, works[name])):
-            objection = hand_ins.Objection("cannot be used")
+        if not (new.is_missing or new.unmatched or counted_hand_in.are_same(new, works[name])):
+            objection = counted_hand_in.Objection("cannot be used")
             if stays := retained_work(new, ledger, teams):
                 _, objection = stays
             yield new, objection

@@ -18,12 +18,12 @@ from labs.linearizability.files import initial_values
 from labs.linearizability.files.detect_format import load
 from labs.linearizability.files.file_result import VERSION, FileResult, verdict_fields
 from labs.linearizability.files.parsed_history import MAX_FILE_BYTES, BadLine, RecordedHistory
-from labs.linearizability.values import strip_marks
+from labs.linearizability.non_string_values import strip_marks
 from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
 from labs.support.gc_tuning import gc_disabled
 from labs.support.paths import display_path
 from labs.support.text import pluralize, printable_line
-from labs.traces import saved_calls
+from labs.traces import saved_test_requests
 from labs.traces.history import Operation
 
 SLOW_NOTICE_SECONDS: Final = 10.0
@@ -183,13 +183,13 @@ def recheck_run(course: Course, run: str, json: bool, steps: int | None) -> int:
 
 def _has_own_check(history: Path) -> bool:
     """Whether the history comes from a lab with its own check of histories. Only such a lab saves the test's calls."""
-    return history.with_name(saved_calls.FILE).is_file()
+    return history.with_name(saved_test_requests.FILE).is_file()
 
 
 def _check_saved(course: Course, file: Path, operations: list[Operation], steps: float) -> Verdict:
     """Check a history of a run as its test did. Raises `BadUsage`."""
     if _has_own_check(file):
-        why = saved_calls.recheck(course, file)
+        why = saved_test_requests.recheck(course, file)
         return Verdict(not why, explanation=why)
     with _notice_if_slow():
         return check(operations, steps)

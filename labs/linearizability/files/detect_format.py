@@ -7,7 +7,7 @@ from typing import Final
 from labs.linearizability.files import edn, jepsen, jepsen_log, json_history
 from labs.linearizability.files.parsed_history import MAX_SLOW_FORMAT_BYTES, BadLine, RecordedHistory
 from labs.linearizability.micro_operations import Transaction
-from labs.linearizability.values import OPEN_MARK, is_list, shown
+from labs.linearizability.non_string_values import OPEN_MARK, is_list, shown
 from labs.traces.history import Operation
 
 EDN_START: Final = re.compile(rb"(?:\s|;.*+)*+[\[(]?(?:\s|;.*+)*+(#[\w.]+\s*)?\{\s*:")

@@ -11,7 +11,7 @@ from decimal import MAX_EMAX, MIN_EMIN, Context, Decimal
 from typing import Any, Final
 
 from labs.linearizability.files.parsed_history import MAX_DEPTH, TOO_DEEP_MESSAGE, BadLine
-from labs.linearizability.values import EdnName, EdnNumber, EdnSet, literal
+from labs.linearizability.non_string_values import EdnName, EdnNumber, EdnSet, literal
 
 COMMENT: Final = r";[^\0-\x08\n-\x1f\x85\udc85\u2028\u2029]*"
 """A comment ends at any character that some program uses to end a line. Otherwise it could hide the events after it."""

@@ -10,9 +10,9 @@ import msgspec
 from labs.linearizability import Verdict, has_transactions
 from labs.linearizability.files.initial_values import Guess
 from labs.linearizability.files.parsed_history import RecordedHistory
+from labs.linearizability.non_string_values import is_list, shown, strip_marks, to_json_value
 from labs.linearizability.operation_text import describe
 from labs.linearizability.transactions.read_write_steps import reads_of
-from labs.linearizability.values import is_list, shown, strip_marks, to_json_value
 from labs.support.text import pluralize, printable_line, shown_part
 from labs.traces.history import Operation
 

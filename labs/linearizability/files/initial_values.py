@@ -11,9 +11,9 @@ from labs.linearizability import check_lazily
 from labs.linearizability.files import edn
 from labs.linearizability.files.parsed_history import BadLine
 from labs.linearizability.keys.unique_writes import return_time
+from labs.linearizability.non_string_values import OPEN_MARK, EdnName, encode_value, is_list, shown
 from labs.linearizability.transactions.read_write_steps import appends_of, writes_of
 from labs.linearizability.transactions.subhistories import WriteIndex, required_values
-from labs.linearizability.values import OPEN_MARK, EdnName, encode_value, is_list, shown
 from labs.traces.history import Operation
 
 INITIAL_CLIENT: Final = "--initial"

@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 
 from labs.linearizability import micro_operations
 from labs.linearizability.files.parsed_history import BadLine, RecordedHistory
-from labs.linearizability.values import EdnName, encode_value, marked, shown
+from labs.linearizability.non_string_values import EdnName, encode_value, marked, shown
 from labs.support.text import shown_part
 from labs.traces.history import Operation, OperationKind
 

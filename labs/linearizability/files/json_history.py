@@ -20,7 +20,7 @@ import msgspec
 from labs.linearizability.files import jepsen, unknown_fields
 from labs.linearizability.files.parsed_history import MAX_DEPTH, TOO_DEEP_MESSAGE, BadLine, RecordedHistory
 from labs.linearizability.keys.unique_writes import return_time
-from labs.linearizability.values import encode_value
+from labs.linearizability.non_string_values import encode_value
 from labs.traces.history import Operation, OperationKind
 
 KINDS: Final = ("get", "put", "append", "delete", "cas", "txn", "swap")

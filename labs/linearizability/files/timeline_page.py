@@ -13,10 +13,10 @@ from typing import Final
 
 from labs.linearizability import Verdict, has_transactions
 from labs.linearizability.keys.unique_writes import return_time
+from labs.linearizability.non_string_values import contrast, shown, strip_marks
 from labs.linearizability.operation_text import answer_of, describe, describe_with_answer, time_text
 from labs.linearizability.timestamp_ranks import CALL, RETURN
 from labs.linearizability.transactions.read_write_steps import appends_of
-from labs.linearizability.values import contrast, shown, strip_marks
 from labs.support.html import render
 from labs.traces.history import Operation
 

@@ -9,6 +9,6 @@ Wing, "Linearizability: a correctness condition for concurrent objects", 1990, t
 * `unique_writes`: Finds every mistake in almost linear time, if each value shows which write it comes from.
 * `search`: Tries all orders. This always works, but it can take exponential time: the problem is NP-complete.
 
-`explain` names the first wrong answer, and a few other operations that prove the mistake. It uses `timestamp_ranks` in
-place of times, so that no two events are simultaneous.
+`explain_violation` names the first wrong answer, and a few other operations that prove the mistake. It uses
+`timestamp_ranks` in place of times, so that no two events are simultaneous.
 """

@@ -55,8 +55,8 @@ from itertools import pairwise
 from operator import itemgetter
 from typing import Final, Literal, NamedTuple, Protocol
 
+from labs.linearizability.non_string_values import contrast, shown
 from labs.linearizability.operation_text import describe
-from labs.linearizability.values import contrast, shown
 from labs.traces.history import Operation
 
 Anomaly = Literal["lost write", "stale read", "applied twice", "value from nowhere", "order broken"]

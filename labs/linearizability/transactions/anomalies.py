@@ -12,11 +12,11 @@ from typing import Final, NamedTuple
 from labs.linearizability.keys.search import Budget
 from labs.linearizability.keys.unique_writes import return_time
 from labs.linearizability.micro_operations import Transaction
+from labs.linearizability.non_string_values import END_OF_ITEM, is_list, shown
 from labs.linearizability.operation_text import describe, describe_with_answer
 from labs.linearizability.transactions.counterexample import MAX_PROOF_OPERATIONS, first_wrong_answer, small_proof
 from labs.linearizability.transactions.read_write_steps import appends_of, reads_of, writes_of
 from labs.linearizability.transactions.subhistories import Excerpt, Origin, WriteIndex, has_observed_values
-from labs.linearizability.values import END_OF_ITEM, is_list, shown
 from labs.support.text import pluralize
 from labs.traces.history import Operation
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from itertools import islice
 from typing import Final
 
-from labs.linearizability.keys.explain import history_until, without_answer
+from labs.linearizability.keys.explain_violation import history_until, without_answer
 from labs.linearizability.keys.search import Budget, LimitExceeded
 from labs.linearizability.keys.unique_writes import return_time
 from labs.linearizability.transactions.order_search import CANDIDATES_PER_STEP, require_order

@@ -11,12 +11,7 @@ from datetime import datetime
 from os.path import commonprefix
 from typing import Final
 
-from labs.grade.intake.platforms.download_format import (
-    DownloadFormat,
-    DownloadPart,
-    FileReader,
-    full_matches,
-)
+from labs.grade.intake.platforms.download_format import DownloadFormat, DownloadPart, FileReader, full_matches
 from labs.grade.intake.platforms.list_format import (
     Headings,
     ListReader,

@@ -15,19 +15,8 @@ from typing import Final
 
 from labs.grade.intake import dates
 from labs.grade.intake.name_comparison import has_name_of
-from labs.grade.intake.platforms.download_format import (
-    DownloadFormat,
-    DownloadPart,
-    FileReader,
-    full_matches,
-)
-from labs.grade.intake.platforms.list_format import (
-    Headings,
-    ListReader,
-    ListWriter,
-    maximum_in_heading,
-    select_columns,
-)
+from labs.grade.intake.platforms.download_format import DownloadFormat, DownloadPart, FileReader, full_matches
+from labs.grade.intake.platforms.list_format import Headings, ListReader, ListWriter, maximum_in_heading, select_columns
 from labs.grade.intake.platforms.matcher import Matcher
 from labs.grade.intake.platforms.record import Platform
 from labs.grade.intake.spreadsheet import as_csv

@@ -10,12 +10,7 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple
 
 from labs.grade.intake.platforms.download_format import DownloadFormat, DownloadPart, FileReader
-from labs.grade.intake.platforms.list_format import (
-    Headings,
-    ListReader,
-    Placeholders,
-    maximum_in_column,
-)
+from labs.grade.intake.platforms.list_format import Headings, ListReader, Placeholders, maximum_in_column
 from labs.grade.intake.platforms.record import Platform
 from labs.grade.intake.spreadsheet import Row
 from labs.support.exit_status import BadUsage

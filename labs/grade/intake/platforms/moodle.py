@@ -20,11 +20,7 @@ from labs.grade.intake.platforms.download_format import (
     LatenessSource,
     full_matches,
 )
-from labs.grade.intake.platforms.list_format import (
-    Headings,
-    ListReader,
-    Placeholders,
-)
+from labs.grade.intake.platforms.list_format import Headings, ListReader, Placeholders
 from labs.grade.intake.platforms.matcher import Matcher
 from labs.grade.intake.platforms.record import Platform
 from labs.grade.intake.spreadsheet import Row

@@ -6,7 +6,7 @@ import pytest
 from rich.console import Console
 
 from common.mistakes import NO_PROMPT
-from labs.runner import failure_text, summary
+from labs.runner import failure_text, points_summary
 from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.results import Attempt, Failure, failures_in_order, summarise
 from labs.scoring.server_errors import find_unimplemented, with_server_error
@@ -23,7 +23,7 @@ def attempt(name, message="", points=1, essential=False):
 
 def test_the_points_show_the_limit_by_an_essential_test(snapshot):
     results = [summarise([attempt("survives", "lost", essential=True)]), summarise([attempt("other", points=9)])]
-    screen = "\n".join(line.plain for line in summary.points_of_lab("lab0 total", results))
+    screen = "\n".join(line.plain for line in points_summary.points_of_lab("lab0 total", results))
     assert "5/10" in screen
     assert '"survives"' in screen
     assert screen == snapshot

@@ -10,7 +10,7 @@ from labs.cluster.grading import GradingInfo
 from labs.course import RULE_ID, Course, CourseSettings
 from labs.course.manifest import MANIFEST_FILE, Lab, suggestion
 from labs.runner.graded_item import GradedItem
-from labs.runner.names import resolve_name
+from labs.runner.name_resolution import resolve_name
 from labs.scoring.results import Attempt, round_points
 from labs.support.exit_status import BadUsage
 

@@ -29,9 +29,9 @@ from labs.linearizability.keys.unique_writes import (
     legal_order,
     return_time,
 )
+from labs.linearizability.non_string_values import contrast, shown
 from labs.linearizability.operation_text import answer_of, describe
 from labs.linearizability.timestamp_ranks import original, ranked
-from labs.linearizability.values import contrast, shown
 from labs.traces.history import Operation
 
 MAX_TOTAL_STEPS: Final = 100_000

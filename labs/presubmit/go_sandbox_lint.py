@@ -8,7 +8,7 @@ from typing import Final
 from labs.go.go_mod import LOOPVAR_GO_MINOR, GoModule
 from labs.go.installation import GoInstallation
 from labs.presubmit import SAME_PID_MESSAGE, Discrepancy
-from labs.presubmit.python_source import missing_variable
+from labs.presubmit.python_sandbox_lint import missing_variable
 from labs.sandbox.emulation import SPAWN_DENIED_MESSAGE
 
 _RESTRICTED_CALLS: Final = {

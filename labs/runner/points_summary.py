@@ -9,13 +9,7 @@ from rich.text import Text
 
 from labs.course.manifest import Lab
 from labs.scoring.points import ESSENTIAL_RULE, by_suite, cap_explanations, max_points, percent, total
-from labs.scoring.results import (
-    Attempt,
-    Status,
-    TestResult,
-    remarks,
-    summarise,
-)
+from labs.scoring.results import Attempt, Status, TestResult, remarks, summarise
 from labs.scoring.server_errors import find_unimplemented
 from labs.support.text import pluralize
 

@@ -20,7 +20,7 @@ def content(old: str, modules: str) -> dict[str, object]:
     `modules` lists the modules that have this content now, separated by spaces. If it lists several, those that do not
     exist are skipped, because a handout has only the helper modules of its own labs.
     """
-    from labs.course import helper_imports  # imported late, because every process of the harness imports `compat`
+    from labs.course import helper_imports  # imported late, because every process imports this module
 
     helper_imports.install()
     names: dict[str, object] = {}

@@ -7,7 +7,7 @@ from labs.course.mistakes import load_all
 from labs.grade.ledger import points_scale
 from labs.grade.ledger.facts import JournalHeader, Selection
 from labs.mistakes.mistakes_command import choose
-from labs.runner.course_tests import course_tests
+from labs.runner.course_overrides import course_tests
 from labs.runner.selection import are_whole_labs, catalogue, named_by_keyword, select, select_one
 from labs.support.exit_status import BadUsage
 from tests.commands import ROOT, lab

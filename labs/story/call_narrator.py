@@ -3,11 +3,11 @@
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
+from labs.story.abbreviate_messages import MAX_TEXT_LENGTH, OMITTED, parts_of, shortened
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call, group_calls
 from labs.story.lines import DeliveryStatus, Line
 from labs.story.relevance import configurations, disputed_values_in, wanted_texts
 from labs.story.server_groups import format_names
-from labs.story.shortening import MAX_TEXT_LENGTH, OMITTED, parts_of, shortened
 from labs.story.trace_index import TraceIndex
 from labs.traces.event_text import NamedMessage, content, format_value
 from labs.traces.events import HARNESS, Event

@@ -5,7 +5,7 @@ from collections import Counter
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labs.cluster.episode_selection import MAX_REPLACEMENTS, EpisodeCounts, EpisodeRun, run_episodes
+from labs.cluster.sweep_episode_loop import MAX_REPLACEMENTS, EpisodeCounts, EpisodeRun, run_episodes
 
 
 def ran(order, size, seed=1, tries=2, triggers_at=None, failing=""):

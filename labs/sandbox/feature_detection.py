@@ -1,6 +1,6 @@
 """Find the layers of the sandbox that work on this machine, by confining processes exactly like servers.
 
-    python -m labs.sandbox.probing RESULTS        prints `ProbeResult` as JSON
+    python -m labs.sandbox.feature_detection RESULTS        prints `ProbeResult` as JSON
 
 RESULTS is a folder that servers must not be able to write to. The layers are added one by one. So each layer is tested
 together with the others, as in a real server.

@@ -6,8 +6,8 @@ import pytest
 
 from labs.archives.pack import pack
 from labs.course import inherited_course
-from labs.presubmit import compare_runs
-from labs.presubmit.compare_runs import grading_only_failures
+from labs.presubmit import local_vs_grader
+from labs.presubmit.local_vs_grader import grading_only_failures
 from labs.presubmit.worker_protocol import RehearsedTest
 from tests.commands import ROOT, lab
 
@@ -120,6 +120,6 @@ def test_a_mistake_that_lab_test_shows_is_no_warning(pack_with):
 )
 @pytest.mark.slow
 def test_each_role_of_the_reference_starts_and_gets_no_warning(name, roles, tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr(compare_runs, "PYTHON_TEST_TIMEOUT", 6)  # other tests keep this machine busy
+    monkeypatch.setattr(local_vs_grader, "PYTHON_TEST_TIMEOUT", 6)  # other tests keep this machine busy
     assert pack(inherited_course(), name, ROOT, tmp_path / "a.zip") == 0
     assert f": {roles}\n" in capsys.readouterr().out

@@ -16,7 +16,7 @@ from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Failure, Status
 from labs.scoring.server_errors import with_server_error
 from labs.simulation.one_run import Outcome
-from labs.traces import events, saved_calls
+from labs.traces import events, saved_test_requests
 from labs.traces.events import Event, Header, LastAnswer, RandomFault, RunVerdict
 from labs.traces.findings import Frame
 from labs.traces.history import History
@@ -112,7 +112,7 @@ def save_history(outcome: Outcome, folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     History(outcome.operations).write(folder / "history.jsonl")
     if outcome.calls:
-        (folder / saved_calls.FILE).write_text(outcome.calls, encoding="utf-8")
+        (folder / saved_test_requests.FILE).write_text(outcome.calls, encoding="utf-8")
 
 
 def line_of_test(item: GradedItem, frames: Iterable[Frame]) -> str:

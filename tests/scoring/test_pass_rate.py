@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.scoring.confidence import (
+from labs.scoring.pass_rate import (
     ERROR_PROBABILITY,
     MAX_RUNS,
     RELIABLE_PASS_RATE,

@@ -6,9 +6,9 @@ from itertools import takewhile
 
 from msgspec.structs import replace
 
+from labs.story.abbreviate_messages import is_status, parts_of
 from labs.story.call_outcomes import Call, group_calls, request_ids
 from labs.story.relevance import disputed_values_in, numbers_named
-from labs.story.shortening import is_status, parts_of
 from labs.story.trace_index import TraceIndex
 from labs.traces.event_text import content, scalars
 from labs.traces.events import HARNESS

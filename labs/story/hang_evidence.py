@@ -4,10 +4,10 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
+from labs.story.abbreviate_messages import is_count
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, Call, group_calls, last_of_each
 from labs.story.relevance import numbers_named
 from labs.story.server_inputs import last_calls_by_method, last_changes
-from labs.story.shortening import is_count
 from labs.story.trace_index import TraceIndex
 from labs.traces.event_text import content, scalars
 
