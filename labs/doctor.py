@@ -199,9 +199,8 @@ def _sandbox() -> list[MachineCheck]:
     missing = {layer.name for layer in probed.layers if not layer.works}
 
     def consequence(name: layers.LayerName) -> str:
-        if (
-            name in layers.FILE_ISOLATION_LAYERS
-        ):  # for these layers, the consequence depends on which others are missing
+        # For these layers, the consequence depends on which others are missing.
+        if name in layers.FILE_ISOLATION_LAYERS:
             return layers.explain_missing_layers(missing & layers.FILE_ISOLATION_LAYERS, probed.exposed)
         return layers.explain_missing_layers({name}, probed.exposed)
 

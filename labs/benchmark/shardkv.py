@@ -181,9 +181,8 @@ async def measure_move(
 
     async def use_moving_shard() -> float:
         """Return the seconds that the slowest operation took."""
-        done = await run(
-            cluster, "user", shard, 1, WARM_UP_SECONDS + SECONDS_AFTER_MOVE
-        )  # one long run, so that no operation is missed
+        # One long run, so that no operation is missed.
+        done = await run(cluster, "user", shard, 1, WARM_UP_SECONDS + SECONDS_AFTER_MOVE)
         finished.set()
         return done.slowest
 

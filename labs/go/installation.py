@@ -68,10 +68,8 @@ def find(folder: Path | None = None) -> GoInstallation:
     if folder is not None and _DEFAULT_GO_VARIABLE not in os.environ:
         if (folder / "src/go.mod").is_file():
             folder /= "src"
-        for settings in (
-            {},
-            _LOCAL_TOOLCHAIN_ENVIRONMENT,
-        ):  # a switch fails without a network, but the installed Go may be new enough
+        # A switch fails without a network, but the installed Go may be new enough.
+        for settings in ({}, _LOCAL_TOOLCHAIN_ENVIRONMENT):
             with suppress(GoUnavailable):
                 return _ask(program, folder.absolute(), settings)
     return _ask(program, Path(__file__).parent.parent, _LOCAL_TOOLCHAIN_ENVIRONMENT)

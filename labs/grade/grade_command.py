@@ -95,10 +95,8 @@ def grade(request: GradeOptions) -> int:
         _check_folder(request.out, source_paths)
         return _preview(request, entries, has_labels)
     _make_folder(request.out, source_paths)
-    with (
-        locked(request.out),
-        rollback_on_bad_usage(journal := _journal(request), request.out),
-    ):  # read it under the lock
+    # Read the journal under the lock.
+    with locked(request.out), rollback_on_bad_usage(journal := _journal(request), request.out):
         if journal.header:  # refuse wrong options before anything is unpacked
             _announce_column(journal, request, _header(journal, request, []))
         submissions = [import_submission(request.course, entry, request.out) for entry in entries]

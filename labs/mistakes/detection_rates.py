@@ -166,9 +166,8 @@ class MeasuredCase:
         if not unsettled:
             return []
         self.waiting += 1
-        return [
-            self._job(unsettled, seeds_done, min(seeds_done, MAX_SEEDS_PER_JOB))
-        ]  # double the seeds, but add at most `MAX_SEEDS_PER_JOB`
+        # Double the seeds, but add at most `MAX_SEEDS_PER_JOB`.
+        return [self._job(unsettled, seeds_done, min(seeds_done, MAX_SEEDS_PER_JOB))]
 
     def _job(self, tests: list[str], before: int, count: int) -> MeasuringJob:
         """Return a job with up to `count` seeds, which follow the first `before` seeds."""

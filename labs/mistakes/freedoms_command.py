@@ -239,10 +239,8 @@ def run_job(job: FreedomJob) -> dict[str, TrialRun] | str:
     write = partial(write_solution, job.freedom, course, course.known[job.lab])
     not_passed = {}
     try:
-        with (
-            redirect_stdout(StringIO()),
-            detection_rates.trial_in_worker(write, job.world) as solution,
-        ):  # tests may print
+        # Tests may print.
+        with redirect_stdout(StringIO()), detection_rates.trial_in_worker(write, job.world) as solution:
             for test in job.tests:
                 for trial_run in solution.run(select_one(course, test), job.seeds, until_failure=True, digests=False):
                     if trial_run.status != "passed":

@@ -339,9 +339,8 @@ def _import_package(package: str, folders: list[str], seconds: float) -> str | N
     sys.path += [str(lab.solution) for lab in earlier_labs if lab.solution != packages_folder().resolve()]
     if withheld := os.environ.get(WITHHELD_VARIABLE):
         sys.meta_path.insert(0, SubmissionPackageFinder(withheld.split(), folders))
-    process_control.die_with_parent(
-        os.getppid()
-    )  # during the import, the fork server would not notice that the socket closes
+    # During the import, the fork server would not notice that the socket closes.
+    process_control.die_with_parent(os.getppid())
     failure = load(package, [lab.package for lab in earlier_labs], seconds)
     process_control.outlive_parent()  # from now on, the fork server notices when the socket closes, and then cleans up
     return failure

@@ -176,9 +176,8 @@ class ForkServerClient:
             self._spawn()
         self._attach()
         ready = self._ready
-        if (
-            not ready.done()
-        ):  # if the fork server is ready, do not await: callers expect that no other task runs meanwhile
+        # If the fork server is ready, do not await: callers expect that no other task runs meanwhile.
+        if not ready.done():
             await asyncio.wait([ready], timeout=self._import_limit + FORK_SERVER_TIMEOUT)
         if not ready.done():
             self.close()

@@ -214,9 +214,8 @@ class LoadMonitor:
 
     def _watch(self) -> None:
         """Take measurements until `stop` is called. The meter's thread runs this."""
-        counters = deque(
-            [read_counters()], maxlen=STEPS_PER_WINDOW
-        )  # the readings of the latest window, the oldest first
+        # The readings of the latest window, the oldest first.
+        counters = deque([read_counters()], maxlen=STEPS_PER_WINDOW)
         server_time = self.used()
         while not self._stopped.is_set():
             server_time = self._tick(server_time)

@@ -48,9 +48,8 @@ def format_shortened(console: Console, failure: Failure, room: int) -> list[Text
     room = max(room - 1, MIN_MESSAGE_ROWS)
     summary = without_traceback(failure.message)
     rows = _rows(console, summary)
-    rows += _rows(console, failure.hang_report)[
-        : max(0, room - len(rows))
-    ]  # it has the lines at which the servers wait
+    # The report of a hang has the lines at which the servers wait.
+    rows += _rows(console, failure.hang_report)[: max(0, room - len(rows))]
     hint, story = _hint(console, failure), _section(console, failure.story)
     alternatives = [*hint, *story], story, story[1:], hint  # the story's first row is empty
     rows += next((details for details in alternatives if len(rows) + len(details) <= room), [])

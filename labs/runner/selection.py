@@ -197,9 +197,8 @@ def _resolve(course: Course, target: str, strict: bool) -> tuple[list[Path], lis
             raise
         return [item.file], [item]
     items = [item for file in files for item in read_tests(course, file).items.values()]
-    if (
-        word and not matching_tests(target, items) and len(files) == 1
-    ):  # the test may have moved to another file of its suite
+    # The test may have moved to another file of its suite.
+    if word and not matching_tests(target, items) and len(files) == 1:
         suite = read_tests(course, files[0]).suite
         if files[0].resolve() in suite.files:
             items = list(graded_items(course, suite).values())

@@ -92,10 +92,8 @@ def program(layers: Collection[LayerName]) -> bytes:
     """Return the filter for a build that has these layers."""
     results = _fixed_results(layers)
     steps = seccomp.prologue()
-    steps += [
-        instruction(seccomp.JUMP_IF_GREATER, MAX_SYSCALL_NUMBER, if_false=1),
-        refuse(errno.ENOSYS),
-    ]  # refuse newer calls
+    # Refuse newer calls.
+    steps += [instruction(seccomp.JUMP_IF_GREATER, MAX_SYSCALL_NUMBER, if_false=1), refuse(errno.ENOSYS)]
     for table, result in results.items():
         steps += [for_syscall(number, result) for number in syscall_allowlist.parse(table).values()]
     numbers = syscall_allowlist.allowed()

@@ -159,9 +159,8 @@ class Sandbox(msgspec.Struct, frozen=True):
             for code in (packages_folder() / "common", Path(sys.prefix), Path(sysconfig.get_path("stdlib"))):
                 file_permissions.make_read_only(code)  # root runs this code, too
         elif self.has("user") and not self.has("processes") and self.results:
-            file_permissions.hide(
-                Path(self.results)
-            )  # Landlock does not hide which files exist, and how large they are
+            # Landlock does not hide which files exist, and how large they are.
+            file_permissions.hide(Path(self.results))
 
     def _own_files(self) -> list[Path]:
         """Return the files and folders of the harness and of the labs that no server needs."""

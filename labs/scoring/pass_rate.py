@@ -86,9 +86,8 @@ def decide(counts: RunCounts) -> Decision:
     enough even when these runs count as failures. It is called unreliable only if it fails too often even when these
     runs are ignored.
     """
-    enough = log(
-        (1 - ERROR_PROBABILITY) / ERROR_PROBABILITY
-    )  # the evidence at which one hypothesis is 19 times as likely as the other
+    # The evidence at which one hypothesis is 19 times as likely as the other.
+    enough = log((1 - ERROR_PROBABILITY) / ERROR_PROBABILITY)
     if _evidence(counts.passed, counts.failed + counts.starved) >= enough:
         return "reliable"
     return "unreliable" if _evidence(counts.passed, counts.failed) <= -enough else ""

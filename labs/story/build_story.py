@@ -122,9 +122,8 @@ def _chosen_calls(run: TraceIndex, hit_ids: Collection[int]) -> _ChosenCalls:
     followed = list(value_flow.value_flow_calls(run))
     ongoing = []
     if run.focus.is_hang or not (exact or run.wrong_call or run.subject.values or run.focus.halted):
-        ongoing = hang_evidence.unfinished_calls(
-            run
-        )  # without any answer to compare, the check may have counted these calls
+        # Without any answer to compare, the check may have counted these calls.
+        ongoing = hang_evidence.unfinished_calls(run)
     if run.focus.is_hang:
         repeated = {(call.src, call.method) for call in ongoing if run.subject.view is None}
         followed = [call for call in followed if (call.src, call.method) not in repeated]

@@ -130,9 +130,8 @@ class RunLock:
         self._folder.mkdir(parents=True, exist_ok=True)
         # A test holds the lock `room` while it runs. It holds the lock `turnstile` only while it waits for `room`.
         with (self._folder / ".gate").open("wb") as turnstile, (self._folder / ".room").open("wb") as room:
-            fcntl.flock(
-                turnstile, fcntl.LOCK_EX
-            )  # a test that waits to run alone keeps this lock, so no other can start
+            # A test that waits to run alone keeps this lock, so no other can start.
+            fcntl.flock(turnstile, fcntl.LOCK_EX)
             fcntl.flock(room, fcntl.LOCK_EX if alone else fcntl.LOCK_SH)
             fcntl.flock(turnstile, fcntl.LOCK_UN)
             yield

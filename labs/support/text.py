@@ -115,9 +115,8 @@ def contrast(actual: object, expected: object) -> tuple[str, str]:
 
 def is_truncated(actual: object, expected: object) -> bool:
     """Return whether these values are so long that `contrast` shows only a part."""
-    longest = (
-        MAX_UNTRUNCATED_LENGTH if isinstance(actual, str | list) else MAX_VALUE_LENGTH
-    )  # a part of a record is hard to read
+    # A part of a record is hard to read.
+    longest = MAX_UNTRUNCATED_LENGTH if isinstance(actual, str | list) else MAX_VALUE_LENGTH
     return max(len(str(actual)), len(str(expected))) > longest
 
 

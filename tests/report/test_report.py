@@ -302,9 +302,8 @@ def test_events_can_be_added_in_small_groups(opened: Open) -> None:
 
 def test_a_hundred_thousand_events_open_quickly(opened: Open, page: Page) -> None:
     session = page.context.new_cdp_session(page)
-    session.send(
-        "Performance.enable", {"timeDomain": "threadTicks"}
-    )  # only CPU time, so that other programs do not matter
+    # Only CPU time, so that other programs do not matter.
+    session.send("Performance.enable", {"timeDomain": "threadTicks"})
     header, found = made_up(MANY)
     opened(header, found)
     metrics = session.send("Performance.getMetrics")["metrics"]

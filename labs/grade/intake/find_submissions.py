@@ -118,9 +118,8 @@ def _found(course: Course, sources: Sequence[Path], one_each: bool) -> Iterator[
             mistake = f"expected a folder or an archive ({', '.join(unpacking.ARCHIVE_SUFFIXES)}), got {source}"
             if len(sources) == 1:
                 raise BadUsage(mistake)
-            yield replace(
-                _entry(source.absolute()), refused=printable_filename(mistake)
-            )  # a student may have put it there
+            # A student may have put it there.
+            yield replace(_entry(source.absolute()), refused=printable_filename(mistake))
             continue
         inside = []
         if not one_each:

@@ -405,9 +405,8 @@ def pending_runs(ledger: Ledger, stage: GradingStage) -> list[PlannedRun]:
     for team in _teams(ledger.students.values()):
         student = team[0]
         if student.results and student.results.outcome in RETRY_OUTCOMES and stage is GradingStage.PUBLIC:
-            student = Student(
-                student.work, wanted=student.wanted, needs_repeated_passes=student.needs_repeated_passes
-            )  # without results
+            # Leave out the results.
+            student = Student(student.work, wanted=student.wanted, needs_repeated_passes=student.needs_repeated_passes)
         tests = _tests_to_run(ledger, student, stage)
         if tests and student.work.digest:
             spent = student.results.seconds if student.results else 0.0

@@ -33,9 +33,8 @@ def overlap(correction: Points, then: Grade, now: Grade) -> Overlap | None:
     # Single tests are compared, too, because a loss in one test can hide the gain in another.
     if gained := _better_tests(then, now, scale=now):
         return Overlap(max(gain, sum(gained.values())), _named(gained, now, "more"))
-    if (
-        gain > _ROUNDING_TOLERANCE * now.max_points
-    ):  # a test was removed, for example, or an extension has ended the penalty
+    # A test was removed, for example, or an extension has ended the penalty.
+    if gain > _ROUNDING_TOLERANCE * now.max_points:
         return Overlap(gain, f"the grade without corrections has risen by {gain:g}")
     return None
 
@@ -43,9 +42,8 @@ def overlap(correction: Points, then: Grade, now: Grade) -> Overlap | None:
 def justified_part(given_back: Points, best_share: float, now: Grade) -> Points:
     """Return how many points of an undo are still lost. The tests once gave the same work `best_share`."""
     lost = max(0, round_points(best_share * now.max_points - points(now.tests)))
-    is_too_much = round_points(given_back - lost) > max(
-        _ROUNDING_TOLERANCE * now.max_points, 0.01
-    )  # points have two decimals
+    # Points have two decimals.
+    is_too_much = round_points(given_back - lost) > max(_ROUNDING_TOLERANCE * now.max_points, 0.01)
     return lost if is_too_much else given_back
 
 

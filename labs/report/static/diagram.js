@@ -702,7 +702,7 @@ const LEGEND = [
   [(c, p, patterns) => strip(c, p.cut, patterns.cut), "✂ cut links: the text names the other end"],
   [(c, p, patterns) => strip(c, p.cut, patterns.deaf), "∅ deaf: the server's socket file is deleted, so nobody can call it"],
   [(c, p, patterns) => strip(c, p.cut, patterns.held), "⋯ requests or replies are held back"],
-  [(c, p, patterns) => strip(c, p.dead, patterns.dead), "✕ killed (✹ ended by itself); ▶ started"],
+  [(c, p, patterns) => strip(c, p.dead, patterns.dead), "✕ killed (✹ exited unexpectedly); ▶ started"],
   ...Object.values(INFO).filter(({sign, state}) => sign && state && state !== "dead").map(({sign, state, ended_by: [end]}) =>
     [(c, p, patterns) => strip(c, p.dead, patterns.impaired), `${sign} ${state}; ${INFO[end].sign} ${INFO[end].verb}`]),
   [(c, p) => bar(c, p.read, p["read-edge"], 5), "a client's get; dashed if no answer came"],

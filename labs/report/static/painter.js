@@ -831,7 +831,7 @@ function counted(plan, columns) {
 /** Explains in one or two sentences which server gave the wrong answer, and in which state. */
 export function culpritText(trace, {event, call, lane, states}) {
   const when = `at ${trace.t[event].toFixed(3)} s (in the ring)`;
-  if (!call) return `${trace.lanes[lane].name} ended by itself ${when}.`;
+  if (!call) return `${trace.lanes[lane].name} exited unexpectedly ${when}.`;
   const name = trace.lanes[call.to].name, verb = call.replied >= 0 ? "gave the answer" : "got the request";
   const broken = states.filter((band) => band.kind === "cut" || band.kind === "deaf" || (band.ofProcess && band.kind !== "dead"));
   const believes = states.find((band) => band.role);
