@@ -83,12 +83,15 @@ class Recording(Timing):
         if kind == "start":
             self.started_as[src] = text
         if kind in PROCESS_CHANGES:
-            self._process_states.add(0, Event(self.now(), kind, src))  # without a trace, an event has no index
+            self._track_process(kind, src)
         if self.recorder is not None:
             if kind == "start" and not self._has_started:
                 self._has_started = True
                 body = self.shapes or None
             self.recorder.add(Event(self.now(), kind, src, dst, number, method, body, text, subkind, data))
+
+    def _track_process(self, kind: Kind, src: str) -> None:
+        self._process_states.add(0, Event(self.now(), kind, src))  # without a trace, an event has no index
 
     def faults_of(self, name: str) -> list[str]:
         """Return the faults that a living process has now, such as "paused". They follow from the table `KINDS`."""

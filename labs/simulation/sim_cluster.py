@@ -235,6 +235,7 @@ class SimCluster(Cluster):
         return attach(ServerStopped(self._crash_message), Subject(servers=(self._crashed_server,)))
 
     def _on_crash(self, process: SimProcess, traceback: str) -> None:
+        self._track_process("crash", process.name)  # the network writes this event to the trace
         test_made_disk_fail = self._disk_after_death(process.name)
         if test_made_disk_fail:
             return  # a server has to stop when its disk has failed

@@ -2,6 +2,7 @@
 
 from labs.cluster import hang_report, recording
 from labs.traces.kinds import KINDS, PROCESS_CHANGES, KindInfo
+from tests.simulating import run
 
 LAB = "echo_lab"
 
@@ -21,3 +22,16 @@ def test_a_new_kind_of_fault_is_reported_until_an_event_ends_it(play, monkeypatc
         assert cluster.faults_of("a") == []
 
     play(scenario)
+
+
+def test_a_simulated_crash_ends_a_fault():
+    faults = []
+
+    async def scenario(cluster):
+        await cluster.start("echo", "a")
+        cluster.pause("a")
+        cluster.network.processes["a"].exit_unexpectedly("gone", "gone")
+        faults.append(cluster.faults_of("a"))
+
+    run(scenario, LAB, 0)
+    assert faults == [[]]
