@@ -1,0 +1,19 @@
+"""A name that has changed in a released module can still be imported from there."""
+
+from importlib import import_module
+
+import pytest
+
+from labs.support.moved_names import MOVED_MODULES, RENAMED_NAMES
+
+
+@pytest.mark.parametrize("name", RENAMED_NAMES)
+def test_an_old_name_is_the_same_object_as_the_new_one(name):
+    module = import_module(name)
+    for old, new in RENAMED_NAMES[name].items():
+        assert getattr(module, old) is getattr(module, new)
+
+
+def test_a_moved_module_has_the_old_names_of_its_successor():
+    assert "labs.texts" in MOVED_MODULES
+    assert import_module("labs.texts").counted(2, "key") == "2 keys"
