@@ -7,7 +7,7 @@ A story has four kinds of evidence. They do not compete for room, and nothing is
 
 * `fault_evidence`: The faults that the failure needs, and those that have hit the story's servers.
 * `conflicting_answers`: The answers that the check has compared.
-* `value_flow`: How far the right value got, and where the wrong one first appeared. `paxos_proposals` follows it
+* `value_flow`: How far the right value got, and where the wrong one first appeared. `consensus_rounds` follows it
   through Paxos.
 * `hang_evidence`: The calls that still repeat or wait at the end.
 

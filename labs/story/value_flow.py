@@ -6,14 +6,14 @@ from typing import Any, Final
 
 from labs.story.abbreviate_messages import shortened
 from labs.story.call_outcomes import Call, attempts, group_calls, last_of_each
-from labs.story.lines import Line
-from labs.story.paxos_proposals import (
+from labs.story.consensus_rounds import (
     competing_proposal,
     deciding_rounds,
     entries_of_changes,
     last_value_sent_to,
     log_entries,
 )
+from labs.story.lines import Line
 from labs.story.relevance import disputed_values_in, has_empty_table, has_text, numbers_named, stored_value
 from labs.story.server_inputs import between_retries, last_calls_by_method, last_changes, last_received
 from labs.story.trace_index import TraceIndex
