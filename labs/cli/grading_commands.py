@@ -106,6 +106,9 @@ def grade(**options: Any) -> int:
     """
     from labs.grade import grade_command
 
+    for name in "policy", "patience":
+        if click.get_current_context().get_parameter_source(name) is click.core.ParameterSource.DEFAULT:
+            del options[name]  # a grading folder remembers its own value
     return grade_command.grade(grade_command.GradeOptions(**_bundled(options)))
 
 

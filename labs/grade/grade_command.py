@@ -54,8 +54,8 @@ class GradeOptions:
     keyword: str | None = None
     repeat: int | None = None
     until_confident: bool = False
-    policy: Policy = "all"
-    patience: float = 1.0
+    policy: Policy | None = None
+    patience: float | None = None
     reference: str | None = None
     gradescope: Path | None = None
     """The file in which Gradescope expects the results of a single submission."""
@@ -398,8 +398,8 @@ def _header(journal: Journal, request: GradeOptions, submissions: list[Submissio
         tuple(test.test for test in tests),
         request.repeat or old.repeat,
         request.until_confident or old.until_confident,
-        old.policy if request.policy == "all" else request.policy,
-        old.patience if request.patience == 1.0 else request.patience,
+        request.policy or old.policy,
+        request.patience or old.patience,
         request.reference or old.reference,
     )
     header = JournalHeader(settings, tests, now(), selection, os.environ.get(ENVIRONMENT_VARIABLE, ""))

@@ -260,3 +260,11 @@ def test_a_list_of_paths_takes_away_only_the_work_that_it_has_named(office):
     Path("list.csv").write_text("id,path\nann,class/ann\nbo,\ncy,\n")
     office.lab(f"grade {OUT} --roster list.csv", None)
     assert column() == ["10", "6", "0"]
+
+
+@pytest.mark.parametrize("option", ["--policy all", "--patience 1"])
+def test_an_option_that_differs_from_the_folder_is_refused_even_with_its_default_value(office, option):
+    hand_in(office, "class/ann", GOOD, "--policy weighted")
+    with pytest.raises(BadUsage, match="other tests or options"):
+        office.lab(f"grade class --out out {option}")
+    office.lab("grade class --out out")
