@@ -28,7 +28,7 @@ from labs.traces.history import Operation
 STEP_LIMIT: Final = 2_000_000
 """The maximum number of steps for all searches in one history together. In each step, a search tries one operation."""
 UNLIMITED_STEPS: Final = 1e14
-"""More steps than any search takes. It is not `math.inf`, because `ENDLESS - left` must give the steps used."""
+"""More steps than any search takes. It is not `math.inf`, because `UNLIMITED_STEPS - left` must give the steps used."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,7 +19,7 @@ from typing import Final
 # Each entry of this table is the name of a call, its number on x86_64, and its number on aarch64. A "-" means that the
 # call does not exist there. The lines that end with a colon are only headings.
 ALLOWED_SYSCALLS: Final = """
-only with some arguments, see `conditions` in seccomp.py:
+only with some arguments, see `argument_checks` in seccomp.py:
     fork 57 -, vfork 58 -, open 2 -, openat 257 56, socket 41 198, socketpair 53 199, connect 42 203,
     sendto 44 206, sendmsg 46 211, sendmmsg 307 269, setsockopt 54 208, clone 56 220, fcntl 72 25, ioctl 16 29,
     mmap 9 222, madvise 28 233, fallocate 285 47, prctl 157 167, close_range 436 436, kill 62 129, tgkill 234 131,

@@ -317,7 +317,7 @@ class GoProcess(SimProcess):
         errors = list(_ERROR.finditer(printed))
         if not errors:
             self._log(printed)
-            self._report_end(f"it got signal {-status}" if status < 0 else f"it ended with status {status}")
+            self._report_end(f"it got signal {-status}" if status < 0 else f"it exited with status {status}")
             return
         error = errors[-1]
         self.write(printed[: error.start()])

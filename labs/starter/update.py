@@ -62,7 +62,7 @@ def update(source: str) -> int:
     if Path(source).resolve() == repository.resolve():
         raise BadUsage(f"{source} is this repository. Name the newer handout that your course has published")
     before = version_of(repository)
-    saved = repository / f"{BACKUP_FOLDER}.new"  # renamed at the end, because `source` may be the folder BEFORE
+    saved = repository / f"{BACKUP_FOLDER}.new"  # renamed at the end, because `source` may be the folder BACKUP_FOLDER
     with TemporaryDirectory() as scratch:
         handout = _fetched(source, Path(scratch))
         _save(repository, files_in(repository) | files_in(handout), saved)

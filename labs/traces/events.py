@@ -107,6 +107,10 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     faults: list[RandomFault] = []
     """The random faults that the search for a simpler run has kept, in order of time. Empty without a search."""
 
+    # The names that these fields had in earlier releases.
+    parting = property(lambda self: self.decisive_fault)
+    turning = property(lambda self: self.decisive_call_id)
+
 
 class EventData(msgspec.Struct, frozen=True, omit_defaults=True):
     """The facts in an event's text, for programs. `Subkind` says which fields are used."""

@@ -56,7 +56,7 @@ def grade(name: str, seconds: float) -> Grade:
 @pytest.mark.parametrize(
     ("busy", "seconds", "expected"),
     [
-        (0.95, [100.0, 100.0], "The CPUs: they were busy 95% of the time."),
+        (0.95, [100.0, 100.0], "The CPUs were busy 95% of the time."),
         (0.5, [100.0, 20.0], "The slowest submission: s0 took 100 s of 100 s"),
         (None, [100.0, 20.0], "The finished submissions used 60% of the workers' time."),
         (0.5, [100.0, 90.0], "Waiting: .* 2 tests ran at the same time, and the CPUs were busy 50% of the time."),

@@ -2,9 +2,11 @@
 
 from importlib import import_module
 
+import msgspec
 import pytest
 
 from labs.support.moved_names import MOVED_MODULES, RENAMED_NAMES
+from labs.traces.events import RunVerdict
 
 
 @pytest.mark.parametrize("name", RENAMED_NAMES)
@@ -17,3 +19,8 @@ def test_an_old_name_is_the_same_object_as_the_new_one(name):
 def test_a_moved_module_has_the_old_names_of_its_successor():
     assert "labs.texts" in MOVED_MODULES
     assert import_module("labs.texts").counted(2, "key") == "2 keys"
+
+
+def test_a_verdict_keeps_its_old_keys_and_attributes():
+    verdict = msgspec.convert({"status": "failed", "parting": "a delay", "turning": 7}, RunVerdict)
+    assert (verdict.parting, verdict.turning) == (verdict.decisive_fault, verdict.decisive_call_id) == ("a delay", 7)

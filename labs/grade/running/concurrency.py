@@ -59,7 +59,7 @@ def describe_bottleneck(seconds: float, parallelism: Parallelism, busy: float | 
     grading_seconds = sum(grade.seconds for grade in done)
     slots_in_use = grading_seconds / (seconds * parallelism.at_once) if seconds else 1.0
     if busy is not None and busy >= CPU_BOUND_THRESHOLD:
-        return f"The CPUs: they were busy {busy:.0%} of the time."
+        return f"The CPUs were busy {busy:.0%} of the time."
     if len(done) > 1 and slots_in_use < MIN_SLOT_UTILIZATION:
         if busy is None:  # we do not know when each job ran, or whether workers were lost
             return f"The finished submissions used {slots_in_use:.0%} of the workers' time."

@@ -159,8 +159,8 @@ def current_works(
     """Return the work that counts from now on for each student in `found`, given what the ledger knows.
 
     A command may name only some of the submissions, such as the late ones. So a student who has no work in `found`
-    keeps the earlier work. A command may also name the same submissions again, so `hand_ins` decides whether work
-    replaces other work.
+    keeps the earlier work. A command may also name the same submissions again, so `counted_hand_in` decides whether
+    work replaces other work.
 
     Work from `listed_sources` was named by a path in the class list. It stops counting if staff remove that path.
     `has_labels` is false if `found` lacks the students' names and teams, because the class list could not be used.

@@ -1,4 +1,4 @@
-// This file joins Go's own package runtime in a build for the simulation. overlay.py has the edits that call it.
+// This file joins Go's own package runtime in a build for the simulation. stdlib_overlay.py has the edits that call it.
 
 package runtime
 
