@@ -175,7 +175,7 @@ async def test_a_server_ends_with_a_stack_trace_if_another_refuses_its_request(c
         await cluster.until(lambda: False, SOON, "the end of pb-1")
 
     with pytest.raises(
-        ServerStopped, match=r"(?s)pb-1 \(pbserver\) ended.*CallRefused.*Ping was refused: .*host\.mjs:"
+        ServerStopped, match=r"(?s)pb-1 \(pbserver\) exited.*CallRefused.*Ping was refused: .*host\.mjs:"
     ):
         await start_and_wait()
 
