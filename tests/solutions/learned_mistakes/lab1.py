@@ -1,0 +1,3 @@
+"""Mistakes from which the tests of lab 1 have learned."""
+
+MISTAKES = {}

@@ -1,0 +1,3 @@
+"""Mistakes from which the tests of lab 2 have learned."""
+
+MISTAKES = {}
