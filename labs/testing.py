@@ -34,6 +34,8 @@ from labs.cluster.operations import (
     append_tokens,
     use_shared_keys,
 )
+from labs.cluster.player import Player, StorePlayer
+from labs.cluster.programs import ProgramStep, Swarm, step
 from labs.cluster.storm import Storm, expect_dead
 from labs.cluster.sweep import Routine, Stage, StoreStage
 from labs.cluster.traps import Message, Trap
@@ -76,6 +78,12 @@ __all__ = [  # noqa: RUF022  # the reference page has this order, and these head
     "Routine",
     "Episode",
     "Step",
+    # Generated scenarios
+    "Player",
+    "StorePlayer",
+    "step",
+    "Swarm",
+    "ProgramStep",
     # Disks
     "ServerDisk",
     "DiskFaults",

@@ -10,6 +10,8 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
 * `sweep`: Runs a test many times, and stops another kind of message (a *step*) each time. Each such run is an
   *episode*. `episodes` names and orders the episodes, `episode_trap` stops the step of one episode, and
   `sweep_episode_loop` chooses the episodes to run.
+* `player`: Plays the program of a generated scenario. `programs` names and draws programs, and `lasting_faults` has
+  their faults of links.
 * `grading`: The `@graded` decorator, with a test's part, points and time limit, and common assertions.
 * `final_state`: Asks the servers for their state after a test, for the lab's table.
 * `failure_subjects`: Lets a test say what a failure is about. `request_log` finds the answers that a check has compared

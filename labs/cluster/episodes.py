@@ -66,7 +66,7 @@ class Episode(NamedTuple):
         """Return the episode with this name. Raises `ValueError`."""
         parts = _NAME.fullmatch(name)
         if parts is None or parts["trap"] not in TRAP_DESCRIPTIONS:
-            raise ValueError(f"{name!r} is not the name of an episode. Copy one from the command below a failed sweep.")
+            raise ValueError(f"{name!r} is not the name of an episode. Copy one from the replay command of a failure.")
         caller, callee, method, direction, number, trap, meanwhile = parts.groups()
         return cls(Step(caller, callee, method, direction == "reply", int(number)), trap, meanwhile)
 

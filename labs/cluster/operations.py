@@ -1,7 +1,7 @@
 """Gets, puts and appends by clerks, for the tests of all key/value services."""
 
 import asyncio
-from collections.abc import Coroutine, Sequence
+from collections.abc import Coroutine, Iterable, Sequence
 from typing import Any, Final, TypeVar
 
 from labs.cluster import Clerk, Cluster, NotInTime
@@ -73,6 +73,14 @@ class Waiting:
                 message += f": {situation}"
             raise attach(NotInTime(message), self._request_of(task))
         return task.result()
+
+    async def finish_after_faults(self, tasks: Iterable["asyncio.Task[Any]"], within: float | None = None) -> None:
+        """Call `finish` for each task. A failure names the task's clerk, and says that no fault was left."""
+        for task in tasks:
+            request = self._request_of(task)
+            await self.finish(
+                task, f"the last request of {request.asked or 'a clerk'}, after all failures had ended,", within
+            )
 
     async def unanswered(self, task: "asyncio.Task[Any]", what: str, hint: str, within: float = A_WHILE) -> None:
         """Raise `AssertionError` if the operation is answered in `within` seconds. `hint` says why that is wrong."""

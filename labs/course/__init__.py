@@ -84,6 +84,7 @@ class LabTestSettings:
     parameters: Mapping[str, Any] = field(default_factory=dict)
     table: Callable[[], Any] | None = None
     """The lab's subclass of `StateTable`."""
+    dropped_rules: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, eq=False)
@@ -265,7 +266,8 @@ class Course:
                 raise BadUsage(f"{own_lab.history} of the lab {own_lab.name} needs a function check(history).")
         modules = dict.fromkeys(lab.load(lab.messages) for lab in labs)
         questions = [question for module in modules for question in getattr(module, "QUESTIONS", ())]
-        return LabTestSettings(check, questions, self.parameters(package, defaults), self.table(package))
+        parameters = self.parameters(package, defaults)
+        return LabTestSettings(check, questions, parameters, self.table(package), self.dropped_rules(own_lab))
 
     def table(self, package: str) -> Callable[[], Any] | None:
         """Import and return the class of a package's state table. Raises `BadUsage`.

@@ -1,7 +1,8 @@
 """Tools for a failing run of the simulation: `lab debug`, `lab shrink` and `lab replay`.
 
 After a failed test, `lab test` also looks for the simplest run that fails (`fault_search`), describes the faults
-that remain in it (`fault_descriptions`), and saves it (`auto_shrink`).
+that remain in it (`fault_descriptions`), and saves it (`auto_shrink`). In a generated scenario, it first deletes steps
+of the program (`program_shrinking`).
 
 `lab debug` steps forward and backward through a run:
 

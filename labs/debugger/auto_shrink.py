@@ -1,19 +1,23 @@
 """After a test has failed in the simulation: save the simplest run in which it fails, with the faults that it needs.
 
 `lab test` does this for one of the failures. `fault_search` finds the run, and `labs/story` tells what happened in it.
+If the test is a generated scenario, its program is shrunk first.
 """
 
 import shutil
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from msgspec.structs import replace
 
 from labs.debugger.fault_descriptions import random_faults
 from labs.debugger.fault_search import FaultSearch
+from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, job_of, run
-from labs.runner.failure_artifacts import failure_of, save_artifacts
+from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
@@ -44,22 +48,57 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
         job = job_of(course, item, failure.seed, options.submission, options.patience)
     except BadUsage:
         return None
+    with SimWorker() as worker:
+        if not item.is_generated:
+            return _with_fewer_faults(worker, job, item, failure, progress)
+        item = item.for_episode(shrink_program(worker, job, failure.finding, progress))
+        job = replace(job, episode=item.episode)
+        shorter = _replace_run(worker, job, item, failure, options)
+        if shorter is None:
+            return None
+        with suppress(KeyboardInterrupt):  # the original run is gone, so Ctrl-C keeps the shorter program
+            return _with_fewer_faults(worker, job, item, shorter, progress) or shorter
+        return shorter
+
+
+def _replace_run(
+    worker: SimWorker, job: SimJob, item: GradedItem, failure: Failure, options: TestOptions
+) -> Failure | None:
+    """Play a shrunk program with a trace. If it fails again, its files replace those of the original `failure`."""
+    folder, replay = Path(failure.folder), item.replay(options, "sim", failure.seed)
+    job = replace(job, header=header_of_simulation(item, failure.seed, replay, job.go))
+    with TemporaryDirectory(dir=folder.parent) as scratch:
+        outcome = run(worker, job, None, Path(scratch))
+        if outcome.status != "failed":
+            return None
+        shorter = failure_of(item, outcome, replay, failure.folder)
+        shorter.debug = item.debug(options, failure.seed)
+        new_folder = Path(scratch, str(failure.seed))
+        save_artifacts(outcome, new_folder, shorter)
+        folder.rename(Path(scratch, "original"))
+        new_folder.rename(folder)
+    return shorter
+
+
+def _with_fewer_faults(
+    worker: SimWorker, job: SimJob, item: GradedItem, failure: Failure, progress: Callable[[str], object]
+) -> Failure | None:
+    """Leave out as many random faults and delays as possible, and save that run."""
     if failure.finding.error == Runaway.__name__:
         return None  # each run would take seconds, and the watchdog would end it at another moment
-    with SimWorker() as worker:
 
-        def run_with(choices: Sequence[Choice] | None, max_steps: int) -> Outcome:
-            return run(worker, replace(job, max_steps=max_steps, failed_twice=False, by_method=True), choices)
+    def run_with(choices: Sequence[Choice] | None, max_steps: int) -> Outcome:
+        return run(worker, replace(job, max_steps=max_steps, failed_twice=False, by_method=True), choices)
 
-        search = FaultSearch(run_with, failure, progress, is_go=job.go is not None)
-        search.run()
-        simplest = None
-        try:
-            simplest = _save(search, worker, job, item, failure)
-        finally:
-            if simplest is None:  # the report must not find a trace without a verdict, for example after Ctrl-C
-                shutil.rmtree(Path(failure.folder, FOLDER), ignore_errors=True)
-        return simplest
+    search = FaultSearch(run_with, failure, progress, is_go=job.go is not None)
+    search.run()
+    simplest = None
+    try:
+        simplest = _save(search, worker, job, item, failure)
+    finally:
+        if simplest is None:  # the report must not find a trace without a verdict, for example after Ctrl-C
+            shutil.rmtree(Path(failure.folder, FOLDER), ignore_errors=True)
+    return simplest
 
 
 def _save(search: FaultSearch, worker: SimWorker, job: SimJob, item: GradedItem, failure: Failure) -> Failure | None:

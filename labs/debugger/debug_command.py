@@ -102,8 +102,8 @@ def debug(
 
 
 def _failing_episode(item: GradedItem, job: SimJob) -> str:
-    """Return the first episode of a sweep that fails with this seed. Return "" if there is none."""
-    if not item.grade.episodes:
+    """Return the first episode of a sweep that fails with this seed, or the seed's program, if there is one."""
+    if not item.has_episodes:
         return ""
     with SimWorker() as worker:
         return run(worker, job, None).episode
@@ -124,8 +124,8 @@ def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -
         console.print(Text(printable_line(line), "red"))
     if debugged.item.episode and outcome.status == "passed" and not outcome.triggered:
         console.print(Text(debugged.item.with_episode(NOT_TRIGGERED_NOTE)))
-    elif debugged.item.episode:
-        console.print(Text(debugged.item.with_episode("", outcome.triggered).strip()))
+    elif debugged.item.episode or outcome.played:
+        console.print(Text(debugged.item.with_episode("", outcome.triggered, outcome.played).strip()))
     go_warning = debugged.schedule.about_go(outcome) if debugged.schedule else ""
     if go_warning:
         console.print(Text(go_warning, "yellow"))

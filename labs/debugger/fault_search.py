@@ -20,7 +20,6 @@ from labs.scoring.results import Failure
 from labs.simulation.choices import Choice, ChoiceKey
 from labs.simulation.one_run import Outcome
 from labs.support.text import pluralize
-from labs.traces.findings import Finding
 
 WORK_BUDGET: Final = 480_000
 """The limit for the work of all runs. The unit is one step of the event loop, about 20 µs with Python servers."""
@@ -161,7 +160,7 @@ class FaultSearch:
     def _fails(self, choices: Sequence[Choice] | None) -> bool:
         """Whether the run with these choices fails like the original run. If so, it becomes `best`."""
         outcome = self._outcome(choices)
-        if outcome.status != "failed" or not _are_alike(outcome.finding, self._failure.finding):
+        if outcome.status != "failed" or not outcome.finding.is_like(self._failure.finding):
             return False
         self.best = outcome
         self._progress(f"looking for a simpler run: {pluralize(len(outcome.choices), 'random choice')} left")
@@ -184,13 +183,6 @@ class FaultSearch:
         if outcome.runaway or not outcome.steps:  # a watchdog may have waited for seconds, or the worker has died
             return self._work // 2
         return WORK_PER_RUN + outcome.steps + outcome.size // BYTES_PER_STEP
-
-
-def _are_alike(one: Finding, other: Finding) -> bool:
-    """Whether two runs fail in the same way. One mistake can cause wrong answers, or hangs, at many lines of a test."""
-    if one.symptom in ("wrong", "hang"):
-        return (one.symptom, one.cause) == (other.symptom, other.cause)
-    return one.signature == other.signature
 
 
 def _is_fault(choice: Choice) -> bool:

@@ -52,7 +52,7 @@ class Schedule(msgspec.Struct):
     """A checksum of the run. It shows whether a repeated run is the same as the saved one."""
     choices: list[Choice]
     episode: str = ""
-    """The name of the episode, if the test is a sweep."""
+    """The name of the episode, if the test is a sweep or a generated scenario."""
     file: str = ""
     """The file that contains the test, if the user has written that test. Otherwise empty."""
     go: str = ""

@@ -21,6 +21,7 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from labs.course import Course
+from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, describe_counts, job_of, kind_of, listing, run
 from labs.runner.selection import select_one
 from labs.simulation.choices import Choice
@@ -76,6 +77,9 @@ def shrink(
                 f"{item.name} with seed {seed} has {first.status}, so there is no failure to shrink."
                 f" Run the tests to find a seed that fails{details}"
             )
+        if item.is_generated and schedule is None:
+            program = shrink_program(worker, replace(job, episode=first.episode), first.finding, status.update)
+            first = run(worker, replace(job, episode=program), None)
         item = item.for_episode(first.episode)
         job = replace(job, episode=item.episode)
         trial = partial(run, worker, replace(job, by_method=True))
@@ -96,7 +100,7 @@ def shrink(
     if again.digest != best.digest:
         console.print("Repeating the shrunk run gave a different run, so nothing was saved.")
         return EXIT_FAILED
-    message = item.with_episode(best.message.strip(), best.triggered)
+    message = item.with_episode(best.message.strip(), best.triggered, best.played)
     Schedule.of(item, patience, message, best).write(out)
     console.print(
         f"before  {describe_counts(first.choices)}; {first.messages} messages in {first.virtual_seconds:.1f} s"

@@ -43,7 +43,7 @@ class CourseTests:
 
         If the settings give points to a group of tests, each test gets a share in proportion to its current points.
         """
-        self._left_out |= {item.id for name in settings.leave_out for item in self._named(name)}
+        self._left_out |= {item.id for name in settings.leave_out for item in self._named(name, generated=True)}
         for rule in settings.without_rules:
             self._left_out |= {item.id for item in self._needing(rule) if not self._stays(item)}
         points: dict[str, float] = {}
@@ -59,7 +59,8 @@ class CourseTests:
 
     def is_left_out(self, item: GradedItem) -> bool:
         """Whether the course does not use this test."""
-        return item.id in self._left_out
+        lacks_a_rule = item.is_generated and not item.dropped_rules.isdisjoint(item.grade.rules)
+        return lacks_a_rule or item.id in self._left_out
 
     def grade(self, item: GradedItem) -> GradingInfo:
         """Return `item.grade` with this course's settings: the test's points, and whether it is essential."""
@@ -160,14 +161,14 @@ class CourseTests:
             raise self._error(f"{name!r} is left out, so it cannot have points or be in a checkpoint.")
         return kept
 
-    def _named(self, name: str) -> list[GradedItem]:
+    def _named(self, name: str, generated: bool = False) -> list[GradedItem]:
         scope = name.partition("::")[0]
         known_names = [lab_name for lab in self._course.labs for lab_name in sorted(lab.names)]
         packages = [lab.package for lab in self._course.labs]
         if scope not in known_names and scope not in packages:
             raise self._error(f"{name!r} names no test. {suggestion(scope, known_names)}")
         try:
-            return resolve_name(self._course, name)
+            return resolve_name(self._course, name, generated)
         except BadUsage as error:
             raise self._error(str(error)) from None
 

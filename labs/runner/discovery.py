@@ -225,7 +225,7 @@ def check_stages(course: Course, labs: Iterable[Lab]) -> None:
     for lab in labs:
         if is_built_in(lab) or not lab.stages:
             continue
-        items = [item for suite in lab.suites for item in graded_items(course, suite).values()]
+        items = [item for suite in lab.suites for item in graded_items(course, suite, generated=True).values()]
         names = {name.lower(): name for item in items for name in item.names_in_stages}
         for number, stage in enumerate(lab.stages, start=1):
             for name in stage.tests:
@@ -263,13 +263,16 @@ def warn_once(text: str) -> None:
     print(text, file=sys.stderr)
 
 
-def graded_items(course: Course, suite: Suite) -> dict[str, GradedItem]:
-    """Return the graded tests of a suite by name, in the order of their files. Raises `BadUsage`."""
+def graded_items(course: Course, suite: Suite, generated: bool = False) -> dict[str, GradedItem]:
+    """Return the graded tests of a suite by name, in the order of their files. Raises `BadUsage`.
+
+    With `generated`, also return its generated scenarios.
+    """
     items: dict[str, GradedItem] = {}
     for file in suite.files:
         if file.is_file():
             items |= read_tests(course, file).items
-    return items
+    return {name: item for name, item in items.items() if generated or not item.is_generated}
 
 
 def current_id(course: Course, test: str, suite: str) -> str | None:

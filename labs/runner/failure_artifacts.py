@@ -35,7 +35,9 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
     # If the message already shows where a server has stopped, the failure needs no logs.
     message_shows_place = finding.symptom == "stop" and location_in_log(outcome.message)
     return Failure(
-        message=item.with_episode(given_files.original_paths(outcome.message.strip()), outcome.triggered),
+        message=item.with_episode(
+            given_files.original_paths(outcome.message.strip()), outcome.triggered, outcome.played
+        ),
         seed=outcome.seed,
         replay=replay,
         folder=folder,

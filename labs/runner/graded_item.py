@@ -1,7 +1,7 @@
 """A graded test, the commands that repeat it, and its result in one world."""
 
 import shlex
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final, Literal
@@ -9,6 +9,7 @@ from typing import Any, Final, Literal
 from msgspec.structs import replace as replace_fields
 
 from common.host import CallRefused
+from labs.cluster import programs
 from labs.cluster.episodes import Episode
 from labs.cluster.grading import GradedTest, GradingInfo
 from labs.cluster.sweep_episode_loop import EpisodeCounts
@@ -16,6 +17,7 @@ from labs.course.manifest import Suite
 from labs.course.stages import StagePosition
 from labs.course.submission import module_path
 from labs.runner.options import TestOptions
+from labs.scoring.failure_headlines import with_program
 from labs.scoring.pass_rate import Decision
 from labs.scoring.results import Failure, RepeatStatus, Status, worst
 from labs.simulation.job import SimJob
@@ -43,7 +45,7 @@ class GradedItem:
     marks: frozenset[str] = frozenset()
     """The names of the pytest marks on the function and on its module."""
     episode: str = ""
-    """If the test is a sweep, the name of the only episode to run."""
+    """The name of the only episode to run: one of a sweep, or a program of a generated scenario."""
     dropped_rules: frozenset[str] = frozenset()
     """The rules of its lab that the course does not have."""
     position: StagePosition = field(default_factory=StagePosition)
@@ -52,6 +54,16 @@ class GradedItem:
     def hint(self) -> str:
         """The text that says which mistakes the test catches. It cites only rules that this course has."""
         return self._in_this_course(Hint(self.grade.catches, self.grade.rules))
+
+    @property
+    def is_generated(self) -> bool:
+        """Whether the test is a generated scenario, which gives no points."""
+        return self.grade.player is not None
+
+    @property
+    def has_episodes(self) -> bool:
+        """Whether `--episode` can name one of its runs."""
+        return self.grade.episodes > 0 or self.is_generated
 
     @property
     def combines_faults(self) -> bool:
@@ -77,7 +89,7 @@ class GradedItem:
         """Return the hint of the test or of its episode, if it was written for such a failure. Else it is empty."""
         if finding.cause == "no start":
             return Hint()
-        if self.grade.episodes:
+        if self.has_episodes:
             return finding.episode or Hint()
         return Hint(self.grade.catches, self.grade.rules) if self.grade.symptom in ("", finding.symptom) else Hint()
 
@@ -121,13 +133,22 @@ class GradedItem:
         return word.lower() in (self.name.lower(), self.grade.title.lower())
 
     def for_episode(self, episode: str | None) -> "GradedItem":
-        """Return a copy of this sweep that runs only `episode`. Without an episode, return the test unchanged.
+        """Return a copy of this test that runs only `episode`. Without an episode, return the test unchanged.
 
-        Raises `BadUsage` if an episode is given but the test is not a sweep.
+        Raises `BadUsage` if the test cannot have this episode.
         """
-        if episode and not self.grade.episodes:
+        if not episode:
+            return self
+        if not self.has_episodes:
             raise BadUsage(f"{self.name} is not a sweep, so it has no episodes. Name a sweep, or leave --episode out")
-        return replace(self, episode=episode) if episode else self
+        try:
+            if self.is_generated:
+                programs.parse(episode, self.grade.player)
+            else:
+                Episode.named(episode)
+        except ValueError as error:
+            raise BadUsage(f"--episode does not fit {self.key}: {error}") from None
+        return replace(self, episode=episode)
 
     def job(self, options: TestOptions, seeds: Iterable[int], **fields: Any) -> SimJob:
         """Return the job that simulates this test with these seeds. `fields` are other fields of the job."""
@@ -136,9 +157,11 @@ class GradedItem:
         defaults = {"limit": self.grade.within * options.patience, "episode": self.episode}
         return replace_fields(job, **(defaults | fields))
 
-    def with_episode(self, message: str, triggered: bool = True) -> str:
-        """Add the description of the episode, if there is one, to the message of a failure."""
-        if not self.episode:
+    def with_episode(self, message: str, triggered: bool = True, played: Sequence[str] = ()) -> str:
+        """Add the steps that a program has `played`, or the plan of a sweep's episode, to the message of a failure."""
+        if played:
+            return with_program(message, played)
+        if not self.episode or self.is_generated:
             return message
         if not triggered:
             return f"{message}\n{BEFORE_EPISODE_NOTE}"
@@ -159,7 +182,7 @@ class GradedItem:
         return f"{self._test_command('sim')} {how_long} {self._replay_options(options, None)}".rstrip()
 
     def _test_command(self, world: World) -> str:
-        where = shlex.quote(self.key) if self.is_own() else f"{self.suite.name} -k {self.name}"
+        where = shlex.quote(self.key) if self.is_own() or self.is_generated else f"{self.suite.name} -k {self.name}"
         return f"{command()} test {where} --world {world}"
 
     def debug(self, options: TestOptions, seed: int) -> str:

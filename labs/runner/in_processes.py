@@ -188,8 +188,8 @@ class ProcessRunner:
         return item.search(self.options) if can_be_simulated and not is_certain and not needs_threads else ""
 
     def _records_all(self, item: GradedItem) -> bool:
-        """Whether a run records all messages, with a tap on every link. A sweep always needs these taps."""
-        return self.options.record is True or item.grade.episodes > 0
+        """Whether a run records all messages, with a tap on every link. Episodes always need these taps."""
+        return self.options.record is True or item.has_episodes
 
     def _recorded(self, item: GradedItem, seed: int, folder: Path, failure: Failure) -> Failure:
         """Run a failed test once more to record all its messages.
@@ -240,7 +240,10 @@ class ProcessRunner:
             self._learned = cluster.episodes
             self._triggered = cluster.episode_triggered
             failure.tidy()
-            failure.message = item.with_episode(failure.message, self._triggered)
+            if item.is_generated:  # the run may have drawn its program
+                item = replace(item, episode=cluster.episode)
+                failure.replay = item.replay(self.options, "process", seed)
+            failure.message = item.with_episode(failure.message, self._triggered, cluster.played)
             failure.episode = item.episode
             if status == "failed":
                 failure.catches = translate_hint(program.language, item.hint_for(failure.finding))

@@ -15,6 +15,7 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
+from labs.course.submission import check_runnable
 from labs.runner import failure_text, points_summary, result_changes
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
@@ -88,6 +89,7 @@ class LastScreen:
                 hint = " (Ctrl-C skips this)" if gets_ctrl_c(self._console) else ""
                 simpler = simplify(test, failure, lambda step: progress(step + hint))
                 self._is_simplified = simpler is not None and headline(simpler.message) != headline(failure.message)
+                self._is_simplified &= not self._item(attempt).is_generated  # its replay has the simpler program
                 attempt.failure = failure = simpler or failure
         finally:
             progress("explaining the failure")
@@ -128,6 +130,8 @@ class LastScreen:
         title = Text.assemble(("Next: ", "bold red"), (attempt.title, "bold"))
         head = [Text(), self._counts(), *self._progress(), Text(), *title.wrap(console, console.width)]
         page = self._unfinished_before(attempt) or self._page(attempt.lab, attempt.stage)
+        if self._item(attempt).is_generated:  # its failure can come from any stage
+            page = []
         if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
             self._print([*head, Text(failure_text.INDENT + line), *page, Text(f"replay  {failure.replay}", "bold")])
             return
@@ -175,6 +179,8 @@ class LastScreen:
         lines = []
         for lab, tests in labs.items():
             results = [summarise(attempts) for attempts in tests]
+            if all(item.is_generated for item in self._items if item.suite.lab == lab):
+                continue  # these have no points, and say nothing about the stages
             if all(result.status != "skipped" for result in results):  # an unfinished test has lost no points
                 lines += points_summary.points_of_lab(f"{lab} {self._total_label}", results)
                 if lab in scaled:
@@ -227,7 +233,18 @@ class LastScreen:
         lines = [Text(f"Stage {last.stage} passes. It is the last one.", "bold green")]
         if options.world == "sim" or len(self._items) < len(stage_of):
             lines.append(Text(f"For your points, use real processes: {self._test_command(last.lab)}"))
+        if self._can_be_simulated():
+            lines.append(Text(f"To search for rarer bugs: {self._test_command(last.lab)} --world sim --for 2m"))
         return lines
+
+    def _can_be_simulated(self) -> bool:
+        course, submission = self._options.course, self._options.submission
+        try:
+            if submission is not None:
+                check_runnable(course, submission, self._items[0].suite.package, "sim")
+        except BadUsage:
+            return False
+        return True
 
     def _unfinished_before(self, failed: Attempt) -> list[Text]:
         """If a run in real processes was stopped before an earlier stage had finished, lead to that stage."""

@@ -18,10 +18,10 @@ from labs.runner.graded_item import GradedItem
 from labs.support.exit_status import BadUsage
 
 
-def resolve_name(course: Course, name: str) -> list[GradedItem]:
+def resolve_name(course: Course, name: str, generated: bool = False) -> list[GradedItem]:
     """Return the tests that a name means, also those that the course leaves out. Raises `BadUsage`."""
     suites = course.find_suites(name.partition("::")[0])
-    return require_matches(name, [item for suite in suites for item in graded_items(course, suite).values()])
+    return require_matches(name, [item for suite in suites for item in graded_items(course, suite, generated).values()])
 
 
 def require_matches(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:

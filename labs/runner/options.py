@@ -16,6 +16,7 @@ from typing import Any, Final, Literal, TypeVar
 import click
 
 from labs.cluster.episodes import Episode
+from labs.cluster.programs import is_program
 from labs.course import Course, inherited_course
 from labs.course.submission import default_submission
 from labs.scoring.pass_rate import POLICIES, Policy
@@ -55,9 +56,11 @@ class _Duration(click.ParamType):  # type: ignore[type-arg]  # it takes no type 
 
 
 class _EpisodeName(click.types.StringParamType):
-    """The name of an episode of a sweep."""
+    """The name of an episode of a sweep, or of a program of a generated scenario."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        if is_program(value):
+            return value
         try:
             return Episode.named(value).name
         except ValueError as error:
@@ -136,7 +139,10 @@ class TestOptions:
     )
     seed: int | None = _option("--seed", type=int, metavar="K", help="The first seed. Without --seeds, the only one.")
     episode: str | None = _option(
-        "--episode", type=_EpisodeName(), metavar="NAME", help="Run only this episode of a sweep."
+        "--episode",
+        type=_EpisodeName(),
+        metavar="NAME",
+        help="Run only this episode of a sweep, or this generated program.",
     )
     repeat: int | None = _option(
         "--repeat", type=POSITIVE_INT, metavar="N", help="Run each test N times in real processes.  [default: 1]"

@@ -67,9 +67,13 @@ class SelectionHooks:
     def _is_wanted(self, test: GradedItem) -> bool:
         if self._options.original and not test.grade.is_original:
             return False
-        if test.episode and not test.grade.episodes:
+        if test.episode and not test.has_episodes:
             return False
-        return _Target(test.file.resolve(), test.name) in self._targets or is_in_course(self._course, test)
+        if _Target(test.file.resolve(), test.name) in self._targets:
+            return True
+        if test.is_generated and _Target(test.file.resolve(), "") not in self._targets:
+            return False
+        return is_in_course(self._course, test)
 
     def _skip_other_labs(self, tests: dict[pytest.Item, GradedItem]) -> None:
         """Skip the labs that `lab test` runs only if they are named. An editor still lists them, and can run them."""

@@ -199,11 +199,11 @@ def _status(results: list[TestResult], code: int) -> int:
 # --- which tests, and how --------------------------------------------------------------------------------------------
 
 
-def selected(options: TestOptions) -> list[GradedItem]:
+def selected(options: TestOptions, search: bool = False) -> list[GradedItem]:
     """Return the tests to run. Raises `BadUsage`, also if the submission cannot run them."""
     course, submission = options.course, options.submission
     offered = course.packages if submission is None else packages(course, submission)
-    items = select_for(options)
+    items = select_for(options, search)
     if submission:
         for suite in dict.fromkeys(item.suite for item in items):
             if suite.package not in offered:

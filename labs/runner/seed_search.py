@@ -1,11 +1,14 @@
 """`lab test --for TIME`: simulate the tests with new seeds, until one fails or the time is over.
 
+The generated scenarios get half of the time. They begin when each ordinary test has had a turn, because a test that
+was written for a bug explains it better.
+
 After a failure, the same test runs with the same seed once more, as an ordinary `lab test`, which explains the failure.
 """
 
 import time
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import count, cycle
 from typing import Final
@@ -28,6 +31,8 @@ from labs.support.text import pluralize
 
 EXTRA_RUNS_PER_ROUND: Final = 3
 """The number of extra runs of each storm, attack and sweep in a round. More would delay the other tests too much."""
+PROGRAMS_PER_SEED: Final = 1_000_000
+"""A search plays far more programs than rounds. So each value of `--seed` has its own range of seeds for programs."""
 
 
 def search(options: TestOptions, seconds: float, simplify: Simplifier) -> int:
@@ -87,6 +92,17 @@ def schedule_runs(
     return ((test, next(seeds[test])) for test in cycle(one_round))
 
 
+def next_generated(seconds: Mapping[str, float], generated: Collection[str]) -> str | None:
+    """Return the generated scenario that has had the least time, or None if it is the turn of the other tests.
+
+    `seconds` has the time that each test of the search has had.
+    """
+    others = [spent for test, spent in seconds.items() if test not in generated]
+    if others and sum(others) < sum(seconds[test] for test in generated):
+        return None
+    return min(generated, key=lambda test: seconds[test], default=None)
+
+
 def not_reached(items: Sequence[GradedItem], reached: Collection[str]) -> str:
     """Return a line that names the tests that have not run, or "". `reached` has the keys of those that have run.
 
@@ -105,7 +121,7 @@ class _SeedSearch:
 
     def __init__(self, options: TestOptions) -> None:
         self._options = options
-        self._items = {item.target: item for item in run_suites.selected(options)}
+        self._items = {item.target: item for item in run_suites.selected(options, search=True)}
         packages = dict.fromkeys(item.suite.package for item in self._items.values())
         self._go = {package: simulated_program(options, package, warn_once) for package in packages}
         self._first = options.seeds_from()[0]
@@ -113,6 +129,8 @@ class _SeedSearch:
         self._newest = self._first
         """The highest seed that any test has been given so far."""
         self._tallies: defaultdict[str, EpisodeCounts] = defaultdict(EpisodeCounts)
+        self._seconds = dict.fromkeys(self._items, 0.0)
+        """The real time of each test's runs so far."""
         self._passed: list[str] = []
         """The test of each run that passed."""
         self.failed: tuple[GradedItem, Outcome] | None = None
@@ -124,6 +142,7 @@ class _SeedSearch:
             for job, outcome in workers.run_jobs(self._jobs()):
                 test = f"{job.file}::{job.test}"
                 self._tallies[test].add(outcome.tally)
+                self._seconds[test] += outcome.real_seconds
                 if outcome.status != "passed":
                     self.failed = self._items[test], outcome
                     return
@@ -132,10 +151,20 @@ class _SeedSearch:
                 show_progress(f"{len(self._passed):,} runs passed, {max(0.0, until - time.monotonic()):.0f} s left")
 
     def _jobs(self) -> Iterator[SimJob]:
-        sweeps = [test for test, item in self._items.items() if item.grade.episodes]
-        storms = [test for test, item in self._items.items() if item.combines_faults]
-        for test, seed in schedule_runs(quick_first(self._options.course, self._items), self._first, sweeps, storms):
-            self._newest = max(self._newest, seed)
+        graded = {test: item for test, item in self._items.items() if not item.is_generated}
+        sweeps = [test for test, item in graded.items() if item.grade.episodes]
+        storms = [test for test, item in graded.items() if item.combines_faults]
+        graded_runs = schedule_runs(quick_first(self._options.course, graded), self._first, sweeps, storms)
+        first_program = (self._first - 1) * PROGRAMS_PER_SEED + 1
+        programs = {test: count(first_program) for test in self._items if test not in graded}
+        for number in count():
+            may_generate = number >= len(graded) - len(sweeps)
+            test = next_generated(self._seconds, programs) if may_generate else None
+            if test:
+                seed = next(programs[test])
+            else:
+                test, seed = next(graded_runs)
+                self._newest = max(self._newest, seed)
             item = self._items[test]
             yield item.job(self._options, [seed], go=self._go[item.suite.package])
 
@@ -155,4 +184,6 @@ class _SeedSearch:
         # Suggest new seeds only if no test is still unreached. Such a test, if a sweep, would skip its first episodes.
         if not unreached:
             runs += f" To continue with new seeds, add --seed {self._newest + 1}."
-        return "\n".join(line for line in (runs, sweeps, unreached) if line)
+        played = sum(self._items[test].is_generated for test in self._passed)
+        programs = f"Generated programs among these runs: {played:,}." if played else ""
+        return "\n".join(line for line in (runs, programs, sweeps, unreached) if line)

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from labs.cluster.programs import is_program
 from labs.course import Course
 from labs.course.manifest import MANIFEST_FILE, Lab, Suite, suggestion
 from labs.course.submission import CONFIG_FILE as LAB_TOML
@@ -40,18 +41,28 @@ from labs.support.text import pluralize
 
 
 def select(
-    course: Course, targets: Sequence[str], keyword: str | None = None, original: bool = False, strict: bool = False
+    course: Course,
+    targets: Sequence[str],
+    keyword: str | None = None,
+    original: bool = False,
+    strict: bool = False,
+    search: bool = False,
 ) -> list[GradedItem]:
     """Return the tests that the targets name, by default those of the main labs. There is at least one.
 
     Raises `BadUsage`. Grading uses `strict`. Then a target cannot be a folder, because a misspelt lab could be the name
     of a student's folder. Also, each test in the files must then be fit for grading (see `check_tests`).
+
+    A `search` includes generated scenarios, and grading never does. Otherwise they are selected only by a target or a
+    keyword that means nothing else.
     """
     names = targets or [lab.name for lab in course.main_labs]
     files: list[Path] = []
     by_id: dict[str, GradedItem] = {}
+    asked_for: set[str] = set()
     for name in names:
         named_files, named_items = _resolve(course, name, strict)
+        asked_for |= _if_all_generated(named_items)
         files += named_files
         by_id |= {item.id: item for item in named_items}
     check_tests(course, files, strict)
@@ -60,9 +71,18 @@ def select(
         items = [item for item in items if item.grade.is_original]
     if keyword and keyword.strip():
         items = named_by_keyword(course, items, keyword) or _matching(course, items, keyword)
+        asked_for |= _if_all_generated(items)
+    if strict:
+        asked_for.clear()
+    items = [item for item in items if search or not item.is_generated or item.id in asked_for]
     if not items:
         raise BadUsage(_why_none(course, targets, keyword, original))
     return items
+
+
+def _if_all_generated(items: Sequence[GradedItem]) -> set[str]:
+    """Return the ids of these tests if all are generated scenarios, and else none."""
+    return {item.id for item in items} if all(item.is_generated for item in items) else set()
 
 
 def _why_none(course: Course, targets: Sequence[str], keyword: str | None, original: bool) -> str:
@@ -78,18 +98,22 @@ def _why_none(course: Course, targets: Sequence[str], keyword: str | None, origi
     return f"no test of {scope} {' and '.join(conditions) or 'was found'}"
 
 
-def select_for(options: TestOptions) -> list[GradedItem]:
+def select_for(options: TestOptions, search: bool = False) -> list[GradedItem]:
     """Return the tests that the options of `lab test` name. Raises `BadUsage`."""
     course = options.course
     targets = options.targets or [lab.name for lab in default_labs(course, options.submission)]
     if not targets:
         names = ", ".join(lab.name for lab in course.labs)
         raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
-    items = select(course, targets, options.keyword, options.original)
+    names_program = is_program(options.episode or "")
+    items = select(course, targets, options.keyword, options.original, search=search or names_program)
     if options.episode:
-        items = [item for item in items if item.grade.episodes]
+        items = [item for item in items if item.has_episodes and item.is_generated == names_program]
         if not items:
-            raise BadUsage("--episode needs a sweep, but none of these tests is one")
+            kind = "a generated scenario" if names_program else "a sweep"
+            raise BadUsage(f"--episode needs {kind}, but none of these tests is one")
+        for item in items:
+            item.for_episode(options.episode)  # this checks the steps of a program
     return items
 
 
@@ -216,7 +240,7 @@ def _without_suite(course: Course, name: str) -> GradedItem | None:
 
     Raises `BadUsage` if several tests have the name, or if it looks like a function's name but no test has it.
     """
-    items = [item for suite in course.suites for item in graded_items(course, suite).values()]
+    items = [item for suite in course.suites for item in graded_items(course, suite, generated=True).values()]
     found = [item for item in items if item.is_called(name)]
     if len(found) > 1:
         raise BadUsage(f"several suites have this test. Choose one of {', '.join(item.key for item in found)}")

@@ -1,6 +1,7 @@
 """Say in one line how a test has failed, for the lists of failures in the terminal and on pages."""
 
 import re
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
@@ -8,6 +9,7 @@ from labs.support.paths import display_path
 from labs.traces.findings import UnwrittenCode
 
 _TRACEBACK: Final = "Traceback (most recent call last):"
+_PROGRAM: Final = "\n\nThe program:"
 _PANIC: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
 _QUOTED: Final = re.compile(r'"([^"]*)"')
 _MAX_ITEMS: Final = 3
@@ -18,6 +20,7 @@ _VALUE_END_LENGTH: Final = 20
 
 def headline(message: str) -> str:
     """Return the line that says most about a failure: an exception or a panic, or else the first line."""
+    message = message.partition(_PROGRAM)[0]
     if panic := _PANIC.search(message):
         return panic[0]
     _, _, text = message.rpartition(_TRACEBACK)  # without a traceback, this is the whole message
@@ -40,7 +43,13 @@ def _short_value(quoted: re.Match[str]) -> str:
 
 def without_traceback(message: str) -> str:
     """Leave out a Python traceback that follows in a paragraph of its own."""
-    return message.partition(f"\n\n{_TRACEBACK}")[0]
+    failure, heading, steps = message.partition(_PROGRAM)
+    return failure.partition(f"\n\n{_TRACEBACK}")[0] + heading + steps
+
+
+def with_program(message: str, steps: Sequence[str]) -> str:
+    """Add the steps of a generated scenario to the message of its failure."""
+    return "\n  ".join([message + _PROGRAM, *steps])
 
 
 def unimplemented_headline(code: UnwrittenCode | None, submission: str | Path | None = None) -> str:

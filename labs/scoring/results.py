@@ -71,7 +71,7 @@ class Failure(msgspec.Struct):
     """
     cause: Cause = ""
     episode: str = ""
-    """The name of the episode, if the test is a sweep."""
+    """The name of the episode, if the test is a sweep or a generated scenario."""
     search: str = ""
     """The command that looks for a failing seed in the simulation. Only for real processes.
 

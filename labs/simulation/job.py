@@ -76,7 +76,10 @@ class SimJob(msgspec.Struct):
     coverage: list[str] = []
     """To measure coverage: the run's folder, and then the folders with the code."""
     episode: str = ""
-    """If the test is a sweep, the only episode to run. By default, each seed runs its share of the episodes."""
+    """If the test is a sweep, the only episode to run. By default, each seed runs its share of the episodes.
+
+    If it is a generated scenario, the program to play. By default, each seed draws one.
+    """
     go: GoProgram | None = None
     """The servers, if they are written in Go."""
     stop_at: BusySince | None = None

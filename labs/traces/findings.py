@@ -72,3 +72,9 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     def signature(self) -> tuple[str, str]:
         """A value that is equal for runs that fail in the same way."""
         return self.error, self.origin
+
+    def is_like(self, other: "Finding") -> bool:
+        """A looser comparison than `signature`. One mistake can cause wrong answers, or hangs, at many lines."""
+        if self.symptom in ("wrong", "hang"):
+            return (self.symptom, self.cause) == (other.symptom, other.cause)
+        return self.signature == other.signature

@@ -50,6 +50,7 @@ Subkind = Literal[
     "stop message",  # A sweep stops the request of `call` on `link`, or its reply if `is_reply`.
     "release messages",  # The messages that the sweep has stopped go on.
     "abandon episode",  # They go on early, because the test's action waits for them.
+    "program step",  # A step of a generated scenario begins.
     "late lock",  # A goroutine of the event's server comes `seconds` late to the Lock at `place`.
     "gap",  # A long trace leaves out `count` events here.
     "storm",  # A storm has drawn `fault`, whose effects have their own events. Without `fault`, the storm begins.
@@ -122,6 +123,7 @@ KINDS: Final[dict[Kind | Subkind, KindInfo]] = {
     "stop message": KindInfo("note", "run", colour="yellow"),
     "release messages": KindInfo("note", "run", colour="yellow"),
     "abandon episode": KindInfo("note", "run", colour="yellow"),
+    "program step": KindInfo("note", "run", colour="yellow"),
     "late lock": KindInfo("note", "run", colour="yellow"),
     "gap": KindInfo("note", "run", colour="yellow"),
     "storm": KindInfo("note", "run", colour="yellow"),

@@ -27,11 +27,11 @@ from pbservice_helpers import (
     not_stale,
     two_clerks,
 )
+from pbservice_recovery import check_recovery, settled_view
 from viewservice_helpers import ATTEMPTS
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL, GetView, View
 from labs.testing import (
-    ANSWER_WITHIN,
     Asking,
     Attack,
     Clerk,
@@ -39,7 +39,6 @@ from labs.testing import (
     Faults,
     Inconclusive,
     Message,
-    NotInTime,
     Storm,
     about,
     expect_equal,
@@ -712,20 +711,6 @@ async def test_long_outage(cluster: Cluster) -> None:
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
-async def settled_view(service: Service) -> View:
-    """Wait until the view stays the same and both servers have the data, and return the view."""
-    for _ in range(10):
-        view = await service.until(
-            lambda view: bool(view.backup), "a primary and a backup, since all servers are alive"
-        )
-        await service.settle()
-        if await service.view() == view:
-            return service.real(view)
-    view = await service.view()
-    with about_view(view):
-        raise NotInTime(f"the view kept changing (now {view}), although all servers were alive and all links were up")
-
-
 @graded(part="B+", points=0.5, within=240.0, rules="B1 B9 B13")
 async def test_servers_in_a_storm(cluster: Cluster) -> None:
     """The service stays linearizable through any failures while a server with the data is alive.
@@ -761,14 +746,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
     await settled_view(service)
     over.set()
     await watching
-    for task in busy:
-        await service.finish(
-            task, "the last request of a clerk, when all servers had recovered,", within=3 * ANSWER_WITHIN
-        )
-    values = {key: await service.get(readers[0], key) for key in "abc"}
-    await service.kill_primary()
-    for key, value in values.items():
-        await service.check(readers[1], key, value, UNCHANGED)
+    await check_recovery(service, busy, "abc")
     cluster.sometimes("a request is sent again after its reply was lost", cluster.seen.repeated > 0)
     cluster.sometimes("a request reaches a server twice", cluster.seen.duplicates > 0)
     cluster.sometimes("the view changes while operations are in flight", changes_under_load > 0)
@@ -866,18 +844,4 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     await attack.rage(seconds)
     cluster.cancel(helping)
     over.set()
-    await cluster.sleep(10 * PING_INTERVAL)
-    reader = await service.clerk("reader")
-    if (await service.view()).primary in attack.killed:
-        # The data may be lost, so the Get may stay unanswered. But if it is answered, the value must be correct.
-        get = cluster.spawn(reader.get("a"))
-        await cluster.finishes(get, A_WHILE)
-        cluster.cancel(get, *busy)
-        await service.check_new_service()
-        return
-    for task in busy:
-        await service.finish(task, "the last request of a clerk, after all failures had ended,")
-    view = await settled_view(service)
-    await service.kill_primary(view.primary, after_put=False)
-    for key in "abc":
-        await service.get(reader, key)
+    await check_recovery(service, busy, "abc", lost=attack.killed)

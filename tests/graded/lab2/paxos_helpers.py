@@ -38,6 +38,8 @@ class Peers:
         self.disks = disks
         """Whether the peers have disks."""
         self.proposed: dict[int, list[str]] = {}
+        self.proposers: dict[int, set[str]] = {}
+        """For each instance: the peers at which the test has called Start."""
         self.decided: dict[int, tuple[str, str]] = {}
         """For each decided instance: its value, and the first peer that reported it."""
         self.done = dict.fromkeys(names, -1)
@@ -106,6 +108,7 @@ class Peers:
     async def propose(self, number: int, seq: int, value: str) -> None:
         """Call Start(seq, value) at a peer."""
         self.proposed.setdefault(seq, []).append(value)
+        self.proposers.setdefault(seq, set()).add(self.names[number])
         request = Start(seq, value)
         self._starts.setdefault(seq, []).append(request)
         with about(instance=seq), self._breach(rules="A10"):

@@ -5,6 +5,7 @@ import math
 
 from catching_up import catches_up
 from kvpaxos_helpers import MEGABYTE, Service, expect_tokens, expect_value, slack
+from lab2_recovery import check_servers
 from paxos_helpers import leak_limits, small_slack
 
 from labs.testing import (
@@ -669,13 +670,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
     busy = [cluster.spawn(use_shared_keys(ck, over)) for ck in clerks]
     await storm.rage(6.0)
     over.set()
-    for ck, task in zip(clerks, busy, strict=True):
-        await service.finish(
-            task, f"the last request of {ck.name}, after all failures had ended,", within=3 * ANSWER_WITHIN
-        )
-    at = [await service.clerk(f"ck-at-{name}", service.servers.index(name)) for name in storm.survivors]
-    for key in "abc":
-        await service.check_same(at, key)
+    await check_servers(service, busy, "abc")
     cluster.sometimes("a request is sent again after its reply was lost", cluster.seen.repeated > 0)
     cluster.sometimes("a request reaches a server twice", cluster.seen.duplicates > 0)
     cluster.sometimes("two servers die", len(storm.survivors) == 3)
@@ -698,16 +693,4 @@ async def test_attack_on_servers(cluster: Cluster) -> None:
     busy = [cluster.spawn(use_shared_keys(ck, over)) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()
-    reliable = [number for number, name in enumerate(service.servers) if name not in attack.killed]
-    readers = [await service.clerk(f"reader-{number}", number) for number in reliable]
-    if len(reliable) > len(service.servers) // 2:
-        for ck, task in zip(clerks, busy, strict=True):
-            await service.finish(
-                task, f"the last request of {ck.name}, after all failures had ended,", within=3 * ANSWER_WITHIN
-            )
-        for key in "abc":
-            await service.check_same(readers, key)
-    else:
-        gets = [cluster.spawn(ck.get(key)) for ck, key in zip(readers, "abc", strict=False)]
-        await cluster.sleep(A_WHILE)  # the Gets may stay unanswered, but any answer must be correct
-        cluster.cancel(*busy, *gets)
+    await check_servers(service, busy, "abc")

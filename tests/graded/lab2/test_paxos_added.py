@@ -8,6 +8,7 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
+from lab2_recovery import check_peers
 from majority_scenarios import deliver_round
 from paxos_helpers import (
     A_WHILE,
@@ -627,10 +628,7 @@ async def test_peers_in_a_storm(cluster: Cluster) -> None:
 
     await cluster.gather(rage(), propose(), look())
     meanwhile = len(peers.decided)
-    for seq in peers.proposed:
-        await peers.propose_everywhere(seq)
-    for seq in peers.proposed:
-        await peers.until_decided(seq)
+    await check_peers(peers)
     overtaken = [seq for seq, values in peers.proposed.items() if peers.decided[seq][0] != values[0]]
     cluster.sometimes("an instance is decided while the storm rages", meanwhile > 0)
     cluster.sometimes("the value that was proposed first loses against another", len(overtaken) > 0)
@@ -770,8 +768,8 @@ async def test_attack_on_peers(cluster: Cluster) -> None:
 
     Peers die, restart and are paused, and links fail, while all peers propose in a few instances. Several of these
     failures happen at the same time. Then all failures end. If a majority never died, every instance must be decided.
-    Catches: mistakes that need two failures at the same time; a late or duplicated message that is mistaken for a new
-    one.
+    If no peer died, all must then forget the instances. Catches: mistakes that need two failures at the same time; a
+    late or duplicated message that is mistaken for a new one.
     """
     random = cluster.random
     peers = await Peers.start(cluster, random.choice([3, 3, 5]))
@@ -794,13 +792,4 @@ async def test_attack_on_peers(cluster: Cluster) -> None:
     over.set()
     for task in busy:
         await task
-    reliable = [name for name in peers.names if name not in attack.killed]
-    for seq in range(instances):
-        await peers.propose_everywhere(seq)
-    if len(reliable) > len(peers.names) // 2:
-        for seq in range(instances):
-            await peers.until_decided(seq, among=reliable)
-    else:
-        await cluster.sleep(A_WHILE / 2)
-    for seq in range(instances):
-        await peers.knowing(seq)
+    await check_peers(peers)

@@ -11,6 +11,7 @@ from collections import Counter
 from contextlib import suppress
 from typing import Final
 
+from lab2_recovery import check_replicas
 from paxosrsm_helpers import A_WHILE, ANSWER_WITHIN, MEGABYTE, Replicas
 
 from labs.testing import (
@@ -21,7 +22,6 @@ from labs.testing import (
     CallFailed,
     Cluster,
     Faults,
-    NotInTime,
     Storm,
     about,
     expect_dead,
@@ -492,14 +492,8 @@ async def test_replicas_in_a_storm(cluster: Cluster) -> None:
 
     busy = [cluster.spawn(submit(number)) for number in range(5)]
     await cluster.gather(rage(), look())
-    for task in busy:
-        if not await cluster.finishes(task, 3 * ANSWER_WITHIN * cluster.patience):
-            with replicas.about_submit(task):
-                raise NotInTime(
-                    "an operation submitted during the storm was still not answered long after all failures had ended"
-                )
-    applied = await replicas.flush()
-    unanswered = Counter(applied) - Counter(replicas.places.values())
+    await check_replicas(replicas, list(zip(replicas.names, busy, strict=True)))
+    unanswered = Counter(replicas.list) - Counter(replicas.places.values())
     cluster.sometimes("an operation is applied whose replica died before it answered", unanswered.total() > 0, 200)
 
 
@@ -530,15 +524,4 @@ async def test_attack_on_replicas(cluster: Cluster) -> None:
     busy = {name: cluster.spawn(submit_and_look(number)) for number, name in enumerate(replicas.names)}
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()
-    reliable = [name for name in replicas.names if name not in attack.killed]
-    if len(reliable) > len(replicas.names) // 2:
-        for name in reliable:
-            if not await cluster.finishes(busy[name], replicas.answer_within * cluster.patience):
-                with replicas.about_submit(busy[name]):
-                    raise NotInTime(f"{name} did not answer Submit, although it never died and all failures had ended")
-        await replicas.flush(reliable)
-    else:
-        await cluster.sleep(A_WHILE / 2)
-    cluster.cancel(*busy.values())  # one of them may have seen a wrong index
-    for name in replicas.names:
-        await replicas.applied(name)
+    await check_replicas(replicas, busy.items())

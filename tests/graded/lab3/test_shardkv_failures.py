@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Collection
 
 from lab3_parameters import calls_time_out, plain_changes
+from lab3_recovery import check_group_recovery
 from shardkv_helpers import (
     LARGE,
     SETTLE_WITHIN,
@@ -830,13 +831,12 @@ async def test_storm(cluster: Cluster) -> None:
 
     Clerks that share keys continue while shards move, and links, messages and servers fail in many ways. One master
     and one server of each group die. Then all others recover. Every request must be answered, and each shard must be
-    served by its group. Catches: mistakes that no other test looks for.
+    served by its group, and be gone from the others. Catches: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 2, A, B)
     storm = Storm(cluster, service.masters, *service.groups.values(), deaths=3)
     clerks = await share_keys(service, 2, lambda: storm.rage(6.0), patience=2)
-    for key in service.keys[:4]:
-        await service.check_same([*clerks[:2], await service.clerk(f"ck-after-{key}")], key)
+    await check_group_recovery(service, [], clerks[0], service.keys[:4])
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="A11 A13 B1 B8 B11")
@@ -845,7 +845,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
 
     While shards move, masters and servers die, restart and are paused, and links fail. Several of these failures happen
     at the same time. No answer may contradict an earlier one. Then all failures end. If a majority of the masters and
-    of each group never died, every request must be answered, and each shard must be served by its group. Catches:
+    of each group never died, every request must be answered, and each shard must be served by its group alone. Catches:
     mistakes that need two failures at the same time; late and duplicated messages.
     """
     random = cluster.random
@@ -865,16 +865,4 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     busy = [cluster.spawn(use_shared_keys(ck, over, service.keys[:4])) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()
-    if any(len(attack.killed & set(group)) > 1 for group in everybody):
-        # Data may be lost, so the Get may stay unanswered. But any answer must be correct.
-        get = cluster.spawn(reader.get(service.keys[0]))
-        await cluster.finishes(get, A_WHILE)
-        cluster.cancel(get, *changing, *busy)
-        return
-    for task in (*changing, *busy):
-        await service.finish(
-            task, "the last request of a clerk, after all failures had ended,", service.limit(2 * ANSWER_WITHIN)
-        )
-    await service.settle_after_faults(reader, *attack.killed, within=2 * SETTLE_WITHIN)
-    for key in service.keys[:4]:
-        await service.get(reader, key)
+    await check_group_recovery(service, [*changing, *busy], reader, service.keys[:4])

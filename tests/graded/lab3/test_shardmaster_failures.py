@@ -4,8 +4,9 @@ import asyncio
 
 from catching_up import catches_up
 from lab3_parameters import calls_time_out
+from lab3_recovery import check_master_recovery
 from paxos_helpers import small_slack
-from shardmaster_answers import check_answers, check_masters
+from shardmaster_answers import check_masters
 from shardmaster_helpers import (
     BUSY_LOOP,
     MEGABYTE,
@@ -26,7 +27,6 @@ from common.protocol import Config, Join, Leave, Move
 from labs.testing import (
     A_LONG_WHILE,
     A_WHILE,
-    ANSWER_WITHIN,
     Attack,
     Cluster,
     Faults,
@@ -528,11 +528,7 @@ async def test_masters_in_a_storm(cluster: Cluster) -> None:
     busy = [cluster.spawn(turns.go_on(ck, over)) for ck in clerks]
     await storm.rage(6.0)
     over.set()
-    for ck, task in zip(clerks, busy, strict=True):
-        if not await cluster.finishes(task, 3 * ANSWER_WITHIN * cluster.patience):
-            with next(each for each in reversed(masters.asked) if each.by == ck.name).about():
-                raise NotInTime(f"the last request of {ck.name} was not answered long after all failures had ended")
-    await check_masters(masters)
+    await check_master_recovery(masters, busy, clerks[0])
 
 
 @graded(part="A+", points=0.5, within=90.0, rules="A9 A10 A11 A13")
@@ -557,14 +553,4 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     busy = [cluster.spawn(turns.go_on(ck, over)) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()
-    if 2 * len(attack.killed) < len(masters.names):
-        for ck, task in zip(clerks, busy, strict=True):
-            await masters.finish(
-                task, f"the last request of {ck.name}, after all failures had ended,", within=2 * ANSWER_WITHIN
-            )
-        await check_masters(masters, restarted=attack.killed)
-        return
-    query = cluster.spawn(reader.ask(NEWEST))
-    await cluster.finishes(query, A_WHILE)
-    cluster.cancel(query, *busy)
-    check_answers(masters.asked)
+    await check_master_recovery(masters, busy, reader)

@@ -1,0 +1,305 @@
+"""Play the program of a generated scenario: faults that last while a few ordinary things happen.
+
+The invariant: a correct solution passes every program, and still does if any steps but the first are deleted. So no
+step demands an answer, and a step that is impossible does nothing. Only the final check demands progress, after all
+faults have ended.
+"""
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections.abc import Coroutine, Iterable, Mapping, Sequence
+from itertools import product
+from types import MappingProxyType
+from typing import Annotated, Any, Final, Literal, NamedTuple
+
+from msgspec import Meta
+
+from labs.cluster import Clerk, Cluster, NotInTime, programs
+from labs.cluster.episode_trap import BLOCKED_AFTER_SECONDS
+from labs.cluster.grading import fixture
+from labs.cluster.lasting_faults import Cuts, Ending, FaultKind, LinkFault, Scope, describe_fault
+from labs.cluster.programs import ProgramStep, Swarm, step
+from labs.cluster.sweep import Stage
+from labs.cluster.verdicts import judge
+from labs.support.text import shown
+
+Seconds = Annotated[float, Meta(ge=0, le=60)]
+Verb = Literal["get", "put", "append", "put_empty", "put_large", "append_same", "append_many"]
+
+FAULT_SETTLE_SECONDS: Final = 0.11
+"""The pause after a fault has begun. It lets the fault catch a periodic message, such as a Ping."""
+LAST_ANSWER_SECONDS: Final = 1.0
+"""After the faults, a clerk stays with its server for this long. That server is the most likely to answer wrongly."""
+LARGE_VALUE_LENGTH: Final = 300_000
+MANY_APPENDS: Final = 30
+
+
+class _ActiveFault(NamedTuple):
+    roles: tuple[str, str]
+    number: int
+    """The number of the step that has begun the fault."""
+    fault: LinkFault
+
+
+class Player(Stage, ABC):
+    """The steps of a generated scenario. Subclass it, and add the step `start` and your service's operations.
+
+    Make the player before any server starts. It has the steps that all services share: lasting faults of links, deaths,
+    restarts and pauses.
+    """
+
+    roles: Mapping[str, str] = MappingProxyType({})
+    """The words by which steps name servers and clerks, each with its description, as in `{"old": "the old primary"}`.
+
+    The description is empty if the names say enough.
+    """
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        cluster.tap_everything()
+        self.servers: list[str] = []
+        """The servers among which `free_clerk` can direct a clerk. The step `start` sets this."""
+        self.clerks: list[str] = []
+        """The clerks among which `free_clerk` chooses. The step `start` sets this."""
+        self.killed: dict[str, float] = {}
+        """The servers that were killed, each with the time of its latest death."""
+        self._paused: list[str] = []
+        self._faults: list[_ActiveFault] = []
+        self._cuts = Cuts(cluster)
+
+    @abstractmethod
+    def draw(self, swarm: Swarm) -> Iterable[ProgramStep]:
+        """Return a program that the course's rules allow. Its first step is `start`, and no server runs yet."""
+
+    @abstractmethod
+    async def check(self) -> None:
+        """Check all that the service promises once the faults have ended. Killed servers are still dead."""
+
+    async def names_of(self, role: str) -> Sequence[str]:
+        """Return the servers or clerks that have a role now. By default, a role is a name."""
+        return [role]
+
+    async def may_kill(self, name: str) -> bool:
+        """Whether a step may kill this server now. By default, a majority of its `group` must never have died."""
+        group = self.group(name)
+        return 2 * len({name, *self.killed}.intersection(group)) < len(group)
+
+    async def play(self, program: str = "") -> None:
+        """Play a program, end its faults, and `check` the service.
+
+        By default, this is the program that the user has named with `--episode`, or else the one that the seed draws.
+        """
+        cluster = self.cluster
+        if not program:
+            cluster.episode = program = cluster.episode or programs.name_of(self.draw(Swarm(cluster.seed)))
+            cluster.episode_triggered = True
+        (start, arguments), *steps = programs.parse(program, type(self))
+        await fixture(getattr(type(self), start))(self, *arguments)
+        for method, arguments in steps:
+            cluster.check()
+            await getattr(self, method)(*arguments)
+        self._note("At the end, all faults stop, held messages and copies arrive, and the test checks the service.")
+        await self._end_all_faults()
+        try:
+            await self.check()
+        except NotInTime:
+            judge(cluster)  # an earlier wrong answer is closer to the cause than the hang
+            raise
+
+    # --- for writing steps -------------------------------------------------------------------------------------------
+
+    def say(self, sentence: str) -> None:
+        """Describe the current step. A step calls this once, before it acts, unless it does nothing."""
+        number = len(self.cluster.played)
+        self._note(f"{number}. {sentence}" if number else sentence)
+
+    def _note(self, text: str) -> None:
+        self.cluster.played.append(text)
+        self.cluster.record("note", "", text=text, subkind="program step")
+
+    @property
+    def pending(self) -> list["asyncio.Task[Any]"]:
+        """The latest operation of each clerk. Some may be answered already."""
+        return [operation.task for operation in self._open.values()]
+
+    def is_awake(self, name: str) -> bool:
+        """Whether a server has started, and is neither dead nor paused."""
+        return name in self.cluster.names and self.cluster.running(name) and name not in self._paused
+
+    async def free_clerk(self, number: int, role: str) -> str:
+        """Return clerk `number` (from 1), or the next one if it is busy. Return "" if all are, or the role is vacant.
+
+        Of the `servers`, this clerk reaches only those with the role, until it gets another operation.
+        """
+        servers = await self.names_of(role)
+        if not servers:
+            return ""
+        for offset in range(len(self.clerks)):
+            name = self.clerks[(number - 1 + offset) % len(self.clerks)]
+            if self.is_free(name):
+                self._direct(name, servers)
+                return name
+        return ""
+
+    async def ask(self, clerk: str, operation: Coroutine[Any, Any, object], what: str, within: float) -> None:
+        """Like `attempt`, but also `say` it."""
+        reachable = [name for name in self.servers if name in self.cluster.names and self.cluster.link(clerk, name).up]
+        is_limited = any(name in self.cluster.names and name not in reachable for name in self.servers)
+        where = f", which reaches only {', '.join(reachable)}" if reachable else ", which is cut off"
+        self.say(f"{what} by {clerk}{where if is_limited else ''}.")
+        if not await self.attempt(clerk, operation, what, within):
+            self.cluster.played[-1] += " It has no answer yet."
+
+    async def launch(self, start: Coroutine[Any, Any, object]) -> None:
+        """Await the start of a server or a clerk. It may call others before it serves, so end faults that block it."""
+        starting = self.cluster.spawn(start)
+        if not await self.cluster.finishes(starting, BLOCKED_AFTER_SECONDS * self.cluster.patience):
+            self.cluster.played[-1] += " It does not serve yet, so end all faults."
+            await self._end_all_faults()
+        await starting
+
+    def _direct(self, clerk: str, servers: Sequence[str]) -> None:
+        self._cuts.set(clerk, [(clerk, name) for name in self.servers if name not in servers])
+
+    def _describe(self, role: str, names: Sequence[str]) -> str:
+        listed = ", ".join(names)
+        return f"{self.roles[role]} ({listed})" if self.roles[role] else listed
+
+    async def _end_all_faults(self) -> None:
+        while self._paused:
+            self.cluster.resume(self._paused.pop())
+        while self._faults:
+            await self._faults.pop(0).fault.end("in_order")
+        await self.cluster.gather(*(self.is_answered(name, LAST_ANSWER_SECONDS) for name in self.clerks))
+        for name in self.clerks:
+            self._direct(name, self.servers)
+
+    # --- steps -------------------------------------------------------------------------------------------------------
+
+    @step
+    async def fault(self, kind: FaultKind, caller_role: str, callee_role: str, scope: Scope) -> None:
+        """Begin a fault of the calls from one role to another. It stays with these servers if their roles change."""
+        pairs = product(await self.names_of(caller_role), await self.names_of(callee_role))
+        links = [(caller, callee) for caller, callee in pairs if caller != callee]
+        if kind in ("cut", "partition"):
+            links = [link for link in links if set(link).issubset(self.cluster.names)]
+        if not links:
+            return
+        callers = self._describe(caller_role, sorted({caller for caller, _ in links}))
+        callees = self._describe(callee_role, sorted({callee for _, callee in links}))
+        number = len(self.cluster.played)
+        self.say(describe_fault(kind, callers, callees, scope))
+        fault = LinkFault(self.cluster, self._cuts, kind, links, scope)
+        self._faults.append(_ActiveFault((caller_role, callee_role), number, fault))
+        await self.cluster.sleep(FAULT_SETTLE_SECONDS)
+
+    @step
+    async def end(self, caller_role: str, callee_role: str, ending: Ending) -> None:
+        """End the oldest fault that was begun with these roles."""
+        active = next((each for each in self._faults if each.roles == (caller_role, callee_role)), None)
+        if active:
+            self.say(active.fault.describe_end(active.number, ending))
+            self._faults.remove(active)
+            await active.fault.end(ending)
+
+    @step
+    async def kill(self, role: str) -> None:
+        """Kill a server, if `may_kill` allows it."""
+        await self._kill(role, "Kill")
+
+    @step
+    async def restart(self, role: str) -> None:
+        """Like `kill`, and start the server again at once."""
+        if name := await self._kill(role, "Kill and restart"):
+            await self.launch(self.cluster.restart(name))
+
+    async def _kill(self, role: str, verb: str) -> str:
+        for name in filter(self.is_awake, await self.names_of(role)):
+            if await self.may_kill(name):
+                self.say(f"{verb} {self._describe(role, [name])}.")
+                self.killed[name] = self.cluster.now()
+                await self.cluster.kill(name)
+                return name
+        return ""
+
+    @step
+    async def pause(self, role: str) -> None:
+        """Pause a server."""
+        if name := next(filter(self.is_awake, await self.names_of(role)), ""):
+            self.say(f"Pause {self._describe(role, [name])}.")
+            self._paused.append(name)
+            self.cluster.pause(name)
+
+    @step
+    async def resume(self) -> None:
+        """Resume the server that has been paused for the longest time."""
+        if self._paused:
+            self.say(f"Resume {self._paused[0]}.")
+            self.cluster.resume(self._paused.pop(0))
+
+    @step
+    async def wait(self, seconds: Seconds) -> None:
+        """Let some time pass."""
+        self.say(f"Wait for {seconds:g} s.")
+        await self.cluster.sleep(seconds)
+
+    @step
+    async def retry(self, role: str, within: Seconds) -> None:
+        """Let the first clerk that waits for an answer give up its call, and reach only the servers with this role."""
+        clerk = next((name for name in self.clerks if not self.is_free(name)), "")
+        servers = await self.names_of(role)
+        if clerk and servers:
+            self.say(f"Let {clerk} retry at {self._describe(role, servers)}.")
+            self._direct(clerk, servers)
+            self.hang_up(clerk)
+            await self.is_answered(clerk, within)
+
+    @step
+    async def restart_clerk(self) -> None:
+        """Kill and restart the first clerk. If it has an open operation, that may or may not take effect."""
+        for name in self.clerks[:1]:
+            self.say(f"Kill and restart {name}.")
+            self.abandon(name)
+            await self.cluster.kill(name)
+            self._direct(name, self.servers)
+            await self.launch(self.cluster.restart(name))
+
+
+class StorePlayer(Player):
+    """The player of a key/value service. The harness checks afterwards that all answers are linearizable."""
+
+    keys: Sequence[str] = ("a", "b", "c")
+    """The keys that programs use. Most operations take the first one."""
+
+    def draw_operation(self, swarm: Swarm, role: str, verb: str = "", clerk: int = 0) -> ProgramStep:
+        """Return a step `do` at the servers with this role. Draw the verb and the clerk unless they are given."""
+        if not verb and swarm.chance(swarm.pick(0.0, 0.05, 0.3)):
+            verb = swarm.pick("put_empty", "put_large", "append_same", "append_many")
+        verb = verb or swarm.pick("append", "append", "append", "append", "put", "get", "get")
+        key = swarm.pick(0, 0, 0, 0, 0, 1, 2)
+        return "do", verb, key, clerk or swarm.pick(1, 1, 1, 2), role, swarm.pick(0.3, 0.3, 0.3, 0.02, 0)
+
+    @step
+    async def do(self, verb: Verb, key_index: int, clerk: int, role: str, within: Seconds) -> None:
+        """Begin an operation with a `free_clerk`, and wait up to `within` seconds for its answer."""
+        name = await self.free_clerk(clerk, role)
+        if not name:
+            return
+        ck, key = Clerk(self.cluster, name), self.keys[key_index % len(self.keys)]
+        unique = f"({len(self.cluster.played)})"  # the number of this step
+        unusual = {"put_empty": "", "put_large": unique.ljust(LARGE_VALUE_LENGTH, "."), "append_same": "x"}
+        value = unusual.get(verb, unique)
+        text = f"{len(value):,} characters" if verb == "put_large" else shown(value)
+        if verb == "get":
+            await self.ask(name, ck.get(key), f"Get({shown(key)})", within)
+        elif verb == "append_many":
+            await self.ask(name, _append_many(ck, key, unique), f"{MANY_APPENDS} Appends to {shown(key)}", within)
+        elif verb.startswith("put"):
+            await self.ask(name, ck.put(key, value), f"Put({shown(key)}, {text})", within)
+        else:
+            await self.ask(name, ck.append(key, value), f"Append({shown(key)}, {text})", within)
+
+
+async def _append_many(ck: Clerk, key: str, prefix: str) -> None:
+    for number in range(MANY_APPENDS):
+        await ck.append(key, f"{prefix}{number};")

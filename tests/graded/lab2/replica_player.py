@@ -1,0 +1,67 @@
+"""The faults that generated scenarios draw for one group of Paxos replicas, whatever service it runs."""
+
+from abc import abstractmethod
+from collections.abc import Iterator, Sequence
+from types import MappingProxyType
+
+from labs.testing import Player, ProgramStep, Swarm
+
+
+class ReplicaPlayer(Player):
+    """Three or five replicas. A role is the number of one, or `all`. A subclass adds the operations."""
+
+    roles = MappingProxyType(dict.fromkeys(["0", "1", "2", "3", "4", "all", "clerk"], ""))
+    restart_rule = "B6"
+    """The rule that lets a replica restart."""
+    has_clerks = True
+    count = 3
+    """The number of replicas in the program that is being drawn."""
+
+    @abstractmethod
+    def draw_request(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:
+        """Draw an operation at the replica with this role."""
+
+    def group(self, name: str) -> Sequence[str]:
+        return self.servers if name in self.servers else ()
+
+    async def names_of(self, role: str) -> Sequence[str]:
+        if role == "clerk":
+            return self.clerks[:1]
+        return self.servers if role == "all" else self.servers[int(role) : int(role) + 1]
+
+    def draw(self, swarm: Swarm) -> Iterator[ProgramStep]:
+        self.count = swarm.pick(3, 3, 3, 3, 5)
+        yield "start", self.count
+        if swarm.chance(0.5):
+            yield from self._draw_any_request(swarm)
+        yield from swarm.rounds(self._draw_fault, self._draw_event, self._draw_any_request)
+
+    def _draw_replica(self, swarm: Swarm) -> str:
+        return str(swarm.random.randrange(self.count))
+
+    def _draw_any_request(self, swarm: Swarm) -> Iterator[ProgramStep]:
+        return self.draw_request(swarm, self._draw_replica(swarm))
+
+    def _draw_fault(self, swarm: Swarm) -> Iterator[ProgramStep]:
+        """Draw a fault, usually with a request that runs into it."""
+        one, other = map(str, swarm.random.sample(range(self.count), 2))
+        links = {"out": (one, "all"), "in": ("all", one), "one": (one, other), "every": ("all", "all")}
+        links["clerk"] = ("clerk", "all") if self.has_clerks else links["out"]
+        caller, callee = links[swarm.pick("out", "out", "in", "one", "one", "every", "clerk", "clerk")]
+        kind = swarm.pick(
+            "partition", "partition", "cut", "lose_replies", "hold", "hold", "hold_replies", "late", "copy"
+        )
+        yield "fault", kind, caller, callee, swarm.pick("all", "all", "first", "later", "later")
+        if swarm.chance(0.8):
+            yield from self.draw_request(swarm, one)
+
+    def _draw_event(self, swarm: Swarm) -> Iterator[ProgramStep]:
+        match swarm.pick("request", "request", "request", "request", "fail", "clerk", "wait"):
+            case "fail":
+                restart = "restart" if self.cluster.has_rule(self.restart_rule) else "kill"
+                yield swarm.pick("kill", restart, restart, "pause"), self._draw_replica(swarm)
+            case "clerk" if self.has_clerks:
+                yield ("retry", self._draw_replica(swarm), 0.3) if swarm.chance(0.8) else ("restart_clerk",)
+            case "wait":
+                yield "wait", swarm.pick(0.3, 0.3, 1.2, 1.2, 6)
+        yield from self._draw_any_request(swarm)

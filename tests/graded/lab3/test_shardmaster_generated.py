@@ -1,0 +1,105 @@
+"""Generated scenarios for the shard masters. `lab test --for` plays them, and they give no points."""
+
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import Annotated, Final, Literal
+
+from lab3_parameters import plain_changes
+from lab3_recovery import check_master_recovery
+from msgspec import Meta
+from replica_player import ReplicaPlayer
+from shardmaster_helpers import Change, Clerk, Masters, check_fewest_moves, said
+
+from common.protocol import Join, Leave, Move, Query
+from labs.testing import Cluster, ProgramStep, Swarm, about, graded, step
+
+SUITE = "shardmaster"
+FIRST_GROUPS: Final = (1, 2, 3)
+Gid = Annotated[int, Meta(ge=1, le=1000)]
+
+
+class MastersPlayer(ReplicaPlayer):
+    """The masters and four clerks. No change is sent twice, so each configuration shows which request has made it."""
+
+    restart_rule = "A11"
+    masters: Masters
+    reader: Clerk
+
+    def draw(self, swarm: Swarm) -> Iterator[ProgramStep]:
+        self._only_moves = swarm.chance(0.3)
+        return super().draw(swarm)
+
+    def draw_request(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:
+        where = role if swarm.chance(0.8) else "all", swarm.pick(0.3, 0.3, 0.02, 0)
+        if swarm.chance(0.35):
+            yield "query", swarm.pick(-1, -1, -1, -1, 0, 4, 5, 6, 99), *where
+        elif plain_changes(self.cluster.parameters):
+            yield *self._draw_plain_change(swarm), *where
+        else:
+            kind, gid = swarm.pick("join", "join", "leave", "move", "move"), swarm.pick(1, 2, 3, 4, 4, 5, 6)
+            yield ("move", swarm.pick(0, 0, 1, 99), gid, *where) if kind == "move" else (kind, gid, *where)
+
+    def _draw_plain_change(self, swarm: Swarm) -> ProgramStep:
+        """Draw a change that no other change of the program undoes, so that a second execution does no harm."""
+        if self._only_moves:
+            shard = swarm.random.randrange(min(6, self.cluster.parameters["shards"]))
+            return "move", shard, FIRST_GROUPS[shard % len(FIRST_GROUPS)]
+        return ("join", swarm.random.randrange(4, 1000)) if swarm.chance(0.7) else ("leave", swarm.pick(2, 3))
+
+    @step
+    async def start(self, count: Literal[3, 5]) -> None:
+        """Start the masters and the clerks, and let the first groups join."""
+        self.say(f"Start {count} masters. The groups 1, 2 and 3 join.")
+        self.masters = await Masters.start(self.cluster, count)
+        self.servers = self.masters.names
+        self.clerks = [f"mck-{number}" for number in range(1, 5)]
+        for name in self.clerks:
+            await self.masters.clerk(name)
+        self.reader = await self.masters.clerk("reader")
+        for gid in FIRST_GROUPS:
+            await self.reader.join(gid)
+
+    @step
+    async def join(self, gid: Gid, role: str, within: float) -> None:
+        """Begin a Join. If the rules allow it, each Join of a group has another server."""
+        suffix = "" if plain_changes(self.cluster.parameters) else f"-{len(self.cluster.played)}"
+        await self._send(Join(gid, [f"kv-{gid}{suffix}"]), role, within)
+
+    @step
+    async def leave(self, gid: Gid, role: str, within: float) -> None:
+        """Begin a Leave."""
+        await self._send(Leave(gid), role, within)
+
+    @step
+    async def move(self, shard: int, gid: Gid, role: str, within: float) -> None:
+        """Begin a Move."""
+        await self._send(Move(shard, gid), role, within)
+
+    @step
+    async def query(self, num: Annotated[int, Meta(ge=-1)], role: str, within: float) -> None:
+        """Begin a Query."""
+        await self._send(Query(num), role, within)
+
+    async def _send(self, request: Change | Query, role: str, within: float) -> None:
+        await self.cluster.sleep(0)  # the previous request gets into `asked`
+        if not isinstance(request, Query) and any(one.request == request for one in self.masters.asked):
+            return
+        if name := await self.free_clerk(1, role):
+            await self.ask(name, Clerk(self.masters, name).ask(request), said(request), within)
+
+    async def check(self) -> None:
+        configs = await check_master_recovery(self.masters, self.pending, self.reader)
+        for before, after in pairwise(configs):
+            if before.groups != after.groups:
+                with about(answers=[after, before], is_computation=True):
+                    check_fewest_moves(before, after)
+
+
+@graded(part="A+", points=0, within=600.0, rules="A1 A2 A3 A5 A6 A10", player=MastersPlayer)
+async def test_generated(cluster: Cluster) -> None:
+    """Generated scenarios for the shard masters.
+
+    Faults of links last while clerks change the configuration and retry at other masters, and while masters die and
+    restart. Catches: mistakes that need several events in a certain order.
+    """
+    await MastersPlayer(cluster).play()
