@@ -3,6 +3,8 @@
 Each mistake runs against its own suite, and then against the later suites of its lab, until a test fails. A set of 24
 takes about half an hour. Mistakes on which a test was tuned do not run, and count as missed. With `--original`
 they do run, because the tests of 2015 are never tuned.
+
+With `--search`, it also counts the mistakes that `lab test LAB --world sim --for 2m` finds.
 """
 
 import argparse
@@ -14,6 +16,7 @@ from tempfile import TemporaryDirectory
 
 from labs.course import inherited_course
 from labs.course.mistakes import plant
+from labs.runner.selection import select
 from labs.support.paths import root
 from tests.solutions.sources import assemble
 from tests.solutions.unseen_mistakes import SETS, TUNED_ON, mistakes_of
@@ -32,26 +35,31 @@ def write_submission(solution, mistake, folder):
     return folder / "submission"
 
 
-def first_failure(mistake, submission, folder, original):
-    """Return the title of a test that takes points, or None if all pass."""
+def failed_test(submission, *words):
+    """Run `lab test`, and return a test that has failed as `SUITE::TEST`, or None."""
+    with TemporaryDirectory() as out:
+        command = [sys.executable, "-m", "labs", "test", *words, "--submission", submission, "--out", out]
+        done = subprocess.run(command, capture_output=True, text=True)
+        results = json.loads(Path(out, "result.json").read_text())["tests"] if done.returncode == 1 else []
+    for test in results:
+        if test["status"] == "failed" and test["cause"] != "not loaded":
+            return f"{test['suite']}::{test['test'].rpartition('::')[2].partition('[')[0]}"
+    if done.returncode != 0:
+        sys.exit(f"There is no verdict:\n{done.stdout}{done.stderr}")
+    return None
+
+
+def first_failure(own, submission, original, suspect):
+    """Return a test of the suite `own` or a later one that takes points, or None. The test `suspect` runs first."""
     course = inherited_course()
-    (own,) = course.find_suites(mistake.suite)
     suites = [suite.name for suite in course.known[own.lab].suites]
-    for suite in suites[suites.index(own.name) :]:
-        words = ["test", suite, "--sandbox", "-x", "--submission", submission, "--out", folder / suite]
-        if original:
-            if suite == "paxosrsm":  # the course had no such tests
-                continue
-            words.append("--original")
-        if own.lab == "lab3":
-            words += ["--reference", "lab2"]
-        done = subprocess.run([sys.executable, "-m", "labs", *words], capture_output=True, text=True)
-        results = json.loads((folder / suite / "result.json").read_text())["tests"] if done.returncode == 1 else []
-        failed = [test for test in results if test["status"] == "failed" and test["cause"] != "not loaded"]
-        if failed:
-            return f"{suite}: {failed[0]['title']}"
-        if done.returncode != 0:
-            sys.exit(f"{mistake.name} got no verdict:\n{done.stdout}{done.stderr}")
+    tests = select(course, suites[suites.index(own.name) :], original=original)
+    options = ["--sandbox", "-x", "--no-trace", *(["--reference", "lab2"] if own.lab == "lab3" else [])]
+    batches = [[test.key for test in tests if test.key == suspect]]
+    batches += [[test.key for test in tests if test.suite.name == suite and test.key != suspect] for suite in suites]
+    for batch in filter(None, batches):
+        if failure := failed_test(submission, *batch, *options):
+            return failure
     return None
 
 
@@ -59,19 +67,27 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--original", action="store_true", help="only the tests of 2015")
     parser.add_argument("--set", choices=SETS, help="only this set of mistakes")
+    parser.add_argument("--search", action="store_true", help="first search for two minutes in the simulation")
     options = parser.parse_args()
     mistakes = mistakes_of([options.set] if options.set else SETS)
-    noticed = 0
+    noticed = searched = 0
     for solution, mistake in mistakes:
         if mistake.name in TUNED_ON and not options.original:
             print(f"{mistake.name}: counts as missed, because a test was tuned on it", flush=True)
             continue
         with TemporaryDirectory() as name:
             submission = write_submission(solution, mistake, Path(name))
-            failure = first_failure(mistake, submission, Path(name), options.original)
+            (suite,) = inherited_course().find_suites(mistake.suite)
+            found = failed_test(submission, suite.lab, "--world", "sim", "--for", "2m") if options.search else None
+            failure = first_failure(suite, submission, options.original, found)
+        searched += found is not None
         noticed += failure is not None
         print(f"{mistake.name} ({mistake.student_bug}): {failure or 'KEEPS ITS POINTS'}", flush=True)
+        if options.search:
+            print(f"    search: {found or 'NOTHING FOUND'}", flush=True)
     print(f"{noticed} of {len(mistakes)} mistakes lose points")
+    if options.search:
+        print(f"the search finds {searched}")
 
 
 if __name__ == "__main__":

@@ -4,9 +4,9 @@ A language model wrote them from the assignments and these solutions, without si
 one, add it to `TUNED_ON`, and measure with a new set.
 """
 
-from tests.solutions.unseen_mistakes import first, second, third
+from tests.solutions.unseen_mistakes import first, fourth, second, third
 
-SETS = {"first": first.MISTAKES, "second": second.MISTAKES, "third": third.MISTAKES}
+SETS = {"first": first.MISTAKES, "second": second.MISTAKES, "third": third.MISTAKES, "fourth": fourth.MISTAKES}
 MISTAKES = first.MISTAKES  # scripts know the first set by this name
 
 TUNED_ON = {
