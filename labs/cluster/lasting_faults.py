@@ -42,7 +42,11 @@ _ENDINGS: Final[dict[Ending, str]] = {
 def describe_fault(kind: FaultKind, caller: str, callee: str, scope: Scope) -> str:
     """Describe the beginning of a fault in a sentence."""
     requests, replies = _SCOPES[scope].format("request"), _SCOPES[scope].format("reply")
-    return _BEGINNINGS[kind].format(caller=caller, callee=callee, requests=requests, replies=replies)
+    sentence = _BEGINNINGS[kind].format(caller=caller, callee=callee, requests=requests, replies=replies)
+    if caller == callee:
+        for same_servers in f"from {caller} to {caller}", f"between {caller} and {caller}":
+            sentence = sentence.replace(same_servers, f"among {caller}")
+    return sentence
 
 
 class Cuts:

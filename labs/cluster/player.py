@@ -79,6 +79,10 @@ class Player(Stage, ABC):
         """Return the servers or clerks that have a role now. By default, a role is a name."""
         return [role]
 
+    def in_words(self, names: Sequence[str]) -> str:
+        """List servers in the description of a step. Override this to abbreviate whole groups."""
+        return ", ".join(names)
+
     async def may_kill(self, name: str) -> bool:
         """Whether a step may kill this server now. By default, a majority of its `group` must never have died."""
         group = self.group(name)
@@ -145,7 +149,7 @@ class Player(Stage, ABC):
         """Like `attempt`, but also `say` it."""
         reachable = [name for name in self.servers if name in self.cluster.names and self.cluster.link(clerk, name).up]
         is_limited = any(name in self.cluster.names and name not in reachable for name in self.servers)
-        where = f", which reaches only {', '.join(reachable)}" if reachable else ", which is cut off"
+        where = f", which reaches only {self.in_words(reachable)}" if reachable else ", which is cut off"
         self.say(f"{what} by {clerk}{where if is_limited else ''}.")
         if not await self.attempt(clerk, operation, what, within):
             self.cluster.played[-1] += " It has no answer yet."
@@ -162,7 +166,7 @@ class Player(Stage, ABC):
         self._cuts.set(clerk, [(clerk, name) for name in self.servers if name not in servers])
 
     def _describe(self, role: str, names: Sequence[str]) -> str:
-        listed = ", ".join(names)
+        listed = self.in_words(names)
         return f"{self.roles[role]} ({listed})" if self.roles[role] else listed
 
     async def _end_all_faults(self) -> None:
@@ -276,7 +280,7 @@ class StorePlayer(Player):
         if not verb and swarm.chance(swarm.pick(0.0, 0.05, 0.3)):
             verb = swarm.pick("put_empty", "put_large", "append_same", "append_many")
         verb = verb or swarm.pick("append", "append", "append", "append", "put", "get", "get")
-        key = swarm.pick(0, 0, 0, 0, 0, 1, 2)
+        key = 0 if swarm.chance(0.5) else swarm.pick(0, 0, 1, 2)
         return "do", verb, key, clerk or swarm.pick(1, 1, 1, 2), role, swarm.pick(0.3, 0.3, 0.3, 0.02, 0)
 
     @step

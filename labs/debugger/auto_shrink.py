@@ -51,8 +51,8 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
     with SimWorker() as worker:
         if not item.is_generated:
             return _with_fewer_faults(worker, job, item, failure, progress)
-        item = item.for_episode(shrink_program(worker, job, failure.finding, progress))
-        job = replace(job, episode=item.episode)
+        job = shrink_program(worker, job, failure.finding, progress)
+        item = item.for_episode(job.episode)
         shorter = _replace_run(worker, job, item, failure, options)
         if shorter is None:
             return None
@@ -65,15 +65,16 @@ def _replace_run(
     worker: SimWorker, job: SimJob, item: GradedItem, failure: Failure, options: TestOptions
 ) -> Failure | None:
     """Play a shrunk program with a trace. If it fails again, its files replace those of the original `failure`."""
-    folder, replay = Path(failure.folder), item.replay(options, "sim", failure.seed)
-    job = replace(job, header=header_of_simulation(item, failure.seed, replay, job.go))
+    (seed,) = job.seeds
+    folder, replay = Path(failure.folder), item.replay(options, "sim", seed)
+    job = replace(job, header=header_of_simulation(item, seed, replay, job.go))
     with TemporaryDirectory(dir=folder.parent) as scratch:
         outcome = run(worker, job, None, Path(scratch))
         if outcome.status != "failed":
             return None
         shorter = failure_of(item, outcome, replay, failure.folder)
-        shorter.debug = item.debug(options, failure.seed)
-        new_folder = Path(scratch, str(failure.seed))
+        shorter.debug = item.debug(options, seed)
+        new_folder = Path(scratch, str(seed))
         save_artifacts(outcome, new_folder, shorter)
         folder.rename(Path(scratch, "original"))
         new_folder.rename(folder)

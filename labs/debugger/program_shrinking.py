@@ -5,6 +5,7 @@ by the work of its runs and not by the clock, so a seed gives the same program o
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
@@ -15,27 +16,39 @@ from labs.simulation.worker_pool import SimWorker
 from labs.support.text import pluralize
 from labs.traces.findings import Finding
 
-WORK_BUDGET: Final = 3_000_000
+WORK_BUDGET: Final = 2_000_000
 """The limit for the work of all runs, in steps of the event loop."""
+SEEDS_PER_TRY: Final = (1, 6)
+"""The number of seeds with which a shorter program is tried, in the first pass and in the second.
+
+Deleting a step shifts all later delays. So with one seed alone, a race would seem to need many unrelated steps.
+"""
 
 
-def shrink_program(worker: SimWorker, job: SimJob, finding: Finding, progress: Callable[[str], object]) -> str:
-    """Return the shortest program found that fails like `job.episode`, with the job's seed."""
-    job = replace(job, record_choices=False, digests=False, failed_twice=False)
+def shrink_program(worker: SimWorker, job: SimJob, finding: Finding, progress: Callable[[str], object]) -> SimJob:
+    """Return the job with the shortest program found that fails like `job.episode`, and a seed with which it does."""
     start, *steps = job.episode.split(SEPARATOR)
     work_left = WORK_BUDGET
 
-    def fails(kept: list[str]) -> bool:
-        nonlocal work_left
-        if work_left <= 0:
-            return False
-        progress(f"shrinking the program: trying {pluralize(len(kept), 'step')}")
-        (outcome,) = worker.run(replace(job, episode=SEPARATOR.join([start, *kept]), max_steps=work_left))
-        has_blocked = outcome.runaway or not outcome.steps  # a watchdog has waited for seconds
-        work_left -= WORK_BUDGET // 10 if has_blocked else outcome.steps
-        return outcome.status == "failed" and outcome.finding.is_like(finding)
+    def fails(seeds: int, kept: list[str]) -> bool:
+        nonlocal job, work_left
+        progress(f"shrinking the program: {pluralize(job.episode.count(SEPARATOR), 'step')} left")
+        for seed in range(job.seeds[0], job.seeds[0] + seeds):
+            if work_left <= 0:
+                break
+            shorter = replace(job, episode=SEPARATOR.join([start, *kept]), seeds=[seed])
+            quick = replace(shorter, record_choices=False, digests=False, failed_twice=False, max_steps=work_left)
+            (outcome,) = worker.run(quick)
+            has_blocked = outcome.runaway or not outcome.steps  # a watchdog has waited for seconds
+            work_left -= WORK_BUDGET // 10 if has_blocked else outcome.steps
+            if outcome.status == "failed" and outcome.finding.is_like(finding):
+                job = shorter
+                return True
+        return False
 
-    return SEPARATOR.join([start, *delete_steps(steps, fails)])
+    for seeds in SEEDS_PER_TRY:
+        steps = delete_steps(steps, partial(fails, seeds))
+    return job
 
 
 def delete_steps(steps: list[str], fails: Callable[[list[str]], bool]) -> list[str]:

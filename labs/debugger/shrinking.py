@@ -78,8 +78,8 @@ def shrink(
                 f" Run the tests to find a seed that fails{details}"
             )
         if item.is_generated and schedule is None:
-            program = shrink_program(worker, replace(job, episode=first.episode), first.finding, status.update)
-            first = run(worker, replace(job, episode=program), None)
+            job = shrink_program(worker, replace(job, episode=first.episode), first.finding, status.update)
+            first = run(worker, job, None)
         item = item.for_episode(first.episode)
         job = replace(job, episode=item.episode)
         trial = partial(run, worker, replace(job, by_method=True))

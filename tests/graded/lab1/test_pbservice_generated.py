@@ -63,6 +63,8 @@ class PrimaryBackupPlayer(StorePlayer):
     def _draw_fault(self, swarm: Swarm) -> Iterator[ProgramStep]:
         caller, callee = swarm.pick(*LINKS)
         kind = swarm.pick("partition", "cut", "lose_replies", "hold", "hold_replies", "hold_replies", "late", "copy")
+        if callee == "vs" and swarm.chance(0.5):
+            kind = "hold_replies"  # events cut such links anyway
         parameters = self.cluster.parameters
         may_copy = parameters["late_copies_of_requests" if caller == "ck-1" else "copies_between_servers"]
         if not may_copy and (kind == "copy" or (kind == "late" and not parameters["timeouts"])):
@@ -94,9 +96,11 @@ class PrimaryBackupPlayer(StorePlayer):
             yield self._draw_stale_operation(swarm)
 
     def _draw_probe(self, swarm: Swarm) -> Iterator[ProgramStep]:
-        yield self._draw_stale_operation(swarm) if swarm.chance(0.5) else self.draw_operation(swarm, "all")
-        if swarm.chance(0.2):
-            yield "kill", "primary"
+        if swarm.chance(0.5):
+            yield self._draw_stale_operation(swarm)
+        yield self.draw_operation(swarm, "all")
+        if swarm.chance(swarm.pick(0.0, 0.3, 0.8)):  # a later transfer would hide a write that the backup has missed
+            yield swarm.pick("kill", "restart"), "primary"
 
     def _draw_stale_operation(self, swarm: Swarm) -> ProgramStep:
         return self.draw_operation(swarm, swarm.pick("old", "all"), swarm.pick("get", "get", "append"), clerk=3)

@@ -54,6 +54,8 @@ class ReplicaPlayer(Player):
         yield "fault", kind, caller, callee, swarm.pick("all", "all", "first", "later", "later")
         if swarm.chance(0.8):
             yield from self.draw_request(swarm, one)
+        if self.has_clerks and swarm.chance(0.4):
+            yield "retry", other, 0.3
 
     def _draw_event(self, swarm: Swarm) -> Iterator[ProgramStep]:
         match swarm.pick("request", "request", "request", "request", "fail", "clerk", "wait"):

@@ -62,8 +62,12 @@ class GroupsPlayer(StorePlayer):
         if target == "master" and plain_changes(self.cluster.parameters):
             target = "group"  # a change could be retried, and the masters may detect no duplicates
         kind = swarm.pick("partition", "partition", "cut", "lose_replies", "hold", "hold_replies", "late", "copy")
+        if target == "clerk":
+            kind = swarm.pick("lose_replies", "lose_replies", "hold_replies", "hold", "late", "copy")
         yield "fault", kind, *links[target], swarm.pick("all", "all", "first", "later")
-        if target in ("clerk", "peers"):
+        if target == "clerk":
+            yield self.draw_operation(swarm, "groups", swarm.pick("append", "append", "append", "put"), clerk=1)
+        elif target == "peers":
             yield from self._draw_operation(swarm)
         if swarm.chance(0.8):
             yield self._draw_change(swarm)
@@ -174,6 +178,11 @@ class GroupsPlayer(StorePlayer):
         if replica:
             return [group[int(replica) % len(group)] for group in groups]
         return [name for group in groups for name in group]
+
+    def in_words(self, names: Sequence[str]) -> str:
+        whole = {f"group {gid}": group for gid, group in self.service.groups.items() if set(group).issubset(names)}
+        singles = [name for name in names if not any(name in group for group in whole.values())]
+        return ", ".join([*singles, *whole])
 
     def group(self, name: str) -> Sequence[str]:
         return next((group for group in (self.service.masters, *self.service.groups.values()) if name in group), ())
