@@ -43,7 +43,7 @@ def failed_test(submission, *words):
         results = json.loads(Path(out, "result.json").read_text())["tests"] if done.returncode == 1 else []
     for test in results:
         if test["status"] == "failed" and test["cause"] != "not loaded":
-            return f"{test['suite']}::{test['test'].rpartition('::')[2].partition('[')[0]}"
+            return f"{test['suite']}::{test['id'].rpartition('::')[2].partition('[')[0]}"
     if done.returncode != 0:
         sys.exit(f"There is no verdict:\n{done.stdout}{done.stderr}")
     return None
