@@ -16,6 +16,12 @@ Since 0.6.0, those runs have findings. The recorder needs Go and git, and the ar
 * `go`: A `wrong` solution in Go with its test, its failing simulated `run`, and the shrunk run `shrunk.json`.
 * `times`: A grading folder whose hand-ins have their times from different sources.
 * `author`: The lab `tickets` with parameters and `passages.toml`, a `course.toml`, and the resulting files in `given`.
+
+Since 0.7.0, traces have `subkind` and `data`, and the archive also has:
+
+* `staged`: The lab `tickets` with stages, and with rules for safety and liveness.
+* `packed`: The archive `lab1.zip` from `lab pack`, and the hash of its files in `hash.txt`.
+* `exports`: A grading folder that has exported one grade, and in which staff have kept a typed one.
 """
 
 import base64
@@ -41,6 +47,7 @@ CHECK = "expect a 12\nexpect b 3"
 RELEASES = sorted(file.parent.name for file in HERE.glob("*/names.txt"))
 SINCE_0_5 = sorted(set(RELEASES) - {"d1997bd79", "36feb87c8", "2542e4a25", "7851120b6"})
 SINCE_0_6 = sorted(set(SINCE_0_5) - {"c6dd3a33b"})
+SINCE_0_7 = sorted(set(SINCE_0_6) - {"c64af9e30"})
 EDITIONS = ("eecs491", "mit2015")
 KEPT_OF_A_HANDOUT = ("course.toml", "setup.cfg", "labs/handout.sha256", "mine")
 """The rest is mostly a copy of the release's harness, tests and guides, which `lab update` replaces."""
@@ -53,6 +60,23 @@ Participant 101,listed,Submitted,,2.00,"Tuesday, 03 March 2026, 08:15 AM",-,
 Participant 102,platform,No submission,,2.00,-,-,
 Participant 103,named,No submission,,2.00,-,-,
 Participant 104,committed,No submission,,2.00,-,-,
+"""
+GRADEBOOK = """\
+Identifier,Full name,Status,Grade,Maximum Grade
+Participant 101,exported,Submitted,,10.00
+Participant 102,typed,Submitted,7.00,10.00
+"""
+STAGES = """\
+safety = ["A1"]
+liveness = ["A2"]
+
+[[stages]]
+title = "Retries"
+tests = ["tickets::test_a_customer_keeps_the_ticket"]
+
+[[stages]]
+title = "The rest"
+tests = ["tickets::A", "tickets"]
 """
 
 
@@ -112,6 +136,10 @@ def make_files(checkout, folder):
         make_go_runs(checkout, folder)
         make_times(checkout, folder)
         make_own_lab(checkout, folder)
+    if (checkout / "docs/authors/stages.md").exists():  # a guide of 0.7.0
+        make_stages(checkout, folder)
+        make_archive(checkout, folder)
+        make_exports(checkout, folder)
 
 
 def make_late_work(checkout, folder):
@@ -206,6 +234,38 @@ def make_own_lab(checkout, folder):
         with (folder / addition.relative_to(HERE).with_suffix("")).open("a") as file:
             file.write(addition.read_text())
     lab("new", "tickets", "author/given", "--course", "author/course.toml")
+
+
+def make_stages(checkout, folder):
+    """Add stages to the manifest of `lab new-lab`, which ends with its suite, and check that the release reads them."""
+    lab = partial(run_lab, checkout, folder)
+    lab("new-lab", "staged/tickets")
+    with (folder / "staged/tickets/manifest.toml").open("a") as manifest:
+        manifest.write(STAGES)
+    assert "tickets::stage2" in lab("test", "--course", "staged/tickets", "--list")
+
+
+def make_archive(checkout, folder):
+    """Pack the solution of lab 1, and note the hash that the student is shown."""
+    shutil.copytree(
+        checkout / "lab1_pbservice", folder / "mine/lab1_pbservice", ignore=shutil.ignore_patterns(*LEFT_OUT)
+    )
+    output = run_lab(checkout, folder, "pack", "lab1", "--submission", "mine", "--out", "packed/lab1.zip")
+    (folder / "packed/hash.txt").write_text(re.search(r"files (\w{12})", output)[1])
+    shutil.rmtree(folder / "mine")
+
+
+def make_exports(checkout, folder):
+    """Grade the packed archive for two students. The gradebook has a typed grade for one of them, which staff keep."""
+    lab = partial(run_lab, checkout, folder)
+    (folder / "class").mkdir()
+    for student in ("101", "102"):
+        shutil.copy(folder / "packed/lab1.zip", folder / f"class/{student}.zip")
+    (folder / "gradebook.csv").write_text(GRADEBOOK)
+    lab("grade", "class", "--out", "exports", "--roster", "gradebook.csv", *ONE_TEST, status=3)
+    lab("regrade", "exports", "--student", "102", "--gradebook", "keep")
+    shutil.rmtree(folder / "class")
+    (folder / "gradebook.csv").unlink()
 
 
 def is_kept(name):

@@ -12,7 +12,10 @@ import sys
 import msgspec
 import pytest
 
+from labs.archives import unpacking
 from labs.course import read_course
+from labs.grade.ledger.export_history import CellComparison, CellHistory, ExportedGrade
+from labs.grade.ledger.journal import Journal
 from labs.handout import handout
 from labs.scoring.results import read_attempts
 from labs.starter import update
@@ -20,7 +23,7 @@ from labs.traces import events
 from tests.commands import lab, lab_of
 from tests.grade.classes import results
 from tests.releases.names import accepts, problem
-from tests.releases.record import CHECK, HERE, RELEASES, SINCE_0_5, SINCE_0_6, SWEEP, run_on_data, unpack
+from tests.releases.record import CHECK, HERE, RELEASES, SINCE_0_5, SINCE_0_6, SINCE_0_7, SWEEP, run_on_data, unpack
 
 CONTRADICTED = {
     "common.wire:Methods(requests)": "common.wire:Methods(handlers)",
@@ -45,6 +48,11 @@ def newer_files(request, tmp_path):
 
 @pytest.fixture(params=SINCE_0_6)
 def files_since_0_6(request, tmp_path):
+    return unpack(request.param, tmp_path)
+
+
+@pytest.fixture(params=SINCE_0_7)
+def files_since_0_7(request, tmp_path):
     return unpack(request.param, tmp_path)
 
 
@@ -243,7 +251,8 @@ def test_a_failed_run_keeps_its_finding(files_since_0_6, world):
     assert finding.symptom == verdict.symptom == "wrong"
     assert finding.subject == verdict.subject != events.Subject()
     assert finding.proof
-    assert verdict.catches == str(finding.episode)
+    # Since 0.7.0, a verdict also names the safety rule of its suite.
+    assert verdict.catches.replace("B1, ", "") == str(finding.episode)
 
 
 @pytest.mark.slow
@@ -296,6 +305,38 @@ def test_passages_give_the_same_assignment(files_since_0_6):
     assert "5 customers come." in old["README.md"]
     assert "SPEED.md" not in old
     assert pages(files_since_0_6 / "today") == old
+
+
+@pytest.mark.slow
+def test_a_manifest_keeps_its_stages_and_rules(files_since_0_7):
+    tickets = files_since_0_7 / "staged/tickets"
+    listed = output("test", "--course", tickets, "--list")
+    assert re.search(r"stage1 \(Retries\).*same ticket.*stage2 \(The rest\).*numbered", listed, re.DOTALL)
+    (suite,) = read_course(str(tickets)).find_suites("tickets")
+    assert (suite.safety, suite.liveness) == (("A1",), ("A2",))
+
+
+def test_a_packed_archive_keeps_the_hash_that_the_student_saw(files_since_0_7):
+    packed = files_since_0_7 / "packed"
+    unpacking.unpack_submission(read_course(""), packed / "lab1.zip", packed / "unpacked")
+    assert unpacking.fingerprint(packed / "unpacked") == (packed / "hash.txt").read_text()
+
+
+@pytest.mark.parametrize("run", ["episodes/sim", "episodes/process", "go/run"])
+def test_a_trace_keeps_the_data_of_its_events(files_since_0_7, run):
+    trace = min((files_since_0_7 / run).rglob("trace.jsonl"))
+    stored = [json.loads(line) for line in trace.read_bytes().splitlines()[1:]]
+    assert any("data" in line for line in stored)
+    for line, event in zip(stored, events.read(trace)[1], strict=True):
+        assert event.subkind == line.get("subkind", "")
+        assert json.loads(msgspec.json.encode(event.data)).items() >= line.get("data", {}).items()
+
+
+def test_a_journal_keeps_its_exports_and_the_decisions_of_staff(files_since_0_7):
+    assert Journal(read_course(""), files_since_0_7 / "exports").cells == {
+        "101": CellHistory(exports=(ExportedGrade(points=2, max_points=2, number=10),)),
+        "102": CellHistory(decided=CellComparison("Grade", listed=7, computed=10), keeps=True),
+    }
 
 
 def test_the_recorded_files_have_no_paths_of_a_machine(files_since_0_6):
