@@ -42,6 +42,7 @@ def check(workers: int | None, seeds: int, full: bool, quick: bool) -> int:
 @lab.command(short_help="Find changes of the reference that no test notices.", has_course=False)
 @click.argument("targets", nargs=-1)
 @click.option("--planted", "is_planted", is_flag=True, help="Try the mistakes in these tables.")
+@click.option("--submission", type=FOLDER, metavar="DIR", help="Change this Python solution instead of the reference.")
 @click.option("--seeds", default=20, show_default=True, help="Run each test with N seeds.", metavar="N")
 @click.option("--workers", default=2, show_default=True, help="Try N changes in parallel.", metavar="N")
 @click.option("--sample", type=int, help="Try only N changes, chosen at random.", metavar="N")
@@ -50,7 +51,7 @@ def check(workers: int | None, seeds: int, full: bool, quick: bool) -> int:
 )
 @click.option("--exit-zero", is_flag=True, help="Succeed even if no test notices a change.")
 def mutants(**options: Any) -> int:
-    """Make small changes to the reference solution, and check that a graded test notices each of them.
+    """Make small changes to a solution, and check that a graded test notices each of them.
 
     \b
     lab mutants lab1                  all changes of a lab, by the rules in mutations.py
@@ -58,7 +59,8 @@ def mutants(**options: Any) -> int:
     lab mutants --planted TABLE.py    mistakes from a table like those of the labs
 
     The tests run in the simulation. All results are added to a file, and the same command continues an interrupted run.
-    Changes that no test has to notice are listed in accepted.txt, each with its reason.
+    A change that no test notices is saved as a submission beside that file. Changes of the reference that no test has
+    to notice are listed in accepted.txt, each with its reason.
     """
     from labs.mistakes import mutation_testing
 

@@ -4,6 +4,7 @@
 * `freedoms_command`: The command `lab freedoms`. Changes that the rules allow must keep all points.
 * `demo`: The command `lab demo`. It shows one mistake that the tests of 2015 miss.
 * `mutation_testing`: The command `lab mutants`. `mutations` generates its changes, and `mutant_trials` tests them.
+  `mutated_solution` finds and copies the solution that they change.
 * `trial`: Puts one mistake into a copy, and runs tests on it. The project's own wrong solutions use it, too.
 * `detection_rates`: Counts how often tests notice a mistake, in a pool of processes.
 * `prioritize_tests`: `--order` finds the quick tests that notice the most mistakes. The simulation then runs them
