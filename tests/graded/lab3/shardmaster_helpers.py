@@ -53,6 +53,8 @@ LONGEST_SILENCE: Final = 2.5
 
 One pause may take a second. The rest allows for two loops that each pause, and for a busy machine.
 """
+LONGEST_TIMEOUT: Final = 2.0
+"""A caller waits at most this many seconds for a server that hangs (rule A13)."""
 GROUPS_SHOWN: Final = 6
 """A message that compares two sets of groups lists at most this many of each."""
 
@@ -978,6 +980,23 @@ async def expect_retries(cluster: Cluster, name: str, servers: Collection[str], 
                 raise AssertionError(
                     f"{name} sent no request for {silence:.1f} s while it had no answer, but may pause for 1 s at most"
                 )
+
+
+async def expect_timeout(ck: Clerk) -> None:
+    """Hold back the request of a Query, and check that the clerk sends another one after a timeout and a pause."""
+    cluster = ck.cluster
+    limit = (LONGEST_TIMEOUT + LONGEST_SILENCE) * max(1.0, cluster.patience)
+    requests = cluster.trap(ck.name, ck.masters.names, count=2)
+    query = cluster.spawn(ck.ask(NEWEST))
+    first = await requests.next(limit)
+    if first and not await requests.next(limit):
+        with about(servers=[ck.name, first.dst], rules="A13"):
+            raise NotInTime(
+                f"{ck.name} sent no other request for {limit:g} s while {first.dst} did not answer, but its timeout "
+                f"may be {LONGEST_TIMEOUT:g} s at most"
+            )
+    requests.release()
+    await ck.masters.finish(query, f"Query(-1) by {ck.name}")
 
 
 async def five_clerks(masters: Masters) -> list[Clerk]:

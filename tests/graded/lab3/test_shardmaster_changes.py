@@ -76,9 +76,10 @@ async def test_query_beyond_the_newest(cluster: Cluster) -> None:
 async def test_every_master_has_what_another_answered(cluster: Cluster) -> None:
     """After one master has answered a change, every other knows it.
 
-    The masters take turns to get a change. Then each master gets a Query. During the last change, the others cannot
-    call sm-4, and only sm-4 gets the Query. Catches: a master that answers a Query from its own data without an
-    agreement.
+    The masters take turns to get a change. Then each master gets a Query. During one more change, the others cannot
+    call sm-4, and only sm-4 gets the Query. At last, a master misses two changes, and is asked for the first of them by
+    its number. Catches: a master that answers a Query from its own data without an agreement; a master that decides
+    from its own data that a number is too high.
     """
     masters = await Masters.start(cluster, 5)
     at = await masters.clerk_each()
@@ -89,6 +90,16 @@ async def test_every_master_has_what_another_answered(cluster: Cluster) -> None:
             ck.expect_number(config, gid, f"Join({gid}) had been answered")
     config = await masters.query_after_missing(4, at[2].join(7))
     at[4].expect_number(config, 7, "Join(7) had been answered")
+    for number in (4, 0):
+        await cluster.cut_off(masters.names[number], masters.names)
+        await at[2].join(10 + number)
+        missed = (await at[2].query()).num
+        await at[2].join(20 + number)
+        query = cluster.spawn(at[number].query(missed))
+        await cluster.finishes(query, A_WHILE / 5)
+        cluster.partition(masters.names)
+        with about(rules="A1 A5"):
+            at[number].expect_number(await query, missed, f"{at[2].name} had already got that one", missed)
     await check_masters(masters)
 
 
@@ -150,9 +161,10 @@ async def test_fewest_moves(cluster: Cluster) -> None:
 async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     """A Join or Leave after Moves makes the shares even again, with the fewest moves.
 
-    A shard that was moved by a Move must stay at its new group until a group joins or leaves. At last, a group leaves
-    after Moves have taken all its shards. Catches: a master that undoes a Move at once; a master that assumes that the
-    shards were divided evenly before the Join or Leave.
+    A shard that was moved by a Move must stay at its new group until a group joins or leaves. At last, Moves give all
+    shards to one group. One of the others gets a shard back, and another leaves. Catches: a master that undoes a Move
+    at once, or ignores a Move to a group without shards; a master that assumes that the shards were divided evenly
+    before the Join or Leave.
     """
     masters = await Masters.start(cluster)
     ck, random = await masters.clerk("mck", 0), cluster.random
@@ -174,6 +186,7 @@ async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     for shard, gid in enumerate((await ck.check(*gids)).shards):
         if gid != gids[0]:
             await ck.change(Move(shard, gids[0]))
+    await ck.change(Move(0, gids[2]))
     await ck.change(Leave(gids[1]))
 
 
@@ -259,8 +272,11 @@ async def test_move_to_nowhere(cluster: Cluster) -> None:
         await ck.join(gid)
     await ck.leave(2)
     shards = shard_count(cluster.parameters)
-    for change in (Move(0, 2), Move(0, 77), Move(1, NOBODY), Move(shards, 1), Move(2**31, 3), Move(-1, 1)):
+    for change in (Move(0, 2), Move(0, 77), Move(1, NOBODY)):
         await ck.change(change)
+    for shard in (shards, 2**31, -1):
+        for gid in (1, 3):  # if the number is taken for another shard, one of these groups has that shard already
+            await ck.change(Move(shard, gid))
     for gid in (3, 3, 1, 1):
         await ck.change(Move(4, gid))
 

@@ -1,6 +1,7 @@
 """The shard master: requests that arrive twice or late, and masters that are cut off, paused or dead."""
 
 import asyncio
+import math
 
 from catching_up import catches_up
 from lab3_parameters import calls_time_out
@@ -18,6 +19,7 @@ from shardmaster_helpers import (
     expect_groups,
     expect_retries,
     expect_shards,
+    expect_timeout,
     five_clerks,
     make_ties,
     said,
@@ -53,13 +55,31 @@ async def two_groups(masters: Masters, ck: Clerk) -> None:
     await ck.move(0, 1)
 
 
+async def late_copy_of_a_needless_change(ck: Clerk, needless: Change, other: Clerk, opposite: Change) -> None:
+    """Let `ck` ask for a change that has no effect, and `other` for its opposite. Then repeat the requests of `ck`.
+
+    No Query shows when such a change is executed. So the test waits for its answer, and makes the copies itself.
+    """
+    cluster = ck.cluster
+    requests = cluster.trap(ck.name, ck.masters.names, count=math.inf, holds=False)
+    await ck.do(needless)
+    requests.close()
+    await other.do(opposite)
+    before = await ck.query()
+    requests.repeat()
+    await cluster.sleep(A_WHILE / 5)
+    hint = f"only a copy of {said(needless)} has arrived since, which had been answered before {said(opposite)}"
+    ck.expect_number(await ck.query(), before.num, hint)
+
+
 @graded(part="A+", points=0.5, within=60.0, rules="A9", symptom="wrong")
 async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     """A Move that is retried late does not undo a newer one.
 
     sm-0 moves shard 0 to group 2, but its reply is lost. Another clerk moves the shard back. Seconds later the first
-    clerk retries at sm-1. In the end, each master gets a Query. Catches: masters that do not recognise duplicates; a
-    master that recognises a duplicate only if it received the first copy itself.
+    clerk retries at sm-1. Then a Move without effect arrives again after another Move. In the end, each master gets a
+    Query. Catches: masters that do not recognise duplicates, or only those of a Move that had an effect; a master that
+    recognises a duplicate only if it received the first copy itself.
     """
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1", 0, 1), await masters.clerk("mck-2", 1, 2)
@@ -79,6 +99,7 @@ async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     await masters.finish(move, "Move(0, 2) by mck-1, which could reach sm-1,")
     with about(shard=0, servers=[ck.name]):
         await other.check_shard(0, 1, "the Move(0, 2) that mck-1 retried had taken effect long before")
+    await late_copy_of_a_needless_change(ck, Move(0, 1), other, Move(0, 2))
     await check_masters(masters)
 
 
@@ -87,8 +108,9 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
     """A late retry of a Join or Leave does not undo a newer change.
 
     A Join and a Leave are executed, but the replies are lost, and another clerk undoes both changes. Then the first
-    clerk retries the Join at sm-1 and the Leave at sm-2. In the end, each master gets a Query. Catches: masters that do
-    not recognise duplicates because a repeated Join seems harmless.
+    clerk retries the Join at sm-1 and the Leave at sm-2. A Join and a Leave without effect also arrive again after
+    their opposites. In the end, each master gets a Query. Catches: masters that do not recognise duplicates because a
+    repeated Join seems harmless; masters that do not record a change that had no effect.
     """
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1"), await masters.clerk("mck-2", 1, 2)
@@ -114,6 +136,8 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
         hint = f"the {said(request)} that mck-1 retried had taken effect before"
         with about(servers=[ck.name]):
             other.expect_number(await other.query(), before.num, hint)
+    await late_copy_of_a_needless_change(ck, Join(1, ["b"]), other, Leave(1))
+    await late_copy_of_a_needless_change(ck, Leave(2), other, Join(2, ["a"]))
     await check_masters(masters)
 
 
@@ -172,7 +196,7 @@ async def test_doubled_moves(cluster: Cluster) -> None:
         clerks[0].expect_number(config, before.num + 40, f"the clerks made 40 Moves since configuration {before.num}")
 
 
-@graded(part="A+", points=1, within=60.0, rules="A9")
+@graded(part="A+", points=1, within=60.0, rules="A1")
 async def test_clerk_restarts(cluster: Cluster) -> None:
     """A clerk that restarts is a new clerk.
 
@@ -183,7 +207,8 @@ async def test_clerk_restarts(cluster: Cluster) -> None:
     ck = await masters.clerk("mck")
     for gid in range(1, 5):
         await ck.join(gid)
-        await ck.check_groups(*range(1, gid + 1))
+        with about(rules="A1 A9"):
+            await ck.check_groups(*range(1, gid + 1))
         await cluster.kill("mck")
         await cluster.restart("mck")
 
@@ -225,8 +250,9 @@ async def test_minority_waits(cluster: Cluster) -> None:
     """A master that is cut off answers nothing until it is connected again.
 
     sm-0 is cut off and gets a Join and a Query. The Join is for a group that has just left, but sm-0 does not know this
-    yet. In the end, each master gets a Query. Catches: a master that answers without a majority, even a request that
-    seems to change nothing; a change that is lost; a master that does not catch up.
+    yet. The Join's call fails once, so its clerk sends it again. In the end, each master gets a Query. Catches: a
+    master that answers without a majority, even a retry or a request that seems to change nothing; a change that is
+    lost; a master that does not catch up.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
@@ -235,11 +261,16 @@ async def test_minority_waits(cluster: Cluster) -> None:
     await at[0].join(2, "x")
     masters.part("0", "12")
     await at[1].leave(2)
+    calls = cluster.trap(changer.name, "sm-0", count=math.inf, holds=False)
     join, query = cluster.spawn(changer.ask(Join(2, ["x"]))), cluster.spawn(at[0].ask(NEWEST))
     await at[1].join(3)
     hint = "it knows only sm-0, which reaches no other master"
-    await masters.unanswered(join, "Join(2) by mck-0", hint)
-    await masters.unanswered(query, f"Query(-1) by {at[0].name}", hint)
+    await masters.unanswered(join, "Join(2) by mck-0", hint, within=A_WHILE / 2)
+    calls.close()
+    for call in calls.caught:
+        call.hang_up()
+    await masters.unanswered(join, "Join(2) by mck-0", hint, within=1.5 * A_WHILE)  # a pause may take a second
+    await masters.unanswered(query, f"Query(-1) by {at[0].name}", hint, within=0.0)
     await at[2].join(4)
     await at[1].check_groups(1, 3, 4)
     masters.part("012")
@@ -300,23 +331,26 @@ async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
     await check_masters(masters)
 
 
-@graded(part="A+", points=1, within=60.0, rules="A5 A13", symptom="wrong")
+@graded(part="A+", points=1, within=60.0, rules="A5", symptom="wrong")
 async def test_master_that_slept(cluster: Cluster) -> None:
     """A master that was paused returns no old configuration.
 
     At first, sm-0 answers all requests. Then it is paused (SIGSTOP) for three seconds, and the other masters let group
     2 join. When sm-0 resumes, a Query is waiting for it, and the messages from the other masters are still delayed. In
-    the end, each master gets a Query. Catches: a master that answers from its own data because it does not notice the
-    pause.
+    the end, each master gets a Query. If calls need no timeout in your course, sm-0 is also cut off, so that nobody
+    waits for it. Catches: a master that answers from its own data because it does not notice the pause.
     """
     masters = await Masters.start(cluster)
     old, new = await masters.clerk("mck-old", 0), await masters.clerk("mck-new", 1, 2)
     await old.join(1)
     await old.check_groups(1)
+    if not calls_time_out(cluster.parameters):
+        await cluster.cut_off("sm-0", masters.names)
     cluster.pause("sm-0")
     for name in ("sm-1", "sm-2"):
         cluster.hold(name, "sm-0")
-    await new.join(2)
+    with about(rules="A10 A13"):
+        await new.join(2)
     await cluster.sleep(3 * A_WHILE)
     query = cluster.spawn(old.ask(NEWEST))
     await cluster.sleep(A_WHILE / 5)
@@ -324,6 +358,7 @@ async def test_master_that_slept(cluster: Cluster) -> None:
     await cluster.finishes(query, A_WHILE)
     for name in ("sm-1", "sm-2"):
         cluster.release(name, "sm-0")
+    masters.part("012")
     config = await masters.finish(query, "Query(-1) by mck-old, whose master had resumed,")
     assert config is not None
     with old.about_config():
@@ -368,17 +403,20 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
             )
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A10 A13")
+@graded(part="A+", points=0.5, within=60.0, rules="A10")
 async def test_masters_die(cluster: Cluster) -> None:
     """Two of five masters die, and clerks find the others.
 
-    The first request after the first death comes from a clerk that knows only sm-1. A third master hangs (SIGSTOP) for
-    a while. In the end, each living master gets a Query. Catches: a clerk or master that waits for a dead master;
-    changes that are lost when a master dies.
+    The first request after the first death comes from a clerk that knows only sm-1. If calls need a timeout in your
+    course, one request is held back, and a third master hangs (SIGSTOP) for a while. In the end, each living master
+    gets a Query. Catches: a clerk or master that waits for a dead master, or too long for one that hangs; changes that
+    are lost when a master dies.
     """
     masters = await Masters.start(cluster, 5)
     ck = await masters.clerk("mck-1", 0, 1, 2, 3, 4)
     await ck.join(1)
+    if calls_time_out(cluster.parameters):
+        await expect_timeout(ck)
     at = await masters.clerk_each()
     for each in at:
         await each.check_groups(1)
@@ -386,13 +424,18 @@ async def test_masters_die(cluster: Cluster) -> None:
     await cluster.kill("sm-0")
     await at[1].check_groups(1)
     await ck.join(2)
-    cluster.pause("sm-1")
+    if calls_time_out(cluster.parameters):
+        cluster.pause("sm-1")
+    else:
+        await cluster.kill("sm-1")
     new = await masters.clerk("mck-2", 0, 1, 2, 3, 4)
     for gid, clerk in ((3, new), (4, ck)):
-        await clerk.join(gid)
+        with about(rules="A10 A13"):
+            await clerk.join(gid)
         await clerk.check_groups(*range(1, gid + 1))
-    cluster.resume("sm-1")
-    await cluster.kill("sm-2")
+    if calls_time_out(cluster.parameters):
+        cluster.resume("sm-1")
+        await cluster.kill("sm-2")
     await ck.leave(1)
     await new.check_groups(2, 3, 4)
     await check_masters(masters)
