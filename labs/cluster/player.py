@@ -22,6 +22,7 @@ from labs.cluster.programs import ProgramStep, Swarm, step
 from labs.cluster.sweep import Stage
 from labs.cluster.verdicts import judge
 from labs.support.text import shown
+from labs.traces.events import EventData
 
 Seconds = Annotated[float, Meta(ge=0, le=60)]
 Verb = Literal["get", "put", "append", "put_empty", "put_large", "append_same", "append_many"]
@@ -102,7 +103,7 @@ class Player(Stage, ABC):
         for method, arguments in steps:
             cluster.check()
             await getattr(self, method)(*arguments)
-        self._note("At the end, all faults stop, held messages and copies arrive, and the test checks the service.")
+        self._note("End all faults, deliver what they have kept, and check the service.")
         await self._end_all_faults()
         try:
             await self.check()
@@ -115,11 +116,14 @@ class Player(Stage, ABC):
     def say(self, sentence: str) -> None:
         """Describe the current step. A step calls this once, before it acts, unless it does nothing."""
         number = len(self.cluster.played)
-        self._note(f"{number}. {sentence}" if number else sentence)
+        if number:
+            self._note(f"{number}. {sentence}", number)
+        else:
+            self.cluster.played.append(sentence)
 
-    def _note(self, text: str) -> None:
+    def _note(self, text: str, number: int = 0) -> None:
         self.cluster.played.append(text)
-        self.cluster.record("note", "", text=text, subkind="program step")
+        self.cluster.record("note", "", text=text, subkind="program step", data=EventData(count=number))
 
     @property
     def pending(self) -> list["asyncio.Task[Any]"]:

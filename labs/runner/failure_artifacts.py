@@ -122,6 +122,8 @@ def line_of_test(item: GradedItem, frames: Iterable[Frame]) -> str:
 
     `frames` is the traceback. Return "" if none of its frames is in that function.
     """
+    if item.is_generated:  # its only line plays the program
+        return ""
     file = Path(inspect.unwrap(item.function).__code__.co_filename)  # a reused test is in the file of another lab
     lines, first_number = inspect.getsourcelines(item.function)
     test_lines = range(first_number, first_number + len(lines))

@@ -94,6 +94,7 @@ def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last:
     lines = [
         *fault_evidence.server_lines(run, of_servers, calls),
         *fault_evidence.meanwhile_lines(run),
+        *fault_evidence.program_lines(run),
         *conflicting_answers.compared_operations(run),
         *value_flow.describe_missed_writes(run),
         *role_lines(run, course, calls),

@@ -53,7 +53,7 @@ def _shows(line: Line, fault: RandomFault) -> bool:
     return line.kind in ("fault", "death") and line.time == fault.time
 
 
-# --- in a sweep ------------------------------------------------------------------------------------------------------
+# --- in a sweep or a program -----------------------------------------------------------------------------------------
 
 
 def meanwhile_lines(run: TraceIndex) -> Iterator[Line]:
@@ -63,6 +63,14 @@ def meanwhile_lines(run: TraceIndex) -> Iterator[Line]:
         text = ", ".join(operation_text(run.events[at]) for at in steps[:MAX_STEPS])
         more = f" and {len(steps) - MAX_STEPS} more" if len(steps) > MAX_STEPS else ""
         yield Line(run.events[steps[0]].t, f"meanwhile, the test asks for {text}{more}", event=steps[0])
+
+
+def program_lines(run: TraceIndex) -> Iterator[Line]:
+    """Yield a line for each step of a program. The failure's message lists them, so only the diagram repeats them."""
+    for at, event in enumerate(run.events):
+        if event.subkind == "program step":
+            text = f"step {event.data.count}" if event.data.count else "all faults end"
+            yield Line(event.t, text, event=at, label=event.text)
 
 
 # --- faults of servers and links -------------------------------------------------------------------------------------

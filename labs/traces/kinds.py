@@ -50,7 +50,7 @@ Subkind = Literal[
     "stop message",  # A sweep stops the request of `call` on `link`, or its reply if `is_reply`.
     "release messages",  # The messages that the sweep has stopped go on.
     "abandon episode",  # They go on early, because the test's action waits for them.
-    "program step",  # A step of a generated scenario begins.
+    "program step",  # Step number `count` of a program begins. Without `count`, its faults end.
     "late lock",  # A goroutine of the event's server comes `seconds` late to the Lock at `place`.
     "gap",  # A long trace leaves out `count` events here.
     "storm",  # A storm has drawn `fault`, whose effects have their own events. Without `fault`, the storm begins.

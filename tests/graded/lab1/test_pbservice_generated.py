@@ -10,7 +10,7 @@ from pbservice_recovery import check_recovery
 from pbservice_stage import DEAD_WITHIN, TRANSFER_WITHIN
 
 from common.protocol import PING_INTERVAL, GetView, View
-from labs.testing import ANSWER_WITHIN, Cluster, ProgramStep, StorePlayer, Swarm, graded, step
+from labs.testing import ANSWER_WITHIN, Cluster, Message, ProgramStep, StorePlayer, Swarm, graded, step
 
 SUITE = "pbservice"
 SERVERS: Final = ("pb-1", "pb-2", "pb-3")
@@ -53,6 +53,16 @@ class PrimaryBackupPlayer(StorePlayer):
         self._primaries: list[str] = []
         """The primary of each view that the player has seen."""
         self._latest_view = View(0, "", "")
+        self._replied_by: dict[float, str] = {}
+        """For each operation, by the time of its call: the last server that has replied to its clerk."""
+        cluster.trap_if(self._note_reply)
+
+    def _note_reply(self, message: Message) -> bool:
+        if message.is_reply and message.src in self.clerks and message.dst in SERVERS:
+            for operation in self.cluster.history.in_flight():
+                if operation.client == message.src:
+                    self._replied_by[operation.call] = message.dst
+        return False  # only watch, and catch nothing
 
     # --- drawing a program -------------------------------------------------------------------------------------------
 
@@ -185,12 +195,15 @@ class PrimaryBackupPlayer(StorePlayer):
     async def _excused_primaries(self) -> set[str]:
         """Return the servers with which, as its primary, the service may have stopped for good."""
         parameters = self.cluster.parameters
-        writes = [each for each in self.cluster.history if each.op != "get" and each.return_ is not None]
-        last_write = max((each.call for each in writes), default=0.0)
-        lost = {name for name, time in self.killed.items() if time >= last_write}
+        lost = {name for name in self.killed if not self._has_the_data_again(name)}
         if (lost and not parameters["acknowledges_at_once"]) or await self._is_deadlocked():
             return {"", *SERVERS}
         return lost | {""} if parameters["restart_may_empty_view"] else lost
+
+    def _has_the_data_again(self, name: str) -> bool:
+        """Whether a server has answered an operation that began after its latest death."""
+        answered = [each.call for each in self.cluster.history if each.return_ is not None]
+        return any(call > self.killed[name] and self._replied_by.get(call) == name for call in answered)
 
     async def _is_deadlocked(self) -> bool:
         """Whether two servers have stopped pinging. Without rule B12, they may call each other and wait forever."""
