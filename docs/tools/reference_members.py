@@ -15,12 +15,13 @@ MEMBERS: Final = {
     "KeyValue": "get put append",
     # labs.testing
     "Cluster": (
-        "package seed random folder language unhurried shard_of restarted disks parameters choose random_of sometimes "
-        "start kill restart pause resume running check memory collect_garbage log snapshot call peek clerk dismiss "
-        "disturb_disk lose_disk flip_bit names may_call restrict link cut lose_replies_at_cuts join partition cut_off "
-        "reconnect heal deafen undeafen tap tap_everything untap hold hold_replies holds_replies release trap trap_if "
-        "silence slowly held deliver drop calls bytes_to calls_among busiest until_sent last_answer history "
-        "started_as seen world patience now sleep timed_sleep processor_time spawn cancel gather finishes until"
+        "package seed random folder language unhurried shard_of restarted disks parameters has_rule choose random_of "
+        "sometimes start kill restart pause resume running check memory collect_garbage log snapshot call peek clerk "
+        "dismiss disturb_disk lose_disk flip_bit names may_call restrict link cut lose_replies_at_cuts join "
+        "partition cut_off reconnect heal deafen undeafen tap tap_everything untap hold hold_replies holds_replies "
+        "release trap trap_if silence slowly held deliver drop calls bytes_to calls_among busiest until_sent "
+        "last_answer history started_as seen world patience now sleep timed_sleep processor_time spawn cancel "
+        "gather finishes until"
     ),
     "Clerk": "get put append",
     "Link": "up tap held",
@@ -37,11 +38,17 @@ MEMBERS: Final = {
         "hang_up in_rounds heal is_free attempt is_answered abandon finish_all"
     ),
     "StoreStage": "write read",
+    "Player": (
+        "roles __init__ servers clerks killed draw check names_of in_words may_kill play say pending is_awake "
+        "free_clerk ask launch"
+    ),
+    "StorePlayer": "keys draw_operation do",
+    "Swarm": "random pick chance rounds",
     "Episode": "step trap meanwhile named name is_outage catches in_words",
     "Step": "caller callee method is_reply number",
     "ServerDisk": "syncs size has_failed unsynced has_unsynced_names keep_all keep_only flip_bit_of",
     "DiskFaults": "delay capacity sync_fails loses_unsynced",
-    "Waiting": "__init__ situation answer finish unanswered",
+    "Waiting": "__init__ situation answer finish finish_after_faults unanswered",
     "Asking": "get put append check check_same",
     "Stream": "__init__ longest stop",
     "History": "__init__ operations calls begin begin_transaction begin_swap end_transaction in_flight end",

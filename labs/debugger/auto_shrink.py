@@ -49,7 +49,7 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
     except BadUsage:
         return None
     with SimWorker() as worker:
-        if not item.is_generated:
+        if options.episode or not item.is_generated:  # a program that the user has named stays as it is
             return _with_fewer_faults(worker, job, item, failure, progress)
         job = shrink_program(worker, job, failure.finding, progress)
         item = item.for_episode(job.episode)

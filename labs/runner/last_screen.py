@@ -89,7 +89,8 @@ class LastScreen:
                 hint = " (Ctrl-C skips this)" if gets_ctrl_c(self._console) else ""
                 simpler = simplify(test, failure, lambda step: progress(step + hint))
                 self._is_simplified = simpler is not None and headline(simpler.message) != headline(failure.message)
-                self._is_simplified &= not self._item(attempt).is_generated  # its replay has the simpler program
+                if simpler and simpler.episode != failure.episode:  # the replay command has the shrunk program
+                    self._is_simplified = False
                 attempt.failure = failure = simpler or failure
         finally:
             progress("explaining the failure")

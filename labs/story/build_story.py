@@ -77,6 +77,8 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
         lines = list(Narrator(run, [[call] for call in conflicting_answers.compared_calls(run)], [last]).lines())
     else:
         lines = _evidence(run, verdict, course, last)
+    if lines:
+        lines += fault_evidence.program_lines(run)
     lines.sort(key=lambda line: (line.event, line.time))
     if lines or focus.asked is not None:
         lines.append(last)
@@ -94,7 +96,6 @@ def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last:
     lines = [
         *fault_evidence.server_lines(run, of_servers, calls),
         *fault_evidence.meanwhile_lines(run),
-        *fault_evidence.program_lines(run),
         *conflicting_answers.compared_operations(run),
         *value_flow.describe_missed_writes(run),
         *role_lines(run, course, calls),

@@ -69,7 +69,7 @@ def test_names_of_tests_are_unique_within_a_suite(suite: Suite) -> None:
     """A suite can have several files, but users select a test without naming its file."""
     names = Counter(name for name, _ in functions_in(suite))
     assert not [name for name, times in names.items() if times > 1]
-    assert set(names) == set(graded_items(inherited_course(), suite))
+    assert set(names) == set(graded_items(inherited_course(), suite, generated=True))
 
 
 @pytest.mark.parametrize(

@@ -88,6 +88,8 @@ class PrimaryBackupPlayer(StorePlayer):
         match swarm.pick("do", "do", "depose", "depose", "depose", "trip", "fail", "fail", "add", "add", "other"):
             case "depose" | "trip" as event:
                 yield "fault", swarm.pick("cut", "cut", "hold"), victim, "vs", "all"
+                if swarm.chance(0.4):
+                    yield "fault", swarm.pick("partition", "hold"), victim, swarm.pick("backup", "servers"), "all"
                 yield ("next_view",)
                 if event == "trip":
                     yield self.draw_operation(swarm, "not-old")
@@ -120,7 +122,7 @@ class PrimaryBackupPlayer(StorePlayer):
     @step
     async def start(self, servers: Literal[0, 1, 2, 3]) -> None:
         """Start the service. If it has a server, each clerk appends once, and so learns that pb-1 is primary."""
-        parts = ["vs", "the primary pb-1", "the backup pb-2", "the spare server pb-3"][: 1 + servers]
+        parts = ["vs", "pb-1 (primary)", "pb-2 (backup)", "pb-3 (spare)"][: 1 + servers]
         self.say(f"Start {', '.join(parts)}." + (' Each clerk appends to "a".' if servers else ""))
         self.service = await Service.start(self.cluster, servers)
         self.servers = ["vs", *SERVERS]
@@ -129,8 +131,8 @@ class PrimaryBackupPlayer(StorePlayer):
             ck = await self.service.clerk(name)
             if servers:
                 await self.service.append(ck, "a", name[-1])
-        for name in self.cluster.names:
-            self.cluster.tap(name)  # `Service.start` may have removed a tap
+        if servers and self.cluster.link("pb-1", "vs").tap is None:  # `Service.start` has removed it
+            self.cluster.tap("vs")
         await self._view()
 
     @step
