@@ -42,7 +42,7 @@ MEMBERS: Final = {
         "roles __init__ servers clerks killed draw check names_of in_words may_kill play say pending is_awake "
         "free_clerk ask launch"
     ),
-    "StorePlayer": "keys draw_operation do",
+    "StorePlayer": "keys draw_large_values draw_operation do",
     "Swarm": "random pick chance rounds",
     "Episode": "step trap meanwhile named name is_outage catches in_words",
     "Step": "caller callee method is_reply number",

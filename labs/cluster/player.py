@@ -7,7 +7,7 @@ faults have ended.
 
 import asyncio
 from abc import ABC, abstractmethod
-from collections.abc import Coroutine, Iterable, Mapping, Sequence
+from collections.abc import Coroutine, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from types import MappingProxyType
 from typing import Annotated, Any, Final, Literal, NamedTuple
@@ -15,13 +15,14 @@ from typing import Annotated, Any, Final, Literal, NamedTuple
 from msgspec import Meta
 
 from labs.cluster import Clerk, Cluster, NotInTime, programs
-from labs.cluster.episode_trap import BLOCKED_AFTER_SECONDS
+from labs.cluster.episode_trap import BLOCKED_AFTER_SECONDS, REACTION_SECONDS
 from labs.cluster.grading import fixture
 from labs.cluster.lasting_faults import Cuts, Ending, FaultKind, LinkFault, Scope, describe_fault
 from labs.cluster.programs import ProgramStep, Swarm, step
 from labs.cluster.sweep import Stage
+from labs.cluster.traps import Message
 from labs.cluster.verdicts import judge
-from labs.support.text import shown
+from labs.support.text import pluralize, shown
 from labs.traces.events import EventData
 
 Seconds = Annotated[float, Meta(ge=0, le=60)]
@@ -31,7 +32,7 @@ FAULT_SETTLE_SECONDS: Final = 0.11
 """The pause after a fault has begun. It lets the fault catch a periodic message, such as a Ping."""
 LAST_ANSWER_SECONDS: Final = 1.0
 """After the faults, a clerk stays with its server for this long. That server is the most likely to answer wrongly."""
-LARGE_VALUE_LENGTH: Final = 300_000
+LARGE_VALUE_LENGTH: Final = 600_000
 MANY_APPENDS: Final = 30
 
 
@@ -211,6 +212,26 @@ class Player(Stage, ABC):
             await active.fault.end(ending)
 
     @step
+    async def deliver(self, caller_role: str, callee_role: str, rounds: Literal[1, 2, 3]) -> None:
+        """Let the held messages of the calls between two roles arrive, once in each round. Their faults go on.
+
+        So a protocol with several phases can stop after any of them.
+        """
+        callers, callees = await self.names_of(caller_role), await self.names_of(callee_role)
+
+        def held() -> list[Message]:
+            return [each for each in self.cluster.all_held() if each.src in callers and each.dst in callees]
+
+        if not held():
+            return
+        link = f"from {self._describe(caller_role, callers)} to {self._describe(callee_role, callees)}"
+        self.say(f"Let {pluralize(rounds, 'round')} of the held calls {link} through.")
+        for _ in range(rounds):
+            for message in held():
+                message.release()
+            await self.cluster.sleep(2 * REACTION_SECONDS)
+
+    @step
     async def kill(self, role: str) -> None:
         """Kill a server, if `may_kill` allows it."""
         await self._kill(role, "Kill")
@@ -278,6 +299,12 @@ class StorePlayer(Player):
 
     keys: Sequence[str] = ("a", "b", "c")
     """The keys that programs use. Most operations take the first one."""
+
+    def draw_large_values(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:
+        """In some programs, draw a Put of a large value for each key. A solution may then send its state in parts."""
+        if swarm.chance(0.15):
+            for index in range(len(self.keys)):
+                yield "do", "put_large", index, 2, role, 0.3
 
     def draw_operation(self, swarm: Swarm, role: str, verb: str = "", clerk: int = 0) -> ProgramStep:
         """Return a step `do` at the servers with this role. Draw the verb and the clerk unless they are given."""

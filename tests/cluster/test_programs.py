@@ -40,8 +40,8 @@ def test_a_name_gives_back_its_steps_with_their_types():
     [
         ("kill:1", "start:3"),
         ("start:4", "one of 3, 5"),
-        ("start:3/start:3", "Choose one of do"),
-        ("start:3/check", "Choose one of do"),
+        ("start:3/start:3", "Choose one of deliver"),
+        ("start:3/check", "Choose one of deliver"),
         ("start:3/kill", "kill:ROLE"),
         ("start:3/kill:primary", "one of 0, 1"),
         ("start:3/wait:soon", "float"),
@@ -89,6 +89,13 @@ def test_a_fault_lasts_while_another_clerk_goes_on(kind, value):
     assert not is_answered
     assert (get.client, get.result) == ("ck-2", value)
     assert append.return_ > get.return_
+
+
+@pytest.mark.parametrize(("deliveries", "is_answered"), [("", False), ("/deliver:0:1:3" * 3, True)])
+def test_held_calls_can_go_through_while_their_fault_lasts(deliveries, is_answered):
+    program = f"start:3/fault:hold:all:all:all/do:append:0:1:0:0.1{deliveries}/wait:0.1"
+    seen = state_after(program, lambda player: (player.is_free("ck-1"), bool(player.cluster.all_held())))[1]
+    assert seen == (is_answered, True)
 
 
 def test_impossible_steps_do_nothing_and_get_no_number():

@@ -19,7 +19,7 @@ LINKS: Final = (
     *[("primary", "backup")] * 3,
     *[("ck-1", "servers")] * 2,
     ("primary", "servers"),
-    ("backup", "primary"),
+    *[("backup", "primary")] * 2,
     ("backup", "vs"),
     ("primary", "idle"),
     ("servers", "servers"),
@@ -68,6 +68,7 @@ class PrimaryBackupPlayer(StorePlayer):
 
     def draw(self, swarm: Swarm) -> Iterator[ProgramStep]:
         yield "start", swarm.pick(0, 1, 1, 2, 2, 2, 3, 3, 3)
+        yield from self.draw_large_values(swarm, "all")
         yield from swarm.rounds(self._draw_fault, self._draw_event, self._draw_probe)
 
     def _draw_fault(self, swarm: Swarm) -> Iterator[ProgramStep]:
@@ -81,7 +82,7 @@ class PrimaryBackupPlayer(StorePlayer):
             kind = "hold"
         yield "fault", kind, caller, callee, swarm.pick("all", "all", "first", "first", "later")
         if swarm.chance(0.5):
-            yield ("add",) if callee == "vs" else self.draw_operation(swarm, "all")
+            yield ("add",) if callee == "vs" or swarm.chance(0.3) else self.draw_operation(swarm, "all")
 
     def _draw_event(self, swarm: Swarm) -> Iterator[ProgramStep]:
         victim = swarm.pick("primary", "primary", "backup")

@@ -14,12 +14,17 @@ class ReplicaPlayer(Player):
     restart_rule = "B6"
     """The rule that lets a replica restart."""
     has_clerks = True
+    duel_probability = 0.15
     count = 3
     """The number of replicas in the program that is being drawn."""
 
     @abstractmethod
     def draw_request(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:
         """Draw an operation at the replica with this role."""
+
+    def draw_rival(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:
+        """Draw an operation that competes with those at the other replicas."""
+        return self.draw_request(swarm, role)
 
     def group(self, name: str) -> Sequence[str]:
         return self.servers if name in self.servers else ()
@@ -34,7 +39,29 @@ class ReplicaPlayer(Player):
         yield "start", self.count
         if swarm.chance(0.5):
             yield from self._draw_any_request(swarm)
-        yield from swarm.rounds(self._draw_fault, self._draw_event, self._draw_any_request)
+        if swarm.chance(self.duel_probability):
+            yield from self._draw_duel(swarm)
+        else:
+            yield from swarm.rounds(self._draw_fault, self._draw_event, self._draw_any_request)
+
+    def _draw_duel(self, swarm: Swarm) -> Iterator[ProgramStep]:
+        """Hold all requests between the replicas, and let each rival get through only some phases at some peers."""
+        yield "fault", "hold", "all", "all", "all"
+        rivals = set()
+        for _ in range(swarm.pick(5, 9, 14)):
+            one, *voters = map(str, swarm.random.sample(range(self.count), self.count // 2 + 1))
+            if one not in rivals:
+                rivals.add(one)
+                yield from self.draw_rival(swarm, one)
+            for voter in voters:
+                yield "deliver", one, voter, swarm.pick(1, 1, 2, 2, 3)
+            if swarm.chance(swarm.pick(0.0, 0.0, 0.3)) and self.cluster.has_rule(self.restart_rule):
+                yield "restart", voters[0]
+            if swarm.chance(swarm.pick(0.0, 0.1, 0.4)):  # lose all that is held, so that the rivals try again
+                yield "fault", "hold", "all", "all", "all"
+                yield "end", "all", "all", "lost"
+                yield "wait", 0.1
+        yield "end", "all", "all", swarm.pick("in_order", "reversed", "lost")
 
     def _draw_replica(self, swarm: Swarm) -> str:
         return str(swarm.random.randrange(self.count))

@@ -18,7 +18,11 @@ class PeersPlayer(ReplicaPlayer):
     """Peers that compete in a few instances. `Peers` compares each reply with all earlier ones."""
 
     has_clerks = False
+    duel_probability = 0.6
     peers: Peers
+
+    def draw_rival(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:
+        yield "propose", role, 1, "text", 0.01
 
     def draw_request(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:
         seq = swarm.pick(0, 0, 0, 0, 1, 1, 2, 7)

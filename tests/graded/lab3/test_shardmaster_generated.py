@@ -27,6 +27,7 @@ class MastersPlayer(ReplicaPlayer):
 
     def draw(self, swarm: Swarm) -> Iterator[ProgramStep]:
         self._only_moves = swarm.chance(0.3)
+        self._contested = swarm.pick(3, 4)  # most changes are about one group, so that they undo each other
         return super().draw(swarm)
 
     def draw_request(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:
@@ -36,7 +37,9 @@ class MastersPlayer(ReplicaPlayer):
         elif plain_changes(self.cluster.parameters):
             yield *self._draw_plain_change(swarm), *where
         else:
-            kind, gid = swarm.pick("join", "join", "leave", "move", "move"), swarm.pick(1, 2, 3, 4, 4, 5, 6)
+            kind, gid = swarm.pick("join", "join", "leave", "move", "move"), self._contested
+            if swarm.chance(0.4):
+                gid = swarm.pick(1, 2, 3, 4, 5, 6)
             yield ("move", swarm.pick(0, 0, 1, 99), gid, *where) if kind == "move" else (kind, gid, *where)
 
     def _draw_plain_change(self, swarm: Swarm) -> ProgramStep:
