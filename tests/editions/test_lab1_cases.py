@@ -1,10 +1,15 @@
 """The tests of lab 1 say only what they have established, and ask only what a course's rules demand."""
 
+from functools import partial
+
 import pytest
 
-from labs.course import inherited_course
+from labs.course import ENVIRONMENT_VARIABLE, editions, inherited_course, mistakes, read_course
 from labs.course.freedoms import Freedom, load_all, merged, write_solution
 from labs.course.mistakes import Edit
+from labs.mistakes.trial import trial_of
+from labs.runner.options import TestOptions as Options
+from labs.runner.selection import select
 from tests.commands import lab
 
 pytestmark = pytest.mark.slow
@@ -79,3 +84,29 @@ def test_without_b12_two_servers_may_wait_for_each_other_in_a_sweep(tmp_path):
     (tmp_path / "course.toml").write_text('without_rules = ["lab1::B12"]')
     assert "a cycle" in output(tmp_path / "ours", rows, sweep, *episode, status=1)
     output(tmp_path / "without", rows, sweep, *episode, "--course", tmp_path / "course.toml", status=0)
+
+
+@pytest.mark.parametrize(
+    ("name", "test"),
+    [
+        ("a repeated transfer replaces newer data", "test_overtaken_transfer"),
+        ("a transfer is for one life of the backup, and not for a view", "test_overtaken_transfer"),
+        ("a transfer is for a view, and not for one life of the backup", "test_old_data_for_a_restarted_backup"),
+        ("a server that leaves the view keeps its duplicate table", "test_backup_comes_back"),
+    ],
+)
+@pytest.mark.parametrize("edition", ["mit2015", "eecs491"])
+def test_an_edition_notices_wrong_answers_in_the_design_that_it_suggests(edition, name, test, monkeypatch):
+    course = read_course(str(editions.file_of(edition)))
+    monkeypatch.setenv(ENVIRONMENT_VARIABLE, str(course.file))
+    (mistake,) = [each for each in mistakes.load_all(COURSE)["lab1"] if each.name == name]
+    rows = [
+        ROWS["the primary acknowledges a view after its transfer, and the backup reports nothing"],
+        ROWS["the primary answers before it has acknowledged its view"],
+        Freedom(name, "", mistake.edits),
+    ]
+    write = partial(write_solution, merged(rows), course, course.known["lab1"])
+    (item,) = select(course, [f"pbservice::{test}"])
+    with trial_of(write, Options(course=course, world="sim")) as solution:
+        (run,) = solution.run(item, [1], digests=False)
+    assert run.status == "failed"

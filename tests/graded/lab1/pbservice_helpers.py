@@ -14,6 +14,7 @@ from labs.testing import (
     Asking,
     Clerk,
     Cluster,
+    Message,
     NoStartInTime,
     NotInTime,
     about,
@@ -78,7 +79,8 @@ class Service(Asking):
             view = service._settled = service.real(await service.view())
             await cluster.gather(*(service._until_pinged(name) for name in (view.primary, view.backup) if name))
             if view.backup and not cluster.parameters.get("acknowledges_at_once", True):
-                await service._until_acknowledged(view)
+                await service.until_acknowledged(view)
+                cluster.untap("vs")
         except NotInTime as error:
             raise NoStartInTime(str(error)) from None
         return service
@@ -194,15 +196,13 @@ class Service(Asking):
         with about(rules="A1 B12"):
             await self.cluster.until_sent(name, "vs", 3, VIEW_WITHIN)
 
-    async def _until_acknowledged(self, view: View) -> None:
-        """Wait until a primary that first sends its data has acknowledged the view. Give up after `VIEW_WITHIN`."""
-        cluster, end = self.cluster, self.cluster.now() + VIEW_WITHIN
-        pings = cluster.trap(view.primary, "vs", "Ping", count=math.inf, holds=False)
-        while cluster.now() < end and (ping := await pings.next(end - cluster.now())):
-            if ping.text().endswith(f", {view.viewnum}"):
-                break
+    async def until_acknowledged(self, view: View) -> None:
+        """Wait until the primary has acknowledged the view. Give up after `VIEW_WITHIN`."""
+        cluster = self.cluster
+        cluster.tap("vs", sources=[view.primary])
+        pings = cluster.trap_if(lambda message: acknowledges(message, view), holds=False)
+        await pings.next(VIEW_WITHIN)
         pings.close()
-        cluster.untap("vs")
         await cluster.sleep(PING_INTERVAL / 10)  # until this Ping has arrived
 
     async def settle(self) -> None:
@@ -353,6 +353,13 @@ class Service(Asking):
         for name in self.cluster.names:
             if name not in (ck.name, server):
                 self.cluster.cut(ck.name, name)
+
+
+def acknowledges(message: Message, view: View) -> bool:
+    """Whether this message is a Ping by the primary of the view, with the number of the view."""
+    if (message.src, message.method) != (view.primary, "Ping") or message.is_reply:
+        return False
+    return message.text().endswith(f", {view.viewnum}")
 
 
 def about_view(view: View) -> AbstractContextManager[None]:

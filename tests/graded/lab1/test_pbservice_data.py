@@ -6,6 +6,7 @@ The starting state is the same as in `test_pbservice.py`.
 import asyncio
 import math
 from collections.abc import Callable, Collection
+from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Final
 
 from pbservice_helpers import (
@@ -13,6 +14,7 @@ from pbservice_helpers import (
     UNCHANGED,
     VIEW_WITHIN,
     Service,
+    acknowledges,
     expect_letters,
     expect_tokens,
     expect_value,
@@ -24,9 +26,12 @@ from labs.testing import (
     Clerk,
     Cluster,
     Faults,
+    Message,
     NotInTime,
+    Trap,
     about,
     graded,
+    random_text,
     token,
 )
 
@@ -34,6 +39,11 @@ SUITE = "pbservice"
 
 TRANSFER_WITHIN: Final = 3.0
 """A new backup must get a few megabytes within this many seconds, even if no clerk sends a request."""
+
+LARGE: Final = 100_000
+"""Characters in a random value by whose size a test recognises the messages of a transfer."""
+MEDIUM: Final = 20_000
+"""The same for the messages that forward one operation."""
 
 GUESTS: Final = 100
 """While a copy of a request is delayed, this many other clerks write."""
@@ -237,6 +247,47 @@ async def test_lost_reply_of_backup(cluster: Cluster) -> None:
 # --- transfer --------------------------------------------------------------------------------------------------------
 
 
+def carries(message: Message, characters: int) -> bool:
+    """Whether a message is large enough for a random value of this length, even if that is compressed."""
+    size, _, unit = message.text().partition(" ")  # a large message is shown only as its size
+    return unit == "bytes" and size.isdecimal() and int(size) >= characters / 3
+
+
+def is_data(message: Message) -> bool:
+    """Whether this is a request or a reply between two servers that carries a `LARGE` value."""
+    return message.src.startswith("pb-") and carries(message, LARGE)
+
+
+def is_forward(message: Message) -> bool:
+    """Like `is_data`, for a message that has only a `MEDIUM` value."""
+    return message.src.startswith("pb-") and carries(message, MEDIUM) and not is_data(message)
+
+
+def lose_if(cluster: Cluster, is_lost: Callable[[Message], bool]) -> Trap:
+    """Lose these messages on all tapped links, until the trap is closed. Their calls fail at once."""
+
+    async def lose(message: Message) -> None:
+        message.drop()
+
+    def catches(message: Message) -> bool:
+        if not is_lost(message):
+            return False
+        cluster.spawn(lose(message))  # it runs when the trap holds the message
+        return True
+
+    return cluster.trap_if(catches)
+
+
+def survives_slow_transfers(cluster: Cluster) -> bool:
+    """Whether the course has rules B11 and B12. Without one of them, a slow transfer may stop the service."""
+    return bool(cluster.parameters.get("acknowledges_at_once", True) and cluster.parameters.get("timeouts", True))
+
+
+def slow_transfer(cluster: Cluster) -> AbstractContextManager[None]:
+    """Return a context that ends without a failure if the service stops, in a course that allows this."""
+    return nullcontext() if survives_slow_transfers(cluster) else suppress(NotInTime)
+
+
 def held_requests(cluster: Cluster) -> list[HeldRequest]:
     """Return the held requests from pb-1 to pb-2, and then those from pb-2 to pb-1, each oldest first."""
     return [(src, dst, held.number) for src, dst in BOTH_WAYS for held in cluster.held(src, dst)]
@@ -282,20 +333,48 @@ async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B+", points=1, within=60.0, rules="B5 B11 B12")
+async def add_tapped_server(service: Service, primary: str) -> None:
+    """Start the next server, with taps on its links to and from the primary, and wait until it is backup."""
+    service.cluster.tap(primary)
+    name = await service.add_server()
+    service.cluster.tap(name)
+    await service.until_view(primary, name)
+
+
+async def kill_after_first_part(service: Service) -> None:
+    """Start pb-2, lose all large messages of its transfer except the first, and kill pb-1."""
+    cluster = service.cluster
+    first = cluster.trap_if(is_data, count=1)
+    lose_if(cluster, is_data)
+    await add_tapped_server(service, "pb-1")
+    await first.next(TRANSFER_WITHIN)
+    first.release()
+    await cluster.sleep(5 * PING_INTERVAL)
+    await cluster.kill("pb-1")
+
+
+@graded(part="B+", points=1, within=60.0, rules="B5")
 async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
     """A backup that becomes primary has all the data.
 
     pb-1 is cut off from the view service before its new backup pb-2 has any data. So pb-2 becomes primary as soon as it
     reports that it has the data. The first requests between the two arrive one by one, with time for Pings in between.
-    Then pb-1 dies. If pb-2 has become primary, it must have everything. Catches: a backup that pings with the number of
-    the new view before it has all the data.
+    Then pb-1 dies. If pb-2 has become primary, it must have everything. In a course without rule B11 or B12, only the
+    first part of the data arrives, and pb-2 need not answer. Catches: a backup that pings with the number of the new
+    view, or answers clerks, before it has all the data.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
     values = {f"key-{number}": str(number % 10) * 30_000 for number in range(50)}
     for key, value in values.items():
         await ck.put(key, value)
+    if not survives_slow_transfers(cluster):
+        await kill_after_first_part(service)
+        with slow_transfer(cluster):
+            for key, value in values.items():
+                came = await service.finish(cluster.spawn(ck.get(key)), f'Get("{key}") by ck-1', 2.0)
+                expect_value(ck, key, came, value, "a server that answers must have all the data")
+        return
     await service.add_server()
     for link in BOTH_WAYS:
         cluster.hold(*link)
@@ -314,7 +393,7 @@ async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
             await service.check(ck, key, value, "pb-2 has become primary, so it must have all the data")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B9 B13", symptom="wrong")
+@graded(part="B+", points=0.5, within=60.0, rules="B9 B13", symptom="wrong")
 async def test_late_transfer(cluster: Cluster) -> None:
     """A transfer that arrives again later changes nothing.
 
@@ -341,6 +420,86 @@ async def test_late_transfer(cluster: Cluster) -> None:
             await service.kill_primary(old)
         hint = f'Put("a", "{new}") was answered, and then old messages from {old} to {new} arrived again'
         await service.check(ck, "a", new, hint)
+
+
+async def delay_data(service: Service, primary: str) -> tuple[Trap, Trap]:
+    """Add a backup. Return a trap that holds the first message with its data, and one that loses all further ones.
+
+    If the first is a request, its call fails. Without rule B12, only the caller's own timeout can end the call. If
+    there is none, the request cannot be overtaken, and is delivered.
+    """
+    cluster = service.cluster
+    late, retries = cluster.trap_if(is_data, count=1), lose_if(cluster, is_data)
+    await add_tapped_server(service, primary)
+    first = await late.next(TRANSFER_WITHIN)
+    late.close()
+    if first and not first.is_reply:
+        if cluster.parameters.get("timeouts", True):
+            first.hang_up()
+        elif not await retries.next(TRANSFER_WITHIN):
+            late.release()
+    return late, retries
+
+
+async def write_before_the_data(service: Service, ck: Clerk) -> None:
+    """Let pb-2 become the backup of pb-1. The first try of the transfer arrives after a Put of a=new."""
+    cluster = service.cluster
+    late, retries = await delay_data(service, "pb-1")
+    put = cluster.spawn(ck.put("a", "new"))
+    if not await cluster.finishes(put, 3 * PING_INTERVAL):  # the primary may wait until its backup has the data
+        retries.close()
+        if not any(message.is_reply for message in late.held):  # a backup that fetches the data still waits for it
+            await cluster.finishes(put, TRANSFER_WITHIN)
+    late.release()
+    await cluster.sleep(PING_INTERVAL / 2)
+    retries.close()
+    await service.finish(put, f'Put("a", "new") by {ck.name}')
+
+
+async def return_before_the_data(service: Service, ck: Clerk) -> None:
+    """Let pb-3 become the backup of pb-2, miss a Put of b=new, and return. Then a try of its first transfer arrives."""
+    cluster = service.cluster
+    late, retries = await delay_data(service, "pb-2")
+    cluster.cut("pb-3", "vs")
+    fetches = any(message.is_reply for message in late.held)
+    if fetches:  # A reply counts only until its call times out, so take one from the end of the view.
+        late.drop()
+        await cluster.sleep(3 * PING_INTERVAL)
+        late = cluster.trap_if(is_data, count=1)
+    retries.close()
+    await service.until_view("pb-2", "")
+    late.close()
+    await service.put(ck, "b", "new")
+    # A request does harm if it comes before the new data, and a reply if it comes last.
+    newer_data = lose_if(cluster, lambda message: is_data(message) and not fetches)
+    cluster.join("pb-3", "vs")
+    await service.until_view("pb-2", "pb-3")
+    await cluster.sleep(PING_INTERVAL)  # until pb-3 knows that it is backup again
+    late.release()
+    await cluster.sleep(PING_INTERVAL / 2)
+    newer_data.close()
+
+
+@graded(part="B+", points=1, within=90.0, rules="B5 B9", symptom="wrong")
+async def test_overtaken_transfer(cluster: Cluster) -> None:
+    """A transfer that is overtaken by a Put does not bring the old value back.
+
+    The first message with data for a new backup arrives only after a Put, and then the primary is killed. The test does
+    this for two backups. The second one leaves the view before the Put, and gets the old message when it is backup
+    again. In a course without rule B11 or B12, the service may stop. Catches: a backup that confirms operations without
+    the data, and then overwrites them; a backup that stores a transfer after its retry, or one from an older view.
+    """
+    service = await Service.start(cluster, 1)
+    ck = await service.clerk("ck-1")
+    for key, value in (("a", "old"), ("b", "old"), ("large", random_text(cluster, LARGE))):
+        await service.put(ck, key, value)
+    with slow_transfer(cluster):
+        await write_before_the_data(service, ck)
+        await service.kill_primary("pb-1")
+        await service.check(ck, "a", "new", "that Put was answered, and older data reached pb-2 late")
+        await return_before_the_data(service, ck)
+        await service.kill_primary("pb-2")
+        await service.check(ck, "b", "new", "that Put was answered, and then data from an older view reached pb-3")
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="B5", symptom="wrong")
@@ -487,7 +646,7 @@ async def keep_writing(ck: Clerk) -> None:
         await ck.cluster.sleep(PING_INTERVAL)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B5 B9 B11 B12")
+@graded(part="B+", points=0.5, within=90.0, rules="B3 B5 B9 B11 B12")
 async def test_transfer_begins_again(cluster: Cluster) -> None:
     """A backup that leaves the view or restarts during a transfer gets all data again.
 
@@ -548,14 +707,14 @@ async def deliver_until(cluster: Cluster, task: "asyncio.Task[None]", is_due: Ca
                     cluster.deliver(*link, held.number)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B9 B11", symptom="wrong")
+@graded(part="B+", points=0.5, within=90.0, rules="B5 B9", symptom="wrong")
 async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     """Data that arrives late does not replace newer data, even after the backup restarts.
 
     Both servers are cut off from the view service, so the view stays the same. Every second request between pb-1 and
     its new backup is held back, so pb-1 sends it again. Then "a" gets a new value, pb-2 restarts, and the old messages
-    arrive. Catches: a backup that accepts data because it belongs to the current view, although it was sent before the
-    backup restarted.
+    arrive. In the end pb-2 takes over. In a course without rule B11 or B12, the service may stop. Catches: a backup
+    that accepts data because it belongs to the current view, although it was sent before the backup restarted.
     """
     service = await Service.start(cluster, 1)
     ck, ck_later, ck_last = [await service.clerk(f"ck-{number}") for number in (1, 2, 3)]
@@ -589,12 +748,78 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     cluster.join("pb-2", "vs")
     await cluster.sleep(8 * PING_INTERVAL)
     cluster.heal()
-    for task, key in ((first, "b"), (put, "a"), (later, "c")):
-        await service.finish(task, f'Put("{key}", …)')
-    for key, value in (("a", "new"), ("b", "first"), ("c", "later")):
-        await service.check(
-            await service.clerk(f"reader-{key}"), key, value, "that Put was answered, and pb-1 never died"
-        )
+    with slow_transfer(cluster):
+        for task, key in ((first, "b"), (put, "a"), (later, "c")):
+            await service.finish(task, f'Put("{key}", …)')
+        if (await service.view()).primary == "pb-1":
+            await service.kill_primary()
+        for key, value in (("a", "new"), ("b", "first"), ("c", "later")):
+            hint = "that Put was answered, and pb-1 was alive when pb-2 restarted"
+            await service.check(await service.clerk(f"reader-{key}"), key, value, hint)
+    cluster.cancel(first, put, later)
+
+
+async def restart_during_a_put(service: Service, backup: str, ck: Clerk, key: str, value: str) -> "asyncio.Task[None]":
+    """Begin a Put of a `MEDIUM` value, and restart the backup. Its confirmation arrives after the next transfer."""
+    cluster = service.cluster
+    forward = cluster.trap_if(is_forward, count=1, holds=False)
+    confirmation = cluster.trap_if(lambda each: bool(forward.caught) and each.is_reply and each.dst == backup, count=1)
+    put = cluster.spawn(ck.put(key, value))
+    await confirmation.next(3 * PING_INTERVAL)
+    confirmation.close()
+    await cluster.kill(backup)
+    data = cluster.trap_if(is_data, count=1, holds=False)
+    cluster.join(backup, "vs")
+    await cluster.restart(backup)
+    await data.next(2 * PING_INTERVAL)
+    confirmation.release()
+    await cluster.until_sent(backup, "vs", 3, VIEW_WITHIN)  # it reports whether it has the data
+    return put
+
+
+@graded(part="B+", points=0.5, within=90.0, rules="B5 B8 B9")
+async def test_backup_restarts_in_its_view(cluster: Cluster) -> None:
+    """A backup that restarts without a new view gets every value again.
+
+    pb-2 restarts before pb-1 has acknowledged the view, and later takes over. In a course with rules B11 and B12, its
+    backup pb-3 then restarts while pb-2 is cut off from the view service. Each time a Put is under way, and its
+    confirmation arrives only after the restart. Catches: a primary that sends its data only once in each view; a
+    primary that accepts a confirmation although the backup has since fetched data that lacks the operation.
+    """
+    service = await Service.start(cluster, 1)
+    ck = await service.clerk("ck-1")
+    large, value = random_text(cluster, LARGE), random_text(cluster, MEDIUM)
+    await service.put(ck, "large", large)
+    hint = "that Put was answered, and the primary was alive when its backup restarted"
+    view = View((await service.view()).viewnum + 1, "pb-1", "pb-2")
+    cluster.tap("vs")
+    acknowledgements = lose_if(cluster, lambda message: acknowledges(message, view))
+    await add_tapped_server(service, "pb-1")
+    await cluster.sleep(3 * PING_INTERVAL)
+    with slow_transfer(cluster):
+        put = await restart_during_a_put(service, "pb-2", ck, "a", value)
+        acknowledgements.close()
+        await service.finish(put, 'Put("a", …) by ck-1')
+        await service.kill_primary("pb-1")
+        await service.check(ck, "large", large, hint)
+        await service.check(ck, "a", value, hint)
+    if not survives_slow_transfers(cluster):
+        return
+
+    await add_tapped_server(service, "pb-2")
+    await service.settle()
+    view = await service.until_backup()
+    cluster.cut(view.backup, "vs")
+    cluster.cut(view.primary, "vs")
+    for _ in range(DEAD_PINGS + 2):  # Late Pings from before the transfer keep the backup from taking over.
+        await cluster.call("vs", Ping(view.backup, view.viewnum - 1))
+        await cluster.sleep(PING_INTERVAL)
+    if await service.view() != view:
+        return  # The tests of rule B11 report that.
+    put = await restart_during_a_put(service, view.backup, ck, "b", value)
+    cluster.heal()
+    await service.finish(put, 'Put("b", …) by ck-1')
+    await service.check(ck, "b", value, hint)
 
 
 @graded(part="B+", points=1, within=90.0, rules="A1 A4 B5 B11")
@@ -698,49 +923,51 @@ async def test_next_backup(cluster: Cluster) -> None:
     await service.check(reader, "a", "2", "pb-3 had been backup for three seconds when pb-1 was killed")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B8 B11", symptom="wrong")
+@graded(part="B+", points=1, within=60.0, rules="B5 B8", symptom="wrong")
 async def test_backup_comes_back(cluster: Cluster) -> None:
     """A backup that comes back has forgotten its old data.
 
     pb-2 executes an Append, but its reply to pb-1 is lost. Then pb-2 leaves the view, and pb-3 gets the data from pb-1,
-    but not the Append. pb-3 becomes primary and pb-2 its backup. Now the clerk repeats the Append, and pb-3 dies.
-    Catches: a server that keeps old values or an old duplicate table when it is no longer in the view.
+    but not the Append. pb-3 becomes primary and pb-2 its backup. Another clerk appends, the first one repeats its
+    Append, and pb-3 dies. Catches: a server that keeps old values or an old duplicate table when it is no longer in the
+    view, and adds the transfer to them.
     """
     service = await Service.start(cluster, 3)
-    ck = await service.clerk("ck-1")
-    await service.get(ck, "k")
+    ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
+    await service.put(other, "large", random_text(cluster, LARGE))  # ck-1 must not be in the duplicate table yet
+    text = random_text(cluster, MEDIUM)
+    for name in service.servers:
+        cluster.tap(name)
     cluster.tap("pb-2", Faults(reply_lost=1.0), sources=["pb-1"])
-    append = cluster.spawn(ck.append("k", "D"))
-    await cluster.sleep(PING_INTERVAL)
+    forward = cluster.trap_if(is_forward, count=1, holds=False)
+    append = cluster.spawn(ck.append("k", text))
+    await forward.next(A_WHILE)
     service.corner(ck)
-    links = (("pb-1", "pb-3"), ("pb-3", "pb-1"))
-    for link in links:
-        cluster.hold(*link)
+    data = cluster.trap_if(lambda message: "pb-3" in (message.src, message.dst) and is_data(message), holds=False)
+    forwards = lose_if(cluster, lambda message: bool(data.caught) and is_forward(message))
     cluster.cut("pb-2", "vs")
-    await service.until_view("pb-1", "pb-3")
-    await cluster.sleep(2 * PING_INTERVAL)
+    view = await service.until_view("pb-1", "pb-3")
+    await data.next(TRANSFER_WITHIN)
+    await service.until_acknowledged(view)
     cluster.cut("pb-1", "vs")
-    await cluster.sleep((DEAD_PINGS + 2) * PING_INTERVAL)
-    if (await service.view()).primary == "pb-3":
-        return  # pb-3 has become primary without the data. The tests of rule B5 report that.
-    end = cluster.now() + ANSWER_WITHIN
-    while (await service.view()).primary == "pb-1" and cluster.now() < end:
-        for link in links:
-            for held in cluster.held(*link)[:1]:
-                cluster.deliver(*link, held.number)
-        await cluster.sleep(6 * PING_INTERVAL)  # after this, pb-3 is primary if it has the data
-    if (await service.view()).primary == "pb-1":
-        return  # This primary sends no data while it cannot reach the view service, which is allowed.
+    try:
+        await service.until_view("pb-3", "")
+    except NotInTime:
+        return  # This transfer ends only with the Append, or only while pb-1 can ping. Both are allowed.
     await cluster.kill("pb-1")
-    for link in links:
-        cluster.release(*link)
+    forwards.close()
     cluster.join("pb-2", "vs")
-    await service.until_view("pb-3", "pb-2")
-    await service.settle()
-    cluster.heal()
-    await service.finish(append, 'Append("k", "D") by ck-1')
-    await service.kill_primary("pb-3")
-    await service.check(ck, "k", "D", "ck-1 appended D once, and got its answer before pb-3 was killed")
+    with slow_transfer(cluster):
+        await service.until_view("pb-3", "pb-2")
+        await service.settle()
+        await service.append(other, "k", "!")
+        cluster.heal()
+        await service.finish(append, 'Append("k", …) by ck-1')
+        value = await service.get(other, "k")
+        if value != text + "!":
+            expect_value(other, "k", value, "!" + text, "both Appends were answered, and may come in either order")
+        await service.kill_primary("pb-3")
+        await service.check(other, "k", value, UNCHANGED)
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="B10")

@@ -5,7 +5,8 @@ The starting state is the same as in `test_pbservice.py`.
 
 import asyncio
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable
+from itertools import pairwise
 from typing import Final
 
 from pbservice_helpers import (
@@ -225,7 +226,7 @@ async def test_get_after_put(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B3", symptom="wrong")
+@graded(part="B+", points=0.5, within=60.0, rules="B3", symptom="wrong")
 async def test_pings_that_hang(cluster: Cluster) -> None:
     """An old primary whose Pings hang serves no Gets.
 
@@ -247,7 +248,7 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B3", symptom="wrong")
+@graded(part="B+", points=0.5, within=60.0, rules="B3", symptom="wrong")
 async def test_primary_that_slept(cluster: Cluster) -> None:
     """A primary that was paused returns no old values when it resumes.
 
@@ -344,6 +345,70 @@ async def test_old_primary_completes_no_append(cluster: Cluster) -> None:
     await finish_old_append(service, ck_new, append)
 
 
+async def replace_while_requests_wait(service: Service, clerks: list[Clerk], get_first: bool, confirms: bool) -> None:
+    """Replace the primary, and let it learn of that while a Get and an Append wait there. Check both results.
+
+    With `confirms`, its backup has not heard of the new view either, and confirms late. Otherwise the primary cannot
+    reach its backup.
+    """
+    cluster = service.cluster
+    reader, writer = clerks
+    view = await service.until_backup()
+    old, new, key = view.primary, view.backup, f"k{view.viewnum}"
+    cluster.tap(old)
+    cluster.tap(new)
+    await service.until_acknowledged(view)
+    await service.put(writer, key, "1")
+    await service.check(reader, "a", "1")
+    if confirms:
+        cluster.tap("vs", Faults(reply_lost=1.0), sources=[new])
+    cluster.cut(old, "vs")
+    after = await service.until(lambda now: now.primary == new, f"{new} to be primary after {old} was cut off from vs")
+    if not confirms:
+        cluster.cut(old, new)
+        await service.put(await service.clerk(f"ck-{view.viewnum}"), "b", new)  # the next backup is ready to confirm
+    confirmations = cluster.trap(old, new, replies=True, count=math.inf)
+
+    async def begin(ck: Clerk) -> "asyncio.Task[None]":
+        request = cluster.trap(ck.name, old, holds=False)
+        hint = f"the Get was waiting at {old} when that server learned of {after}"
+        task = cluster.spawn(service.check(ck, "a", "1", hint) if ck is reader else service.append(ck, key, "2"))
+        await request.next(A_WHILE)
+        await cluster.sleep(PING_INTERVAL / 10)
+        return task
+
+    waiting = [await begin(ck) for ck in (clerks if get_first else reversed(clerks))]
+    news = cluster.trap(old, "vs", replies=True, holds=False)
+    cluster.join(old, "vs")
+    await news.next(3 * PING_INTERVAL)  # without rule B12, a server that waits for its backup need not ping
+    await cluster.sleep(PING_INTERVAL / 5)
+    confirmations.release()
+    await cluster.sleep(PING_INTERVAL)
+    cluster.untap("vs")
+    cluster.heal()
+    for task in waiting:
+        await task
+    await service.check(reader, key, "12", f"the Append of 2 was waiting at {old} when that server learned of {after}")
+
+
+@graded(part="B+", points=1, within=90.0, rules="B3 B4", symptom="wrong")
+async def test_replaced_while_requests_wait(cluster: Cluster) -> None:
+    """A primary that learns of its replacement gives no wrong answer to the requests that wait.
+
+    Three times, the primary is cut off from the view service and replaced. It gets a Get and an Append, and then learns
+    of the new view. The first time, this view has no backup, and the old backup's confirmation arrives just afterwards.
+    The other times, the old backup cannot be reached, but the new one can. Catches: a primary that does not check its
+    role again after a call, after a pause between two tries, or after it has waited for a lock.
+    """
+    service = await Service.start(cluster, 2)
+    clerks = [await service.clerk(name) for name in ("reader", "writer")]
+    await service.put(clerks[1], "a", "1")
+    await replace_while_requests_wait(service, clerks, get_first=True, confirms=True)
+    await service.add_server()
+    for get_first in (True, False):
+        await replace_while_requests_wait(service, clerks, get_first, confirms=False)
+
+
 @graded(part="B+", points=1, within=60.0, rules="B4", symptom="wrong")
 async def test_backup_executes_nothing_by_itself(cluster: Cluster) -> None:
     """A backup executes no requests from clerks.
@@ -398,19 +463,28 @@ async def test_mutual_forwarding(cluster: Cluster) -> None:
 async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     """A clerk retries until it gets an answer.
 
-    The clerk sends a request before there is any server. Later it is cut off from all servers for five seconds.
-    Catches: a clerk that gives up.
+    The clerk sends a request before there is any server. Later it cannot reach the primary for five seconds, and after
+    the first of them not the view service either. Catches: a clerk that gives up; a clerk that retries without a pause,
+    because the view has no primary or because a call has failed.
     """
     service = Service(cluster)
     await service.start_view_server()
     ck = await service.clerk("ck-1")
+    cluster.tap("vs")
     put = cluster.spawn(ck.put("a", "1"))
-    await cluster.sleep(0.5)
+    await expect_pauses(cluster, [("ck-1", "vs")], "while there was no primary")
     await service.add_server()
     await service.finish(put, 'Put("a", "1") by ck-1, which was sent before there was a server,')
-    service.corner(ck)
+    links = [("ck-1", "pb-1"), ("ck-1", "vs")]
+    cluster.tap("pb-1", Faults(request_lost=1.0), sources=["ck-1"])
     get = cluster.spawn(ck.get("a"))
-    await service.unanswered(get, 'Get("a") by ck-1', "the clerk could reach no server", 5.0)
+    await expect_pauses(cluster, links, "while it could not reach the primary")
+    cluster.tap("vs", Faults(request_lost=1.0), sources=["ck-1"])
+    await expect_pauses(cluster, links, "while it could reach no server")
+    service.corner(ck)
+    await service.unanswered(get, 'Get("a") by ck-1', "the clerk could not reach the primary", 3.0)
+    cluster.untap("pb-1")
+    cluster.untap("vs")
     cluster.heal()
     value = await service.finish(get, 'Get("a") by ck-1, which had been cut off for 5 s,')
     expect_value(ck, "a", value, "1")
@@ -550,49 +624,84 @@ async def test_lost_pings(cluster: Cluster) -> None:
             await expect_to_stay(service, part, silent)
 
 
-async def delay_replies_until_a_new_view(service: Service, name: str, old: View) -> None:
-    """Delay the replies to a server's Pings while the `old` view lasts, so that the next reply can overtake one."""
+async def overtaken_reply(service: Service, change: Awaitable[object], primary: str, backup: str) -> Message | None:
+    """Let `change` lead to a view with these servers. Hold back the primary's last reply with the view before.
+
+    Returns that reply as soon as the new view has overtaken it, or None if the server's Pings do not overlap.
+    """
     cluster = service.cluster
 
-    async def deliver_late(reply: Message) -> None:
-        await cluster.sleep(1.5 * PING_INTERVAL)
-        reply.release()
+    async def change_view() -> None:
+        await change
+        await service.until_view(primary, backup)
 
-    late = []
-    replies = cluster.trap(name, "vs", replies=True, count=math.inf)
-    while (reply := await replies.next(VIEW_WITHIN)) and await service.view() == old:
-        late.append(cluster.spawn(deliver_late(reply)))
+    replies = cluster.trap(primary, "vs", "Ping", replies=True, count=math.inf)
+    held = await replies.next(VIEW_WITHIN)
+    changing = cluster.spawn(change_view())
+    late, has_changed = None, False
+    while not late and not has_changed:
+        has_changed = changing.done()
+        reply = await replies.next(1.5 * PING_INTERVAL)
+        if held and reply and reply.text() != held.text():
+            late = held
+        elif held:
+            held.release()
+        held = reply
     replies.close()
-    for reply in replies.caught[len(late) :]:
-        reply.release()
-    for task in late:
-        await task
+    for reply in replies.held:
+        if reply is not late:
+            reply.release()
+    await changing
+    return late
 
 
-# Without rule B12, a slow reply to a Ping may hold up the whole server.
-@graded(part="B+", points=0.25, within=60.0, rules="B9 B12")
+async def put_after_reply(service: Service, ck: Clerk, key: str, late: Message | None) -> None:
+    """Deliver a late reply to a Ping, and put a value before the next reply can correct the server's view.
+
+    If the server answers the Put, the replies to its Pings stay lost.
+    """
+    cluster = service.cluster
+    if late:
+        cluster.tap("vs", Faults(reply_lost=1.0), sources=[late.src])
+        await cluster.sleep(PING_INTERVAL / 5)  # until the newer replies have arrived
+        late.release()
+        await cluster.sleep(PING_INTERVAL / 5)
+    put = cluster.spawn(ck.put(key, "1"))
+    if not await cluster.finishes(put, 2 * PING_INTERVAL):
+        cluster.untap("vs")
+    await service.finish(put, f'Put("{key}", "1") by {ck.name}')
+
+
+@graded(part="B+", points=0.25, within=60.0, rules="B9")
 async def test_late_replies_to_pings(cluster: Cluster) -> None:
     """A late reply to a Ping does not bring an older view back.
 
-    The backup dies and comes back, and then the primary dies. Each time, the replies that still have the old view reach
-    the other server late. If it pings again without waiting for them, the new view overtakes the old one. Catches: a
-    server that enters every view that differs from its own, instead of only newer ones.
+    pb-2 becomes backup, pb-1 dies, and pb-3 becomes backup. Each time, a reply with the old view reaches the primary
+    late. If it pings again without waiting for that reply, the new view overtakes the old one: twice by a moment, and
+    the third time until the backup has the data. A Put follows each late reply. Finally pb-2 dies. Catches: a server
+    that enters every view that differs from its own. It then deletes its data, or answers without its backup.
     """
-    service = await Service.start(cluster, 2)
+    service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "1")
 
-    async def change_view(action: Callable[[str], Awaitable[object]], name: str, primary: str, backup: str) -> None:
-        delaying = cluster.spawn(delay_replies_until_a_new_view(service, primary, await service.view()))
-        await action(name)
-        await service.until_view(primary, backup)
-        await delaying
-        await service.settle()
-        await service.check(ck, "a", "1", "that Put was answered, and only one server has failed at a time")
+    late = await overtaken_reply(service, service.add_server(), "pb-1", "pb-2")
+    await put_after_reply(service, ck, "b", late)
+    cluster.untap("vs")
+    await service.settle()
 
-    await change_view(cluster.kill, "pb-2", "pb-1", "")
-    await change_view(cluster.restart, "pb-2", "pb-1", "pb-2")
-    await change_view(cluster.kill, "pb-1", "pb-2", "")
+    late = await overtaken_reply(service, cluster.kill("pb-1"), "pb-2", "")
+    await put_after_reply(service, ck, "c", late)
+    cluster.untap("vs")
+
+    late = await overtaken_reply(service, service.add_server(), "pb-2", "pb-3")
+    await service.until_acknowledged(await service.until_backup())
+    await service.put(ck, "d", "1")
+    await put_after_reply(service, ck, "e", late)
+    await cluster.until_sent("pb-3", "vs", 3, VIEW_WITHIN)  # it reports that it has the data
+    await service.kill_primary("pb-2", after_put=False)
+    for key in "abcde":
+        await service.check(ck, key, "1", "that Put was answered, and only one server has failed at a time")
 
 
 # --- number of calls -------------------------------------------------------------------------------------------------
@@ -608,14 +717,42 @@ async def count_calls(cluster: Cluster, seconds: float, *links: tuple[str, str])
     ]
 
 
+async def expect_pauses(cluster: Cluster, links: list[tuple[str, str]], when: str) -> None:
+    """Watch these tapped links for a second, and check that no caller retries without a pause.
+
+    If calls are slow, as in the simulation, even a loop without a pause stays below `MOST_CALLS`. So a busy caller must
+    also be quiet for 1 / `MOST_CALLS` seconds at least once in ten calls.
+    """
+    times: dict[str, list[float]] = {src: [] for src, _ in links}
+
+    def note_time(message: Message) -> bool:
+        if (message.src, message.dst) in links:
+            times[message.src].append(cluster.now())
+        return False
+
+    watching = cluster.trap_if(note_time, holds=False)
+    rates = dict(zip(links, await count_calls(cluster, 1.0, *links), strict=True))
+    watching.close()
+    for (src, dst), rate in rates.items():
+        calls = sum(rates[link] for link in links if link[0] == src)
+        pauses = sum(later - earlier >= 1 / MOST_CALLS for earlier, later in pairwise(times[src]))
+        what = f"{src} called {dst} {math.ceil(rate)} times a second {when}"
+        with about(servers=[src, dst]):
+            if rate > MOST_CALLS:
+                raise AssertionError(f"{what}, expected {MOST_CALLS} at most: {src} has to pause before it tries again")
+            if rate > MOST_CALLS / 5 and pauses < calls / 10:
+                raise AssertionError(f"{what}, one call right after the other: it has to pause before it tries again")
+
+
 @graded(part="B+", points=0.5, within=60.0, rules="B6 B7")
 async def test_few_calls(cluster: Cluster) -> None:
     """Servers and clerks pause between calls.
 
     The test counts the calls of the primary, the backup and a clerk in several situations. First there are no requests,
-    and then thirty Gets. Then the backup cannot be reached, first before it has the data, and again after that. Then an
-    old primary does not know that it was replaced. Finally all data is lost. Catches: loops that retry without a pause;
-    a clerk that asks the view service before each Get; a primary that waits half a minute for a reply.
+    and then thirty Gets. Then the backup restarts, and the primary does not hear of the new view. Then the backup
+    cannot be reached, first before it has the data, and again after that. Then an old primary does not know that it was
+    replaced. Finally all data is lost. Catches: loops that retry without a pause, after a refusal or a failed call; a
+    clerk that asks the view service before each Get; a server that waits half a minute for a reply.
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
@@ -625,13 +762,16 @@ async def test_few_calls(cluster: Cluster) -> None:
     links = [(src, dst) for src in ("ck-1", "pb-1", "pb-2") for dst in ("vs", "pb-1", "pb-2") if src != dst]
 
     async def check(when: str) -> None:
-        for (src, dst), rate in zip(links, await count_calls(cluster, 1.0, *links), strict=True):
-            if rate > MOST_CALLS:
-                with about(servers=[src, dst]):
-                    raise AssertionError(
-                        f"{src} called {dst} {math.ceil(rate)} times a second {when}, expected {MOST_CALLS} at most: "
-                        f"{src} has to pause before it tries again"
-                    )
+        await expect_pauses(cluster, links, when)
+
+    def tap_both_ways(faults: Faults) -> None:
+        for name in service.servers:
+            cluster.tap(name, faults, sources=service.servers)
+
+    async def lose_silently_and_repair() -> None:
+        tap_both_ways(Faults(request_lost=1.0, silent=cluster.parameters.get("timeouts", True)))
+        await cluster.sleep(3 * PING_INTERVAL)
+        tap_both_ways(Faults())
 
     await check("while there were no requests")
     before_gets = cluster.calls("vs", "ck-1")
@@ -640,19 +780,20 @@ async def test_few_calls(cluster: Cluster) -> None:
     if (calls := cluster.calls("vs", "ck-1") - before_gets) > 3:
         with about(servers=["ck-1", "vs"]):
             raise AssertionError(f"ck-1 called the view service {calls} times during 30 Gets, expected 3 at most")
-    cluster.tap("pb-2", Faults(request_lost=1.0), sources=["pb-1"])
+    cluster.tap("vs", Faults(reply_lost=1.0), sources=["pb-1"])
     await cluster.kill("pb-2")
     await cluster.restart("pb-2")
-    await cluster.until_sent("pb-2", "vs", 2, VIEW_WITHIN)
+    await check("while pb-1 did not know that pb-2 had restarted")
+    tap_both_ways(Faults(request_lost=1.0))
+    cluster.tap("vs")
+    await cluster.until_sent("pb-1", "vs", 2, VIEW_WITHIN)
     await check("while pb-2, which had restarted, could not get the data")
-    cluster.tap("pb-2")
+    await lose_silently_and_repair()
     await service.settle()
-    cluster.tap("pb-2", Faults(request_lost=1.0), sources=["pb-1"])
+    tap_both_ways(Faults(request_lost=1.0))
     put = cluster.spawn(ck.put("a", "2"))
     await check("while pb-1 could not reach pb-2")
-    cluster.tap("pb-2", Faults(request_lost=1.0, silent=cluster.parameters.get("timeouts", True)), sources=["pb-1"])
-    await cluster.sleep(3 * PING_INTERVAL)
-    cluster.tap("pb-2")
+    await lose_silently_and_repair()
     await service.finish(put, 'Put("a", "2") by ck-1')
     cluster.tap("vs", Faults(request_lost=1.0), sources=["pb-1"])
     await service.until(lambda view: view.primary == "pb-2", "pb-2 to be primary after pb-1 was cut off from vs")
@@ -678,8 +819,9 @@ async def test_long_outage(cluster: Cluster) -> None:
     """A clerk keeps retrying, neither too often nor too rarely.
 
     First the primary hangs, and the backup takes over. Then everything that the clerk sends is lost for more than ten
-    seconds. The clerk should retry every second, and must do so at least every three seconds. Catches: a clerk that
-    waits half a minute for a reply; a clerk that retries without a pause, or with pauses that keep doubling.
+    seconds. The clerk should retry every second, and must do so at least every three seconds. Its last GetView gets no
+    reply at all. Catches: a clerk that waits half a minute for the primary or the view service; a clerk that retries
+    without a pause, or with pauses that keep doubling.
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
@@ -703,7 +845,11 @@ async def test_long_outage(cluster: Cluster) -> None:
                     f"ck-1 called one server {math.ceil(rate)} times a second while it was cut off, "
                     f"expected {MOST_CALLS} at most: it has to pause before it tries again"
                 )
-    for name in names:
+    cluster.untap("vs")
+    unanswered = cluster.trap("ck-1", "vs")
+    await unanswered.next(3.0)
+    unanswered.close()
+    for name in service.servers:
         cluster.untap(name)
     expect_value(ck, "k", await service.finish(get, 'Get("k") by ck-1, which had been cut off,'), "2")
 
