@@ -721,7 +721,7 @@ async def expect_pauses(cluster: Cluster, links: list[tuple[str, str]], when: st
     """Watch these tapped links for a second, and check that no caller retries without a pause.
 
     If calls are slow, as in the simulation, even a loop without a pause stays below `MOST_CALLS`. So a busy caller must
-    also be quiet for 1 / `MOST_CALLS` seconds at least once in ten calls.
+    also be quiet for 1 / `MOST_CALLS` seconds at least once in five calls.
     """
     times: dict[str, list[float]] = {src: [] for src, _ in links}
 
@@ -740,7 +740,7 @@ async def expect_pauses(cluster: Cluster, links: list[tuple[str, str]], when: st
         with about(servers=[src, dst]):
             if rate > MOST_CALLS:
                 raise AssertionError(f"{what}, expected {MOST_CALLS} at most: {src} has to pause before it tries again")
-            if rate > MOST_CALLS / 5 and pauses < calls / 10:
+            if rate > MOST_CALLS / 5 and pauses < calls / 5:
                 raise AssertionError(f"{what}, one call right after the other: it has to pause before it tries again")
 
 
