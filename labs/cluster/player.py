@@ -22,7 +22,7 @@ from labs.cluster.programs import ProgramStep, Swarm, step
 from labs.cluster.sweep import Stage
 from labs.cluster.traps import Message
 from labs.cluster.verdicts import judge
-from labs.support.text import pluralize, shown
+from labs.support.text import shown
 from labs.traces.events import EventData
 
 Seconds = Annotated[float, Meta(ge=0, le=60)]
@@ -212,20 +212,24 @@ class Player(Stage, ABC):
             await active.fault.end(ending)
 
     @step
-    async def deliver(self, caller_role: str, callee_role: str, rounds: Literal[1, 2, 3]) -> None:
+    async def deliver(
+        self, caller_role: str, callee_role: str, rounds: Literal[1, 2, 3], which: Literal["all", "newest"]
+    ) -> None:
         """Let the held messages of the calls between two roles arrive, once in each round. Their faults go on.
 
-        So a protocol with several phases can stop after any of them.
+        So a protocol with several phases can stop after any of them. With `newest`, a server misses earlier phases.
         """
         callers, callees = await self.names_of(caller_role), await self.names_of(callee_role)
 
         def held() -> list[Message]:
-            return [each for each in self.cluster.all_held() if each.src in callers and each.dst in callees]
+            messages = [each for each in self.cluster.all_held() if each.src in callers and each.dst in callees]
+            return messages if which == "all" else messages[-1:]
 
         if not held():
             return
         link = f"from {self._describe(caller_role, callers)} to {self._describe(callee_role, callees)}"
-        self.say(f"Let {pluralize(rounds, 'round')} of the held calls {link} through.")
+        calls = "the held calls" if which == "all" else "the newest held call"
+        self.say(f"Let {calls} {link} through" + (f", {rounds} times in a row." if rounds > 1 else "."))
         for _ in range(rounds):
             for message in held():
                 message.release()

@@ -91,7 +91,7 @@ def test_a_fault_lasts_while_another_clerk_goes_on(kind, value):
     assert append.return_ > get.return_
 
 
-@pytest.mark.parametrize(("deliveries", "is_answered"), [("", False), ("/deliver:0:1:3" * 3, True)])
+@pytest.mark.parametrize(("deliveries", "is_answered"), [("", False), ("/deliver:0:1:3:all" * 3, True)])
 def test_held_calls_can_go_through_while_their_fault_lasts(deliveries, is_answered):
     program = f"start:3/fault:hold:all:all:all/do:append:0:1:0:0.1{deliveries}/wait:0.1"
     seen = state_after(program, lambda player: (player.is_free("ck-1"), bool(player.cluster.all_held())))[1]

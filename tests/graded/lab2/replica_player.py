@@ -54,7 +54,7 @@ class ReplicaPlayer(Player):
                 rivals.add(one)
                 yield from self.draw_rival(swarm, one)
             for voter in voters:
-                yield "deliver", one, voter, swarm.pick(1, 1, 2, 2, 3)
+                yield "deliver", one, voter, swarm.pick(1, 1, 2, 2, 3), swarm.pick("all", "newest")
             if swarm.chance(swarm.pick(0.0, 0.0, 0.3)) and self.cluster.has_rule(self.restart_rule):
                 yield "restart", voters[0]
             if swarm.chance(swarm.pick(0.0, 0.1, 0.4)):  # lose all that is held, so that the rivals try again
