@@ -95,6 +95,13 @@ class Peers:
         """Split the peers into groups that cannot reach each other. "02" stands for the peers 0 and 2."""
         part(self.cluster, *groups, prefix=self.names[0].removesuffix("-0"))
 
+    def mute(self, *numbers: int) -> None:
+        """Let these peers only reply. A peer that could ask for a decision would learn it, and hide a wrong vote."""
+        for number in numbers:
+            for other in self.names:
+                if other != self.names[number]:
+                    self.cluster.cut(self.names[number], other)
+
     def _breach(self, rules: str) -> AbstractContextManager[None]:
         """Say which rules a failure in this `with` block breaks. Peers with disks have another assignment."""
         return about() if self.disks else about(rules=rules)

@@ -2,6 +2,7 @@
 
 import asyncio
 import math
+from functools import partial
 
 from catching_up import catches_up
 from kvpaxos_helpers import MEGABYTE, Service, expect_tokens, expect_value, slack
@@ -134,6 +135,8 @@ async def test_clerk_asks_others(cluster: Cluster) -> None:
             clerk, "a", "222", f"{', '.join(f'kv-{number}' for number in sorted(others))} are a majority"
         )
     cluster.resume(service.servers[hanging])
+    for number in (*others, hanging):
+        await service.check(await service.clerk(f"ck-at-{number}", number), "a", "222", "both clerks have read that")
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="A8 A13 B10")
@@ -314,6 +317,7 @@ async def test_deaf_server(cluster: Cluster) -> None:
         await service.check(at[0], "k", "a".join(map(str, range(number + 1))), "kv-0 can ask the others")
         await service.append(at[0], "k", "a")
     await service.check(at[2], "k", "0a1a2a3a4a")
+    await service.read_at_each_server("k")
 
 
 # --- catching up -----------------------------------------------------------------------------------------------------
@@ -365,6 +369,7 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
         with about(servers=waiting()):
             raise
     await service.check(at[0], "a", "1111122222")
+    await service.read_at_each_server("a", "b")
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="B8 B9", symptom="hang")
@@ -505,18 +510,23 @@ async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
 async def test_late_retry_at_another_server(cluster: Cluster) -> None:
     """A retry that comes seconds later, to another server, is still a duplicate.
 
-    kv-0 executes an Append and a Put, but its replies are lost. Four seconds and many operations later, the clerks send
-    both requests again, to kv-1. Catches: a server that forgets too early which requests it has executed; a server that
-    does not recognise requests that clerks first sent to another server; a server that recognises repeated Appends, but
-    not repeated Puts.
+    kv-0 executes a Get, an Append and a Put while kv-2 is cut off, but its replies are lost. Four seconds and many
+    operations later, the clerks send the Put again to kv-2, and the others to kv-1. Catches: a server that forgets too
+    early which requests it has executed; a server that does not recognise requests that clerks first sent to another
+    server, or that it has missed; a server that recognises repeated Appends, but not repeated Puts; a repeated Get that
+    is answered without its value.
     """
     service = await Service.start(cluster, 3)
-    appender, putter = [await service.clerk(f"ck-{number}", 0, 1) for number in (1, 2)]
-    others = [await service.clerk(f"ck-{number}") for number in range(3, 9)]
+    appender, putter = await service.clerk("ck-1", 0, 1), await service.clerk("ck-2", 0, 2)
+    reader = await service.clerk("ck-reader", 0, 1)
+    others = [await service.clerk(f"ck-{number}", number % 2) for number in range(3, 9)]
     await others[0].put("p", "old")
-    for ck in (appender, putter):
+    await others[0].put("g", "constant")
+    service.part("01", "2")
+    for ck in (reader, appender, putter):
         service.corner(ck, 0)
-    cluster.tap("kv-0", Faults(reply_lost=1.0), sources=[appender.name, putter.name])
+    cluster.tap("kv-0", Faults(reply_lost=1.0), sources=[reader.name, appender.name, putter.name])
+    get = cluster.spawn(reader.get("g"))
     late = [cluster.spawn(appender.append("k", "D")), cluster.spawn(putter.put("p", ""))]
 
     async def executed() -> bool:
@@ -525,19 +535,23 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
     what = 'ck-3 to read k="D" and p="", which ck-1 and ck-2 write while their replies are lost'
     with about(asked=others[0].name, servers=[appender.name, putter.name]):
         await cluster.until(executed, ANSWER_WITHIN, what)
-    for ck in (appender, putter):
+    for ck in (reader, appender, putter):
         service.corner(ck)
     for _ in range(4):
         for other in others:
             await other.append("k", "e")
             await other.put("p", "new")
+    service.part("012")
     end = cluster.now() + 4.0
     while cluster.now() < end:
         await others[0].put("other", "1")
         await cluster.sleep(A_WHILE / 50)
-    for ck, operation in zip((appender, putter), late, strict=True):
-        service.corner(ck, 1)
-        await service.finish(operation, f"the request that {ck.name} first sent to kv-0, and now to kv-1,")
+    service.corner(reader, 1)
+    for ck, operation, number in zip((appender, putter), late, (1, 2), strict=True):
+        service.corner(ck, number)
+        await service.finish(operation, f"the request that {ck.name} first sent to kv-0, and now to kv-{number},")
+    value = await service.finish(get, "the request that ck-reader first sent to kv-0, and now to kv-1,")
+    expect_value(reader, "g", value, "constant", "a repeated Get must return the value, too")
     await service.check(others[0], "k", "D" + 24 * "e", "ck-1 appended D once, and ck-3 had read it before every e")
     await service.check(others[0], "p", "new", 'ck-2 put "" once, and ck-3 had read it before "new" was put')
     await service.read_at_each_server("k", "p")
@@ -549,8 +563,10 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
 
     kv-0 is cut off. A clerk sends it an Append, gets no answer, and then asks kv-1, which answers. This happens three
     times. Then kv-0 is connected again and gets the fourth Append, while it still has to propose the first three. The
-    test does all of this twice. Catches: a server that looks for duplicates when a request arrives, but not when it is
-    executed; a server that compares a request only with the previous one, or returns the reply to an earlier request.
+    test does all of this twice. At last, kv-0 gets late copies of a Get, an Append and a Put, after their clerk has
+    written and read again. Catches: a server that looks for duplicates when a request arrives, but not when it is
+    executed; a server that compares a request only with the previous one, or returns the reply to an earlier request; a
+    Get that lowers or deletes its client's number in the duplicate table.
     """
     service = await Service.start(cluster, 3)
     ck, other = await service.clerk("ck-1", 0, 1), await service.clerk("ck-2", 0)
@@ -575,6 +591,37 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
             await cluster.sleep(A_WHILE / 2)
             expect_tokens(other, "k", await service.get(other, "k"), [number + 1])
     await service.read_at_each_server("k")
+    await propose_late_copies(service)
+
+
+async def propose_late_copies(service: Service) -> None:
+    """Let kv-1 answer requests of each kind while kv-0 is cut off. Then kv-0 gets them, too, and is connected again.
+
+    The newer requests go only to kv-1. If kv-0 repeated these as well, they would hide the effect of the older ones.
+    """
+    cluster = service.cluster
+    ck = await service.clerk("ck-3", 0, 1)
+    service.part("0", "12")
+    requests = cluster.trap(ck.name, "kv-0", count=math.inf)
+    for operation in (partial(ck.get, "a"), partial(ck.append, "a", "once"), partial(ck.put, "p", "old")):
+        service.corner(ck, 0)
+        task = cluster.spawn(operation())
+        await requests.next(A_WHILE)
+        service.corner(ck, 1)
+        for request in requests.held:
+            request.hang_up()
+        await service.finish(task, "a request of ck-3, which could reach a server in a majority,")
+    await service.put(ck, "p", "new")
+    await service.check(ck, "p", "new")
+    for request in requests.held:
+        request.release()
+        await cluster.sleep(A_WHILE / 50)  # so that they arrive in this order
+    service.part("012")
+    at = await service.clerk_each()
+    await service.put(at[0], "last", "")  # kv-0 catches up, and proposes the copies
+    for reader in at:
+        await service.check(reader, "a", "once", "ck-3 sent its only Append to two servers")
+        await service.check(reader, "p", "new", 'ck-3 sent its Put of "old" to two servers, and then put "new"')
 
 
 @graded(part="B+", points=1, within=60.0, rules="B3 B8")
@@ -606,7 +653,7 @@ async def test_any_text(cluster: Cluster) -> None:
     """Keys and values may be any text of any length.
 
     Clerks write the empty string, line ends, letters of several scripts, and a megabyte at two servers, and read them
-    at the third. Catches: messages that are built by joining strings, so that special characters break them; different
+    at all three. Catches: messages that are built by joining strings, so that special characters break them; different
     keys that are treated as the same.
     """
     service = await Service.start(cluster, 3)
@@ -629,7 +676,8 @@ async def test_any_text(cluster: Cluster) -> None:
         await service.put(at[0], key, value)
         await service.append(at[1], key, " and more")
     for key, value in values.items():
-        await service.check(at[2], key, value + " and more")
+        for ck in reversed(at):
+            await service.check(ck, key, value + " and more")
     await service.check(at[2], "never written", "", "a key that was never written holds the empty string")
 
 

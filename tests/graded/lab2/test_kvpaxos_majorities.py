@@ -38,6 +38,7 @@ async def test_cut_off_after_answering(cluster: Cluster) -> None:
     service = await Service.start(cluster, 3)
     scenarios = await service.scenarios()
     await scenarios.leader_is_cut_off()
+    await service.read_at_each_server("any")
 
 
 @graded(part="B+", points=1, within=90.0, rules="B1 B2")
@@ -51,3 +52,4 @@ async def test_late_write(cluster: Cluster) -> None:
     service = await Service.start(cluster, 3)
     scenarios = await service.scenarios()
     await scenarios.late_change()
+    await service.read_at_each_server("any")

@@ -13,6 +13,7 @@ from majority_scenarios import deliver_round
 from paxos_helpers import (
     A_WHILE,
     MEGABYTE,
+    READ_WITHIN,
     SENT_WITHIN,
     Peers,
     leak_limits,
@@ -31,6 +32,7 @@ from labs.testing import (
     Cluster,
     Faults,
     Storm,
+    Trap,
     about,
     expect_dead,
     graded,
@@ -76,9 +78,9 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     """Peers exchange no messages when there is nothing to agree on.
 
     Forty instances are decided, five of them with three proposers, and Done() is called for twenty. Then the peers must
-    be silent, also when they get Status() or Start() for these instances. Catches: a proposer that goes on after it has
-    lost; a peer that runs an agreement again although it knows the result; a Status() that asks other peers; a Start()
-    below Min() that opens the instance again.
+    be silent, also when they get Min(), Max(), or Status() or Start() for these instances. Catches: a proposer that
+    goes on after it has lost; a peer that runs an agreement again although it knows the result; a Status(), Min() or
+    Max() that asks other peers; a Start() below Min() that opens the instance again.
     """
     also_start_decided = not cluster.parameters.get("start_may_agree_again", False)
     peers = await Peers.start(cluster, 3)
@@ -103,11 +105,14 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
                 f"three peers called each other {idle} times in {A_WHILE:g} s, expected 10 at most: "
                 f"all instances had been decided everywhere two seconds earlier"
             )
+    unused = range(1000, 1010)
     began, before = cluster.now(), peers.calls
-    for seq in (*range(20), *range(24, 44), 1000):
+    for seq in (*range(20), *range(24, 44), *unused):
         for name in peers.names:
             await peers.status(name, seq)
-        if seq < 20 or (also_start_decided and seq != 1000):
+        await peers.min(seq % 3)
+        await peers.max(seq % 3)
+        if seq < 20 or (also_start_decided and seq not in unused):
             await peers.propose_everywhere(seq, "second")
     await cluster.sleep(A_WHILE)
     calls, seconds = peers.calls - before, cluster.now() - began
@@ -116,7 +121,7 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
         with about(servers=peers.names):
             raise AssertionError(
                 f"three peers called each other {calls} times in {seconds:.1f} s, and {idle} times in {A_WHILE:g} s "
-                f"before: they got only Status, and Start for instances that are {started}"
+                f"before: they got only Status, Min, Max, and Start for instances that are {started}"
             )
     for seq in (*range(20), *range(24, 44)):
         for name in peers.names:
@@ -193,13 +198,16 @@ async def test_decision_is_told_again(cluster: Cluster) -> None:
 async def test_done_never_goes_back(cluster: Cluster) -> None:
     """A lower Done() after a higher one changes nothing.
 
-    Catches: a peer that uses the latest Done() instead of the highest, so that it forgets nothing or Min() gets lower.
+    The lower values come from the application, and then from late copies of old requests. Catches: a peer that uses the
+    latest Done() value instead of the highest, so that it forgets nothing or Min() gets lower.
     """
     peers = await Peers.start(cluster, 3)
+    old_requests = cluster.trap(peers.names, peers.names, count=math.inf, holds=False)
     for seq in range(11):
         await peers.propose(seq % 3, seq, f"{seq}")
     for seq in range(11):
         await peers.until_decided(seq)
+    old_requests.close()
     for number in range(3):
         for seq in (4, 10, 3):
             await peers.finish(number, seq)
@@ -208,6 +216,11 @@ async def test_done_never_goes_back(cluster: Cluster) -> None:
     await peers.finish_everywhere(5)
     await peers.spread_done(14)
     await peers.until_min(11)
+    one_of_each_kind = {(request.method, request.dst): request for request in old_requests.caught}
+    for request in one_of_each_kind.values():
+        request.repeat()
+        await cluster.sleep(READ_WITHIN)
+        await peers.min(peers.names.index(request.dst))  # raises an error if Min() is lower than before
 
 
 @graded(part="A+", points=1, within=60.0, rules="A12", symptom="wrong")
@@ -215,8 +228,9 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
     """No instance is forgotten while one peer may still need it.
 
     px-2 is cut off while five instances are decided. The other two call Done() for them and continue. Then px-2
-    proposes another value in each of these instances. Catches: a peer that forgets an instance as soon as its own
-    application has called Done() for it; a peer that reports an instance as Forgotten because it has never heard of it.
+    proposes another value in each of these instances, and calls Done() for three. Catches: a peer that forgets an
+    instance as soon as its own application has called Done() for it; a peer that reports an instance as Forgotten
+    because it has never heard of it; a peer that also forgets the instance with the number Min().
     """
     peers = await Peers.start(cluster, 3)
     part(cluster, "01", "2")
@@ -236,6 +250,10 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
         await peers.propose(2, seq, "late")
     for seq in range(5):
         await peers.until_decided(seq)
+    await peers.finish(2, 2)
+    await peers.spread_done(7)
+    for seq in (3, 4):
+        await peers.expect_knowing(seq, peers.names, "px-2 has called only Done(2)")
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A6 A14", symptom="hang")
@@ -243,8 +261,9 @@ async def test_done_goes_both_ways(cluster: Cluster) -> None:
     """An agreement tells both sides what the other is done with.
 
     There are two peers. Done() is called at both, and after that only px-0 proposes, and px-1 can only reply. Each peer
-    must learn the Done() value of the other. Catches: peers that send their Done() values only from proposers to
-    acceptors, or only from acceptors to proposers.
+    must learn the Done() value of the other. In a second group, py-1 and py-2 can hear of each other only through py-0:
+    first from its requests, and then from its replies. Catches: peers that send their Done() values only from proposers
+    to acceptors, or only from acceptors to proposers; a peer that does not pass on the Done() values of others.
     """
     peers = await Peers.start(cluster, 2)
     for seq in range(3):
@@ -257,8 +276,34 @@ async def test_done_goes_both_ways(cluster: Cluster) -> None:
         await peers.until_decided(seq, among=["px-0"])
     await peers.until_min(3)
 
+    peers = await Peers.start(cluster, 3, prefix="py")
+    await peers.propose(0, 0, "0")
+    await peers.until_decided(0)
+    peers.mute(1, 2)
+    await peers.finish_everywhere(0)
+    for seq in range(1, 6):
+        await peers.propose(0, seq, f"{seq}")
+        await peers.until_decided(seq)
+    await peers.until_min(1)
+    peers.mute(0)
+    for name in ("py-1", "py-2"):
+        cluster.join(name, "py-0")
+    await peers.finish_everywhere(5)
+    for seq, number in enumerate((1, 2, 1, 2), 6):
+        await peers.propose(number, seq, f"{seq}")
+        await peers.until_decided(seq, among=["py-0", f"py-{number}"])
+    await peers.until_min(6)
 
-@graded(part="A+", points=0.5, within=90.0, rules="A6 A12 A13", symptom="wrong")
+
+async def time_out(cluster: Cluster, requests: Trap) -> None:
+    """Let each held call fail after a moment, for a caller that has no timeout. The request can still arrive later."""
+    while True:
+        await cluster.sleep(STEP)
+        for request in requests.held:
+            request.hang_up()
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A6 A12", symptom="wrong")
 async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     """A late message does not bring a forgotten instance back.
 
@@ -283,6 +328,8 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     await peers.propose(2, last + 3, "z")
     await peers.until_decided(last + 3)
     messages = cluster.trap("px-2", "px-1", count=math.inf)
+    if not cluster.parameters.get("timeouts", True):
+        cluster.spawn(time_out(cluster, messages))
     cluster.tap("px-0", Faults(delay=0.1), sources=["px-2"])  # a proposer need not ask px-1 if px-0 votes at once
     for pair in (late[at : at + 2] for at in range(0, count, 2)):  # more long calls at once could all time out
         for seq in pair:
@@ -362,23 +409,27 @@ async def pass_round(cluster: Cluster, src: str, targets: Sequence[str]) -> None
     await sent(cluster, src, targets[-1])
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A3 A8")
+@graded(part="A+", points=0.5, within=90.0, rules="A1 A3 A8")
 async def test_proposers_die(cluster: Cluster) -> None:
     """When proposers die, others finish their instances.
 
     px-0 proposes in ten instances, and is killed after phase 2, before it can announce a decision. Then px-1 proposes
-    in these and in ten more, and is killed after phase 1. Values that were decided by then must stay decided. Catches:
-    a value that is reported as decided before a majority has accepted it; an acceptor that forgets its accepted value
-    when it makes a promise; instances that only their first proposer can finish.
+    in these and in ten more, and is killed after phase 1. During each phase, the proposer gets a second Start() with
+    another value for some instances. Values that were decided must stay decided. Catches: a value that is reported as
+    decided before a majority has accepted it; an acceptor that forgets its accepted value when it makes a promise;
+    instances that only their first proposer can finish; a second Start() that gives a ballot a second value.
     """
     peers = await Peers.start(cluster, 5)
     for number, instances, phases in ((0, 10, 2), (1, 20, 1)):
         proposer, *others = peers.names[number:]
         for name in others:
             cluster.hold(proposer, name)
+            cluster.cut(name, proposer)  # nobody can ask for a decision, either
         for seq in range(instances):
             await peers.propose(number, seq, f"{seq} by {proposer}")
-        for _ in range(phases):
+        for phase in range(phases):
+            for seq in range(phase, instances, 3):
+                await peers.propose(number, seq, f"{seq} again by {proposer}")
             await pass_round(cluster, proposer, others)
         for seq in range(instances):
             await peers.knowing(seq, [proposer])
@@ -664,15 +715,15 @@ async def test_any_majority(cluster: Cluster) -> None:
         await peers.until_decided(seq, among=[f"px-{proposer}"])
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A3 A9")
+@graded(part="A+", points=0.5, within=120.0, rules="A3")
 async def test_much_was_missed(cluster: Cluster) -> None:
     """A peer that missed twelve megabytes of decisions learns all of them, and changes none.
 
     px-3 and px-4 are cut off while the other three peers decide twelve values, each of one megabyte. Then px-4 can
     reach px-1 and px-2, and proposes other values in all twelve instances at once. It need not finish, because so many
-    long calls can time out, but it must not change a decision. At last, px-3 must learn the decisions from px-0 alone.
-    Catches: a peer that leaves out decisions because they do not fit into one message; a decision that is announced
-    only once.
+    long calls can time out, but it must not change a decision. At last, px-3 must learn the decisions from px-0 alone,
+    or by proposing if the course lets a proposer announce only once. Catches: a peer that leaves out decisions because
+    they do not fit into one message.
     """
     peers = await Peers.start(cluster, 5)
     part(cluster, "012", "3", "4")
@@ -687,9 +738,16 @@ async def test_much_was_missed(cluster: Cluster) -> None:
         while not await peers.knowing(seq, ["px-4"]) and cluster.now() < end:
             await cluster.sleep(0.1)
     await cluster.kill("px-4")
-    part(cluster, "03", "12")
-    for seq in range(12):
-        await peers.until_decided(seq, among=["px-3"], hint=TELL_AGAIN)
+    if cluster.parameters.get("repeated_announcements", True):
+        part(cluster, "03", "12")
+        for seq in range(12):
+            with about(rules="A9"):
+                await peers.until_decided(seq, among=["px-3"], hint=TELL_AGAIN)
+    else:
+        part(cluster, "0123")
+        for seq in range(12):
+            await peers.propose(3, seq, "last")
+            await peers.until_decided(seq, among=["px-3"])
 
 
 @graded(part="A+", points=0.5, within=120.0, rules="A5 A10", symptom="hang")
@@ -729,9 +787,9 @@ async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
     """A peer that gets no replies does not stop the others, and they do not give it up.
 
     For eight seconds, px-2 can call the other two peers but gets no replies, and they cannot call px-2. Meanwhile px-2
-    keeps proposing, and px-0 and px-1 must decide other instances. Afterwards px-2 must learn these decisions. Catches:
-    a proposer that gives up when another peer has promised a higher ballot; peers that call px-2 without any pause, or
-    never again.
+    keeps proposing, and px-0 and px-1 must decide other instances. Afterwards px-2 must learn these decisions. If calls
+    need a timeout, px-2 then proposes once more, and its first calls hang forever. Catches: a proposer that gives up
+    when another peer has promised a higher ballot; peers that call px-2 without any pause, or never again.
     """
     most = 400
     peers = await Peers.start(cluster, 3)
@@ -757,6 +815,14 @@ async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
     await peers.until_decided(0, among=["px-2"])
     for seq in range(3):
         await peers.until_decided(seq, hint=TELL_AGAIN)
+    if cluster.parameters.get("timeouts", True):
+        requests = cluster.trap("px-2", ["px-0", "px-1"], count=math.inf)
+        await peers.propose(2, 3, "unanswered")
+        await requests.next(SENT_WITHIN)
+        await cluster.sleep(STEP)
+        requests.close()
+        with about(rules="A13"):
+            await peers.until_decided(3, among=["px-2"], hint="its first calls hang, so they need a timeout")
 
 
 # --- random failures -------------------------------------------------------------------------------------------------

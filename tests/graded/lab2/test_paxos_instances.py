@@ -1,5 +1,6 @@
 """Which instances a Paxos peer counts in Max(), and which ones it frees."""
 
+from paxos_ballots import announced_ballot, isolated_peers
 from paxos_helpers import A_WHILE, MEGABYTE, Peers, leak_limits, part, slack
 
 from common.protocol import Pending
@@ -8,19 +9,33 @@ from labs.testing import Cluster, Faults, graded, live_memory, random_text, unti
 SUITE = "paxos"
 
 
+async def check_what_raises_max(peers: Peers) -> None:
+    """Check at three new, isolated peers that an announcement raises Max(), and that Status() and Done() do not."""
+    for number, name in enumerate(peers.names):
+        await peers.expect_max(number, -1, "nothing has been proposed yet")
+        await peers.expect_min(number, 0, "Done() was never called")
+        for seq in (0, 20):
+            await peers.expect_status(name, seq, Pending(), "nothing has been proposed yet")
+        await peers.expect_max(number, -1, "nothing has been proposed yet, and Status(20) changes nothing")
+    await peers.finish(0, 2)
+    await peers.expect_max(0, -1, "Done(2) was called there, but nothing has been proposed yet")
+    await announced_ballot(peers, 0, 4, "x", voters="1", learners="2")
+    for name in await peers.knowing(4):
+        await peers.expect_max(peers.names.index(name), 4, "it has reported instance 4 as decided")
+
+
 @graded(part="A+", points=0.5, within=90.0, rules="A11", symptom="wrong")
 async def test_max(cluster: Cluster) -> None:
     """Max() counts every instance that a peer has heard of.
 
     At first no peer knows an instance. Then three instances are decided and forgotten at once. Then px-2 is cut off and
-    proposes, and px-1 accepts a value of px-0. Catches: a Max() that is 0 at the start; a Max() that ignores forgotten
-    or undecided instances, or those of other proposers.
+    proposes, and px-1 accepts a value of px-0. A second group gets Status() and Done() for unused instances, and py-2
+    hears of an instance only when it is decided. Catches: a Max() that is 0 at the start, or that Status() or Done()
+    raises; a Max() that ignores forgotten or undecided instances, or those of other proposers.
     """
     peers = await Peers.start(cluster, 3)
-    for number, name in enumerate(peers.names):
+    for number in range(3):
         await peers.expect_max(number, -1, "nothing has been proposed yet")
-        await peers.expect_min(number, 0, "Done() was never called")
-        await peers.expect_status(name, 0, Pending(), "nothing has been proposed yet")
     await peers.finish_everywhere(2)
     for number in range(3):
         await peers.propose(number, number, "z")
@@ -35,6 +50,7 @@ async def test_max(cluster: Cluster) -> None:
     await peers.until_decided(7, ["px-0"])
     await peers.expect_max(1, 7, "px-0 has decided instance 7, and could reach no other voter")
     await peers.expect_max(2, 5, "instance 5 was proposed there, although it is not decided")
+    await check_what_raises_max(await isolated_peers(cluster, "py", 3))
 
 
 @graded(part="A+", points=0.5, within=90.0, rules="A6 A12", symptom="wrong")

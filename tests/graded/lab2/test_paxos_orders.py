@@ -8,63 +8,13 @@ import math
 from contextlib import suppress
 from typing import Final, NamedTuple
 
+from majority_scenarios import deliver_round
+from paxos_ballots import BALLOT_WITHIN, arrive_late, ballot, isolated_peers
 from paxos_helpers import READ_WITHIN, SENT_WITHIN, Peers, hand_over, part, sent
 
-from labs.testing import Cluster, Message, NotInTime, graded
+from labs.testing import Cluster, NotInTime, graded
 
 SUITE = "paxos"
-BALLOT_WITHIN: Final = 1.5
-"""Seconds that a proposer has to send its Accepts."""
-
-
-async def isolated_peers(cluster: Cluster, prefix: str = "px") -> Peers:
-    """Start five peers that cannot reach each other."""
-    peers = await Peers.start(cluster, 5, prefix=prefix)
-    peers.part(*"01234")
-    return peers
-
-
-async def ballot(
-    peers: Peers, number: int, seq: int, value: str, promises: str, votes: str = "", late: str = ""
-) -> list[Message]:
-    """Let an isolated peer propose. Its Prepare reaches only the peers in `promises`, its Accept those in `votes`.
-
-    "12" stands for the peers 1 and 2. Return the Accepts to the peers in `late`, which are still held. All its other
-    requests are lost. The first kind of request that it sends counts as Prepare, and the second as Accept.
-    """
-    cluster, name = peers.cluster, peers.names[number]
-    others = [other for other in peers.names if other != name]
-    requests = cluster.trap(name, others, count=math.inf)
-    replies = cluster.trap(name, others, replies=True, count=math.inf, holds=False)
-    for other in others:
-        cluster.join(name, other)
-    await peers.propose(number, seq, value)
-    kinds: list[str] = []
-    accepts: dict[str, Message] = {}
-    end = cluster.now() + BALLOT_WITHIN * cluster.patience
-    while not (accepts and accepts.keys() >= {*votes, *late}) and (request := await requests.next(end - cluster.now())):
-        if request.method not in kinds:
-            kinds.append(request.method)
-        phase, to = kinds.index(request.method), request.dst[-1]
-        if phase == 1 and accepts.setdefault(to, request) is request and to in late:
-            continue
-        if phase < 2 and to in (promises, votes)[phase]:
-            request.release()
-        request.drop()
-    for other in others:
-        cluster.cut(name, other)
-    requests.close()
-    held = [accepts[to] for to in late if to in accepts]
-    for request in requests.held:
-        if request not in held:
-            request.drop()
-    unanswered = {(each.dst, each.method) for to, each in accepts.items() if to in votes}
-    while unanswered and (reply := await replies.next(SENT_WITHIN)):
-        unanswered.discard((reply.dst, reply.method))
-    replies.close()
-    await cluster.sleep(READ_WITHIN)
-    await peers.knowing(seq)
-    return held
 
 
 async def agree_at_last(peers: Peers, seq: int) -> None:
@@ -192,10 +142,7 @@ async def test_accepting_is_promising(cluster: Cluster) -> None:
     peers = await isolated_peers(cluster)
     late = await ballot(peers, 0, 0, "old", promises="1234", late="1")
     await ballot(peers, 4, 0, "new", promises="23", votes="13")
-    reply = cluster.trap("px-0", "px-1", replies=True, holds=False)
-    for accept in late:
-        accept.release()
-        await reply.next(SENT_WITHIN)
+    await arrive_late(cluster, late)
     peers.part("012", "3", "4")
     await peers.propose(2, 0, "newest")
     await peers.until_decided(0, among=["px-2"])
@@ -215,6 +162,7 @@ async def test_late_promise(cluster: Cluster) -> None:
         cluster.hold(f"px-{src}", f"px-{dst}")
     for src, dst in ((0, 2), (0, 4), (4, 0)):
         cluster.cut(f"px-{src}", f"px-{dst}")
+    peers.mute(1, 2, 3)
     promised = cluster.trap("px-4", "px-3", replies=True, holds=False)
     answered = cluster.trap("px-0", "px-3", replies=True, count=2, holds=False)
     await peers.propose(4, 0, "new")
@@ -226,11 +174,16 @@ async def test_late_promise(cluster: Cluster) -> None:
         await answered.next(SENT_WITHIN)
     await hand_over(cluster, "px-0", "px-1")
     cluster.cut("px-4", "px-3")
+    # The announcement of px-4 stays held. Otherwise px-1 could answer the Accept of px-0 with the decision.
+    end = cluster.now() + SENT_WITHIN * cluster.patience
+    while not await peers.knowing(0, ["px-4"]) and cluster.now() < end:
+        await deliver_round(cluster, "px-4", ["px-1", "px-2"])
+        await cluster.sleep(READ_WITHIN)
+    cluster.release("px-0", "px-1")
+    with suppress(NotInTime):
+        await peers.until_decided(0, among=["px-0"], within=SENT_WITHIN)
     for name in ("px-1", "px-2"):
         cluster.release("px-4", name)
-    with suppress(NotInTime):
-        await peers.until_decided(0, among=["px-4"], within=SENT_WITHIN)
-    cluster.release("px-0", "px-1")
     part(cluster, "01234")
     await peers.until_decided(0)
 
@@ -248,6 +201,7 @@ async def test_late_vote(cluster: Cluster) -> None:
         cluster.hold(f"px-{src}", f"px-{dst}")
     for src, dst in ((0, 4), (3, 0), (3, 1)):
         cluster.cut(f"px-{src}", f"px-{dst}")
+    peers.mute(1, 2, 4)
     await peers.propose(0, 0, "old")
     await hand_over(cluster, "px-0", "px-1", "px-2")  # Prepare
     await sent(cluster, "px-0", "px-2")  # Accept
@@ -265,6 +219,7 @@ async def test_late_vote(cluster: Cluster) -> None:
     await peers.knowing(0)
     for name in ("px-0", "px-3"):
         await cluster.kill(name)
+    peers.part("124")
     await peers.propose(4, 0, "last")
     await peers.until_decided(0)
 
@@ -291,16 +246,29 @@ async def test_promise_of_a_former_life(cluster: Cluster) -> None:
     """A peer that restarted accepts nothing, because it has forgotten its promises.
 
     px-0 lacks one vote, and its Accept to px-2 is late. Meanwhile px-2, px-3 and px-4 decide another value. Then px-2
-    restarts, and the Accept arrives. Catches: a restarted peer that refuses each Prepare, but not each Accept.
+    restarts, and the Accept arrives. In a second group, py-2 votes for a decision, restarts, and gets the Prepare of a
+    peer that has missed it. Catches: a restarted peer that refuses only each Prepare, or only each Accept.
     """
-    peers = await isolated_peers(cluster)
+    first, second = await isolated_peers(cluster), await isolated_peers(cluster, "py")
+    await cluster.gather(accept_after_restart(first), prepare_after_restart(second))
+
+
+async def prepare_after_restart(peers: Peers) -> None:
+    """Let peer 4 ask a majority for promises, in which only the restarted peer 2 has voted for the decided value."""
+    await ballot(peers, 0, 0, "old", promises="12", votes="12")
+    await peers.restart(2)
+    await ballot(peers, 4, 0, "new", promises="23", votes="13")
+
+
+async def accept_after_restart(peers: Peers) -> None:
+    """Let peer 2 restart, and then get an Accept that it had promised to refuse."""
     accepts = await ballot(peers, 0, 0, "old", promises="12", votes="1", late="2")
     await ballot(peers, 4, 0, "new", promises="23", votes="23")
     await peers.restart(2)
     peers.part("012", "3", "4")
     for accept in accepts:
         accept.release()
-    await cluster.sleep(BALLOT_WITHIN)
+    await peers.cluster.sleep(BALLOT_WITHIN)
     await peers.knowing(0)
     peers.part("01234")
-    await peers.until_decided(0, among=["px-0", "px-4"])
+    await peers.until_decided(0, among=[peers.names[0], peers.names[4]])

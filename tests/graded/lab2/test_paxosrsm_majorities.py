@@ -34,3 +34,4 @@ async def test_overtaken_operation(cluster: Cluster) -> None:
     """
     replicas = await Replicas.start(cluster, 3)
     await replicas.scenarios().old_leader()
+    await replicas.flush()
