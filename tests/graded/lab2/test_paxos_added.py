@@ -10,6 +10,7 @@ from typing import Final
 
 from lab2_recovery import check_peers
 from majority_scenarios import deliver_round
+from paxos_ballots import ballot, isolated_peers
 from paxos_helpers import (
     A_WHILE,
     MEGABYTE,
@@ -409,15 +410,17 @@ async def pass_round(cluster: Cluster, src: str, targets: Sequence[str]) -> None
     await sent(cluster, src, targets[-1])
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A1 A3 A8")
+@graded(part="A+", points=0.5, within=90.0, rules="A1 A3 A5 A8")
 async def test_proposers_die(cluster: Cluster) -> None:
     """When proposers die, others finish their instances.
 
     px-0 proposes in ten instances, and is killed after phase 2, before it can announce a decision. Then px-1 proposes
     in these and in ten more, and is killed after phase 1. During each phase, the proposer gets a second Start() with
-    another value for some instances. Values that were decided must stay decided. Catches: a value that is reported as
-    decided before a majority has accepted it; an acceptor that forgets its accepted value when it makes a promise;
-    instances that only their first proposer can finish; a second Start() that gives a ballot a second value.
+    another value for some instances. Values that were decided must stay decided. In a second group, py-2 dies after
+    phase 1, and only py-0 proposes, which has missed that ballot. Catches: a value that is reported as decided before a
+    majority has accepted it; an acceptor that forgets its accepted value when it makes a promise; instances that only
+    their first proposer can finish; a second Start() that gives a ballot a second value; a proposer that gives up after
+    a refusal.
     """
     peers = await Peers.start(cluster, 5)
     for number, instances, phases in ((0, 10, 2), (1, 20, 1)):
@@ -438,6 +441,13 @@ async def test_proposers_die(cluster: Cluster) -> None:
         await peers.propose_everywhere(seq)
     for seq in range(20):
         await peers.until_decided(seq)
+
+    peers = await isolated_peers(cluster, "py", 3)
+    await ballot(peers, 2, 0, "unfinished", promises="1")
+    await cluster.kill("py-2")
+    peers.part("01")
+    await peers.propose(0, 0, "refused at first")
+    await peers.until_decided(0, among=["py-0"])
 
 
 @graded(part="A+", points=1, within=90.0, rules="A2 A13", symptom="wrong")

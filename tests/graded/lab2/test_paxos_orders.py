@@ -211,6 +211,8 @@ async def test_late_vote(cluster: Cluster) -> None:
     await hand_over(cluster, "px-0", "px-2")  # Accept: px-2 has promised the ballot of px-3, and refuses
     await hand_over(cluster, "px-0", "px-2")  # Prepare with a higher ballot
     replies = cluster.trap("px-0", "px-3", replies=True, count=math.inf, holds=False)
+    for request in cluster.held("px-0", "px-3")[:-1]:  # a refusal of the first ballot could end the second one
+        cluster.drop("px-0", "px-3", request.number)
     waiting = len(cluster.held("px-0", "px-3"))
     cluster.release("px-0", "px-3")  # px-3 reports "new", and accepts it again
     for _ in range(waiting + 1):
