@@ -251,10 +251,12 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
         await peers.propose(2, seq, "late")
     for seq in range(5):
         await peers.until_decided(seq)
-    await peers.finish(2, 2)
-    await peers.spread_done(7)
-    for seq in (3, 4):
-        await peers.expect_knowing(seq, peers.names, "px-2 has called only Done(2)")
+    for seq in range(3):  # one at a time, because a late announcement could restore an instance that was freed
+        hint = f"px-2 has not called Done({seq + 1})"
+        await peers.finish(2, seq)
+        await peers.expect_knowing(seq + 1, peers.names, hint)
+        await peers.spread_done(7 + 3 * seq)
+        await peers.expect_knowing(seq + 1, peers.names, hint)
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A6 A14", symptom="hang")
