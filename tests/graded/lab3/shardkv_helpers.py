@@ -8,6 +8,7 @@ checked for linearizability.
 """
 
 import asyncio
+import math
 from collections import Counter
 from collections.abc import Callable, Collection, Coroutine, Iterable, Sequence
 from contextlib import AbstractContextManager
@@ -17,7 +18,7 @@ from functools import partial
 from itertools import chain, product
 from typing import Any, Final, Self, TypeVar
 
-from lab3_parameters import is_unhurried, masters_push, plain_changes, shard_count
+from lab3_parameters import is_unhurried, masters_push, plain_changes, reports_deletion, shard_count
 from majority_scenarios import Scenarios, store_scenarios
 
 from common.host import CallRefused
@@ -44,6 +45,7 @@ from labs.testing import (
     Cluster,
     Faults,
     NotInTime,
+    Trap,
     about,
     check_appends,
     expect_equal,
@@ -537,18 +539,31 @@ class Service(Asking):
         others = self.servers(*self.groups[gid])
         return await self.hope_for(lambda said: has_state(said, shard, "serving"), seconds, *others)
 
-    async def expect_kept(self, shard: int, gid: int, hint: str) -> None:
-        """Check that no server of a group reports a shard as gone. `hint` says why no other group can have it yet."""
-        for name, said in (await self.look(*self.servers(*self.groups[gid]))).items():
-            if state_of(said, shard) == "gone":
-                with about(asked=name, request="GetShards", shard=shard), self._breach(rules="B6 B9"):
-                    raise AssertionError(f"{name} reports that shard {shard} is gone, although {hint}")
+    async def deleted_at(self, shard: int, gid: int) -> list[str]:
+        """Return the servers of a group that report a shard as gone, after the newest configuration has taken it away.
 
-    async def expect_keys(self, counts: list[int]) -> None:
-        """Wait until the servers report that shard i has `counts[i]` keys at its group, and is gone from all others."""
-        config = await self.settle()
+        A server in an older configuration does not count, because it may not even have received the shard yet.
+        """
+        if self.masters_push or not reports_deletion(self.cluster.parameters):
+            return []
+        config = await self.config()
+        said = await self.look(*self.servers(*self.groups[gid]))
+        return [name for name, has in said.items() if has.num >= config.num and state_of(has, shard) == "gone"]
+
+    async def expect_kept(self, shard: int, gid: int, hint: str) -> None:
+        """Check that `deleted_at` finds no server. `hint` says why no other group can have the shard yet."""
+        if names := await self.deleted_at(shard, gid):
+            with about(asked=names[0], request="GetShards", shard=shard), self._breach(rules="B6 B9"):
+                raise AssertionError(f"{names[0]} reports that shard {shard} is gone, although {hint}")
+
+    async def expect_keys(self, counts: list[int], *away: str) -> None:
+        """Wait until the servers report that shard i has `counts[i]` keys at its group, and is gone from all others.
+
+        The servers in `away` are not asked.
+        """
+        config = await self.settle(*away)
         what = f"GetShards to show each shard only at its group of configuration {config.num}"
-        await self.until(partial(self._are_settled, config), what)
+        await self.until(partial(self._are_settled, config), what, *away)
         expected = {(gid, shard): counts[shard] for shard, gid in enumerate(config.shards)}
         wrong: list[tuple[str, Shard, int]] = []
 
@@ -561,7 +576,7 @@ class Service(Asking):
             ]
             return not wrong
 
-        if await self.hope_for(as_expected, SETTLE_WITHIN):
+        if await self.hope_for(as_expected, SETTLE_WITHIN, *away):
             return
         if not wrong:
             raise NotInTime("not all servers have answered GetShards with the expected numbers of keys in time")
@@ -574,6 +589,32 @@ class Service(Asking):
     def links_between(self, one: int, other: int) -> list[tuple[str, str]]:
         """Return the links between two groups, in both directions."""
         return [*product(self.groups[one], self.groups[other]), *product(self.groups[other], self.groups[one])]
+
+    async def move_unconfirmed(self, shard: int, writer: Clerk, value: str) -> tuple[Trap, Trap]:
+        """Move a shard from group A to B, and put a value to its key there, before A hears that the shard has arrived.
+
+        All that B sends to A is delivered step by step, until B serves the shard. Returns the two traps that hold back
+        the rest: one for the requests of B, and one for its replies.
+        """
+        cluster, key = self.cluster, self.keys[shard]
+        requests = cluster.trap(self.groups[B], self.groups[A], count=math.inf)
+        replies = cluster.trap(self.groups[A], self.groups[B], replies=True, count=math.inf)
+        await self.begin_move(shard, B)
+        self.corner(writer, *self.masters, *self.groups[B])
+        put = cluster.spawn(writer.put(key, value))
+        end = cluster.now() + 4 * A_WHILE
+        while not await cluster.finishes(put, A_WHILE / 5) and cluster.now() < end:
+            held = [*requests.held, *replies.held]  # a message that is sent after the look may be a confirmation
+            if not has_state(await self.look(*self.groups[A]), shard, "serving"):
+                for message in held:
+                    message.release()
+        cluster.sometimes("a shard arrives although its messages are delivered step by step", put.done())
+        if not put.done():  # this solution needs faster links
+            requests.release()
+            replies.release()
+            await self.finish(put, f'Put("{key}", "{value}") by {writer.name}, after the move to group {B},')
+        self.free(writer)
+        return requests, replies
 
     async def start_slow_move(self, giver: int, taker: int, delay: float) -> dict[int, str]:
         """Connect two groups with a delay, and return when the data of a large shard is on its way between them.
@@ -647,6 +688,13 @@ class Service(Asking):
         parts = [self.masters, *self.groups.values()]
         return [[name for name in part if name in self.cluster.names] for part in parts]
 
+    async def hang_up(self, calls: Trap) -> None:
+        """Close a trap whose links were just cut, and let its calls fail. So a caller needs no timeout to go on."""
+        await self.cluster.sleep(A_WHILE / 10)  # calls that have begun reach the trap
+        calls.close()
+        for call in calls.caught:
+            call.hang_up()
+
     def corner(self, ck: Clerk, *names: str) -> None:
         """From now on, let the clerk reach only these servers."""
         for name in self.cluster.names:
@@ -663,6 +711,19 @@ class Service(Asking):
         """Write one key in each shard. Its value is the key itself."""
         for key in self.keys:
             await self.put(ck, key, key)
+
+    async def put_as_leader(self, ck: Clerk, name: str, key: str, value: str) -> None:
+        """Put a value at one server, while each other server of its group is cut off in turn.
+
+        If the group has a leader, this server usually takes over. The clerk then reaches only it and the masters.
+        """
+        group = self.groups[self.group_of(name)]
+        self.corner(ck, name, *self.masters)
+        for other in group:
+            if other != name:
+                self.part([other], [each for each in group if each != other])
+                await self.put(ck, key, value)
+        self.part(group)
 
     async def write_unheard(
         self, ck: Clerk, gid: int, key: str, write: Callable[[Clerk, str, str], Coroutine[Any, Any, None]]

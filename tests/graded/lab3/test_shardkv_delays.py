@@ -57,10 +57,7 @@ async def delay_requests(service: Service, ck: Clerk) -> Trap:
         if request := await requests.next(2 * A_WHILE):
             request.hang_up()
     service.corner(ck, *service.masters, *service.groups[B])
-    await service.cluster.sleep(A_WHILE / 10)  # calls that have begun reach the trap
-    requests.close()
-    for request in requests.held:
-        request.hang_up()
+    await service.hang_up(requests)
     return requests
 
 

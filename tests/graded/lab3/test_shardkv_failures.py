@@ -1,6 +1,7 @@
 """The sharded key/value service: servers and masters that are paused, die, or are cut off for a while."""
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable, Collection
 
 from lab3_parameters import calls_time_out, plain_changes
@@ -38,7 +39,7 @@ SUITE = "shardkv"
 
 
 async def move_by_few(service: Service, shard: int, givers: Collection[str], takers: Collection[str]) -> None:
-    """Move a shard from group A to B, while only these servers of each group can call the other group.
+    """Move a shard from group A to B, while only these servers of each group are connected to the other group.
 
     Returns when the shard has arrived. In some solutions, so few servers cannot move a shard, so give up after four
     seconds.
@@ -50,7 +51,7 @@ async def move_by_few(service: Service, shard: int, givers: Collection[str], tak
     ):
         for src in (name for name in group if name not in few):
             for dst in others:
-                cluster.cut(src, dst)
+                service.part([src], [dst])
     await service.move(shard, B)
     has_arrived = await service.until_arrived(shard, B, 4 * A_WHILE)
     cluster.sometimes("a shard moves although only few servers reach the other group", has_arrived)
@@ -72,7 +73,7 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     old, new = await service.clerk("ck-old"), await service.clerk("ck-new")
     shard = await service.shard_at(A)
     key, alone = service.keys[shard], service.groups[A][0]
-    await service.put(old, key, "1")
+    await service.put_as_leader(old, alone, key, "1")
     second = await service.clerk("ck-old-2")
     for ck in second, old:
         service.corner(ck, alone, *service.masters)
@@ -81,8 +82,7 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     service.part([alone], [*service.masters, *service.servers(alone)])
     await service.move(shard, B)
     await service.settle(alone)
-    if not calls_time_out(cluster.parameters):  # ck-new may know the old configuration, and would wait there forever
-        cluster.cut(new.name, alone)
+    cluster.cut(new.name, alone)  # a Put that waits there could hold up the Gets
     await service.put(new, key, "2")
     await service.put(new, f"{key} new", "1")
     cluster.spawn(second.get(f"{key} new"))  # the check of the history judges any answer
@@ -95,24 +95,28 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     expect_value(old, key, value, "2", "the Get started after the Put by ck-new was answered")
 
 
-@graded(part="B+", points=1, within=90.0, rules="A13 B2", symptom="wrong")
+@graded(part="B+", points=1, within=90.0, rules="B2", symptom="wrong")
 async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     """A server that was paused while its shard moved returns no old values.
 
     While kv-100-0 is paused (SIGSTOP), its shard moves, and the new group executes a Put. When kv-100-0 resumes, a Get
-    is waiting for it, and the messages from the rest of its group are still delayed. Catches: a server that answers
+    is waiting for it, and the messages from the rest of its group do not arrive yet. Catches: a server that answers
     from its own data because it does not notice the pause.
     """
     service = await Service.start(cluster, 2, A, B)
     old, new = await service.clerk("ck-old"), await service.clerk("ck-new")
     shard = await service.shard_at(A)
     key, (asleep, *others) = service.keys[shard], service.groups[A]
-    await service.put(old, key, "1")
-    service.corner(old, asleep, *service.masters)
+    await service.put_as_leader(old, asleep, key, "1")
     await service.check(old, key, "1")
+    callers = [new.name, *service.masters, *service.servers(asleep)]
+    if calls_time_out(cluster.parameters):
+        for name in others:
+            cluster.hold(name, asleep)
+    else:  # a caller would wait for the paused server forever
+        service.part_one_way(callers, [asleep])
+        await cluster.sleep(A_WHILE)  # time to answer the calls that have begun
     cluster.pause(asleep)
-    for name in others:
-        cluster.hold(name, asleep)
     await service.move(shard, B)
     await service.settle(asleep)
     await service.put(new, key, "2")
@@ -123,47 +127,51 @@ async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
         expect_value(old, key, get.result(), "2", "the Get started after the Put by ck-new was answered")
     for name in others:
         cluster.release(name, asleep)
+    service.part_one_way(callers, [asleep], up=True)
     service.free(old)
     value = await service.finish(get, f'Get("{key}") by ck-old, which could reach all servers again,')
     expect_value(old, key, value, "2", "the Get started after the Put by ck-new was answered")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B4", symptom="wrong")
+@graded(part="B+", points=1, within=90.0, rules="B3 B4 B8", symptom="wrong")
 async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     """A server that has missed the last writes does not hand over its shard.
 
-    kv-100-2 is cut off from its group while a key is written. Then it is the only server of its group that can reach
-    the shard's new group. Catches: a server that sends its own copy of a shard without an agreement in its group.
+    kv-100-0 is cut off from its group while a key is written. Then it is the only server of its group that can reach
+    the shard's new group. Later the other two can, too, and must hand the shard over. Catches: a server that sends its
+    own copy of a shard without an agreement in its group; a group that keeps asking a server that is behind.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     shard = await service.shard_at(A)
-    key, (*majority, lagging) = service.keys[shard], service.groups[A]
-    await service.put(ck, key, "old")
+    key, (lagging, *majority) = service.keys[shard], service.groups[A]
+    await service.put_as_leader(ck, lagging, key, "old")
     await service.hope_for(lambda said: lagging in said and any(has.keys for has in said[lagging].shards), A_WHILE)
     service.part(majority, [lagging, *service.groups[B]])
-    if not calls_time_out(cluster.parameters):
-        cluster.cut(ck.name, lagging)
+    service.corner(ck, *service.masters, *majority)  # a Put that waits at kv-100-0 could keep it from handing over
     await service.put(ck, key, "new")
     await service.begin_move(shard, B)
     service.corner(other, *service.masters, *service.groups[B])
     get = cluster.spawn(other.get(key))
     if await cluster.finishes(get, 4 * A_WHILE):  # a server may first wait for its leader, at each step
         expect_value(other, key, get.result(), "new", f"that was put while {lagging} was cut off from its group")
-    service.part()
+    service.part(service.servers(lagging))
+    if not calls_time_out(cluster.parameters):  # a caller may still wait for kv-100-0
+        service.part()
     await service.finish_moves()
-    value = await service.finish(get, f'Get("{key}") by ck-2, after the partition had ended,')
+    value = await service.finish(get, f'Get("{key}") by ck-2, after group {B} could reach all of group {A} again,')
     expect_value(other, key, value, "new", "that was put last")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B6 B9 B16")
+@graded(part="B+", points=1, within=90.0, rules="B4 B8")
 async def test_kept_until_received(cluster: Cluster) -> None:
     """A group keeps a shard until a majority of the new group has it.
 
     A shard moves to group 101, which cannot reach the masters at first. Then a second shard moves there, but group 100
-    can reach only kv-101-0, which is cut off from the rest of its group, and dies later. Until the links are repaired,
-    group 100 must not report the shard as gone. Catches: a group that takes a refusal for a confirmation; a server that
-    confirms a shard before the shard is in its group's log, so that the data can be lost.
+    can reach only kv-101-0, which is cut off from the rest of its group, and dies later. No value may be lost. If your
+    course has the deletion of shards, group 100 may report one as gone only when group 101 can do without it. Catches:
+    a group that takes a refusal for a confirmation; a server that confirms a shard before the shard is in its group's
+    log, so that the data can be lost.
     """
     cluster.lose_replies_at_cuts()
     service = await Service.start(cluster, 2, A, B)
@@ -172,19 +180,27 @@ async def test_kept_until_received(cluster: Cluster) -> None:
     early, shard, *_ = shards_of(await service.config(), A, 2)
     first, *others = service.groups[B]
     service.part(service.masters, service.groups[B])
-    await service.move(early, B)
+    await service.begin_move(early, B)
     await service.until_leaving(early, A)
-    await service.expect_kept(early, A, f"group {B} has been cut off from the masters since before the Move")
+    if deleted := await service.deleted_at(early, A):  # group B may have logged the data ahead of the configuration
+        service.reconnect_groups()
+        service.part_groups(A, B)
+        key = service.keys[early]
+        hint = f"{deleted[0]} reported shard {early} as gone while group {B} could reach no master"
+        with about(shard=early, rules="B6 B9"):
+            value = await service.answer(ck.get(key), f'{hint}. Without group {A}, Get("{key}") by ck-1')
+            expect_value(ck, key, value, key, hint)
     service.reconnect_groups()
     await service.settle()
     service.part_groups(A, B)
-    await service.move(shard, B)
+    await service.begin_move(shard, B)
     await service.until_leaving(shard, A)
     service.part([first, *service.groups[A]], others)
     await cluster.sleep(2 * A_WHILE)
     await service.expect_kept(shard, A, f"in group {B} it reaches only {first}, which is cut off")
     await cluster.kill(first)
     service.part()
+    await service.finish_moves()
     await service.check_all(ck)
 
 
@@ -199,10 +215,11 @@ async def move_without_one(cluster: Cluster, gid: int) -> None:
 
     async def begin() -> None:
         service.part_groups(A, B)
-        await service.move(shard, B)
+        await service.begin_move(shard, B)
         await service.until_leaving(shard, A)
 
-    for name in service.groups[gid]:
+    paused_in_turn = service.groups[gid] if calls_time_out(cluster.parameters) else []
+    for name in paused_in_turn:
         await begin()
         cluster.pause(name)
         service.part()
@@ -219,24 +236,24 @@ async def move_without_one(cluster: Cluster, gid: int) -> None:
     await service.check_all(ck, values)
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="A13 B8 B16")
+@graded(part="B+", points=0.5, within=150.0, rules="B4 B8")
 async def test_giver_without_one(cluster: Cluster) -> None:
     """A group hands a shard over while one of its servers is paused or dies.
 
-    A large shard moves back and forth. Each server of the old group is paused during one move. In the middle of the
-    last move, the server that sends the shard dies. Catches: a move that never ends because the server that sent the
-    shard has stopped; a shard that arrives only in part.
+    A large shard moves back and forth. If your course demands timeouts, each server of the old group is paused during
+    one move. In the middle of the last move, the server that sends the shard dies. Catches: a move that never ends
+    because the server that sent the shard has stopped; a shard that arrives only in part.
     """
     await move_without_one(cluster, A)
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="A13 B6 B8 B16")
+@graded(part="B+", points=0.5, within=150.0, rules="B4 B8")
 async def test_receiver_without_one(cluster: Cluster) -> None:
     """A group takes a shard over while one of its servers is paused or dies.
 
-    A large shard moves back and forth. Each server of the new group is paused during one move. In the middle of the
-    last move, the server that receives the shard dies. Catches: a group that loses data because only the dead server
-    had it; a group that keeps calling the same server of the other group.
+    A large shard moves back and forth. If your course demands timeouts, each server of the new group is paused during
+    one move. In the middle of the last move, the server that receives the shard dies. Catches: a group that loses data
+    because only the dead server had it; a group that keeps calling the same server of the other group.
     """
     await move_without_one(cluster, B)
 
@@ -247,8 +264,8 @@ async def test_server_without_memory(cluster: Cluster) -> None:
 
     kv-100-0 is killed, some shards move, and kv-100-0 restarts without its data. Then another shard moves. For a while,
     clerks can reach only kv-100-0 of this group, and one retries a request that was executed before the restart. Later
-    only kv-100-0 can call the new group of a shard. It need not answer or hand anything over, but what it does must be
-    right. Catches: a restarted server that answers from its empty state; one that fetches the state without the
+    only kv-100-0 is connected to the new group of a shard. It need not answer or hand anything over, but what it does
+    must be right. Catches: a restarted server that answers from its empty state; one that fetches the state without the
     configuration, some of the shards, or the duplicate table.
     """
     service = await Service.start(cluster, 2, A, B)
@@ -289,14 +306,15 @@ async def test_server_without_memory(cluster: Cluster) -> None:
     await service.check(ck, key, "D", f"ck-unheard did one Append, before {restarted} restarted")
 
 
-@graded(part="B+", points=1, within=120.0, rules="A13 B3 B8 B14")
+@graded(part="B+", points=1, within=120.0, rules="B3 B5 B8")
 async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     """A server that was cut off during many changes catches up.
 
-    kv-101-2 cannot reach any other server while shards move and a group leaves and joins. A clerk that has used
+    kv-101-2 can reach only the masters, while shards come to its group, get Appends, and leave. A clerk that has used
     kv-101-2 must find another server. When kv-101-2 is connected again, it must catch up. Then it must be able to form
     a majority with either of the other two servers of its group. Catches: a server that applies the configurations but
-    does not get the data of the shards; a clerk that never asks a group again after one of its servers has refused.
+    does not get the data of the shards; an old copy of a shard that is sent with a newer duplicate table; an old
+    configuration that is applied again; a clerk that never asks a group again after one of its servers has refused.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, loyal = await service.clerk("ck-1"), await service.clerk("ck-loyal")
@@ -310,18 +328,23 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     service.free(loyal)
     everybody = [*service.masters, *service.servers()]
     service.part([away], [name for name in everybody if name != away])
+    service.part_one_way([away], service.masters, up=True)  # so it may propose a configuration that is soon outdated
+    if not calls_time_out(cluster.parameters):
+        service.part_one_way([ck.name, loyal.name], [away])
+    may_rejoin = not plain_changes(cluster.parameters)
     for gid in (A, B):
         await service.move(shard, gid)
         await service.settle(away)
-    await service.leave(A)
+    await (service.leave(A) if may_rejoin else service.move(new, B))
     await service.settle(away)
     await service.check(
         loyal, service.keys[new], service.keys[new], f"its shard moved to group {B} while {away} was cut off"
     )
     for key in service.keys:
         await service.append(ck, key, "+")
-    await service.join(A)
+    await (service.join(A) if may_rejoin else service.move(shard, A))
     await service.settle(away)
+    service.part([away], service.masters)
     service.part()
     await cluster.sleep(A_WHILE)  # so it gets the log of its group before it can ask the masters
     service.part(everybody)
@@ -340,10 +363,11 @@ async def test_group_that_missed_configurations(cluster: Cluster) -> None:
     """A group that was cut off during many changes catches up at once.
 
     There is only one shard. So another group can join and leave without a move, and one of two groups does nothing. It
-    is cut off during 150 changes, and then gets the shard. It has ten seconds, or three times as long as the changes
-    took. Catches: a group that pauses after each configuration.
+    has one server, is cut off during 150 changes, and then gets the shard. It has ten seconds, or three times as long
+    as the changes took. Catches: a group that pauses after each configuration.
     """
     service = Service(cluster, 2)
+    del service.groups[B][1:]  # three servers that pause could take turns, and be three times as fast
     await service.start_all(shards=1)
     await service.join(A, B)
     ck = await service.clerk("ck-1")
@@ -358,6 +382,7 @@ async def test_group_that_missed_configurations(cluster: Cluster) -> None:
     service.part([*service.masters, *service.servers()])
     await service.move(0, B)
     await service.until_leaving(0, A)
+    service.corner(ck, *service.masters, *service.groups[B])  # group A may be behind, too, and still serve the shard
     what = f'Get("k") by ck-1, after group {B} had missed 150 configurations and was connected again,'
     expect_value(ck, "k", await service.answer(ck.get("k"), what, within), "v")
 
@@ -649,43 +674,37 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
     """A shard that moves back at once has the values that were written in between.
 
     A shard moves to group 101. The messages between the groups are delivered step by step, until group 101 has executed
-    a Put. Further messages are held back, and the shard moves back to group 100. Catches: a group that serves its old
-    copy again, because it does not know yet that the copy has arrived.
+    a Put. Further messages are held back, and the shard moves back to group 100. The second time, it also moves to
+    group 101 again, whose requests arrive first. Catches: a group that serves its old copy again, because it does not
+    know yet that the copy has arrived; a group that hands over the copy of an earlier move.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
     shard = await service.shard_at(A)
-    key, links = service.keys[shard], service.links_between(A, B)
-    await service.put(ck, key, "old")
-    for link in links:
-        cluster.hold(*link)
-    await service.begin_move(shard, B)
-    service.corner(writer, *service.masters, *service.groups[B])
-    put = cluster.spawn(writer.put(key, "new"))
-    end = cluster.now() + 4 * A_WHILE
-    while not await cluster.finishes(put, A_WHILE / 5) and cluster.now() < end:
-        if not has_state(await service.look(*service.groups[A]), shard, "serving"):
-            for link in links:
-                for held in cluster.held(*link):
-                    cluster.deliver(*link, held.number)
-    cluster.sometimes("a shard arrives although its messages are delivered step by step", put.done())
-    if not put.done():  # this solution needs faster links
-        for link in links:
-            cluster.release(*link)
-        await service.finish(put, f'Put("{key}", "new") by ck-2, after the move to group {B},')
-    await service.begin_move(shard, A)
-    await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
-    get = cluster.spawn(ck.get(key))
-    await cluster.finishes(get, A_WHILE / 2)
-    for link in links:
-        cluster.release(*link)
-    await service.finish_moves()
-    value = await service.finish(get, f'Get("{key}") by ck-1')
-    expect_value(ck, key, value, "new", f"ck-2 put that between the Move to group {B} and the Move back")
-    await service.read_at_each_replica(ck, key)
+    key = service.keys[shard]
+    for moves_again in False, True:
+        await service.put(ck, key, "old")
+        requests, replies = await service.move_unconfirmed(shard, writer, "new")
+        get = cluster.spawn(ck.get(key))  # it may go to the old copy
+        await cluster.finishes(get, A_WHILE / 2)
+        await service.begin_move(shard, A)
+        if moves_again:
+            await service.begin_move(shard, B)
+            requests.release()
+        await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
+        last_get = cluster.spawn(writer.get(key))
+        await cluster.finishes(last_get, A_WHILE / 2)
+        requests.release()
+        replies.release()
+        await service.finish_moves()
+        for reader, task in (ck, get), (writer, last_get):
+            value = await service.finish(task, f'Get("{key}") by {reader.name}')
+            expect_value(reader, key, value, "new", f"ck-2 put that between the Move to group {B} and the Move back")
+        await service.settle()
+        await service.read_at_each_replica(ck, key)
 
 
-@graded(part="B+", points=1, within=90.0, rules="A13 B1 B4 B16", symptom="wrong")
+@graded(part="B+", points=1, within=90.0, rules="B1 B4", symptom="wrong")
 async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     """A second copy of a shard's data replaces no newer value.
 
@@ -698,27 +717,37 @@ async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     first, *others = service.groups[B]
+    outsiders = [*service.masters, *service.groups[A]]
     for moves_again in False, True:
         shard = await service.shard_at(A)
         key = service.keys[shard]
         await service.put(ck, key, "old")
+        calls = cluster.trap([*outsiders, *others], first, count=math.inf, holds=False)
         service.part_groups(A, B)
-        await service.move(shard, B)
+        if service.masters_push:
+            service.part(service.masters, others)
+        await service.begin_move(shard, B)
         await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
         service.part([first, *service.groups[A]], others)
         await cluster.sleep(1.5 * A_WHILE)
-        service.part([first], service.servers(first))
+        service.part([first], [*outsiders, *others])
+        await service.hang_up(calls)
+        # A copy of the Put must not wait at kv-101-0. It would be executed after the old data, and repair the value.
+        service.corner(ck, *service.masters, *others)
         await service.put(ck, key, "new")
+        await service.finish_moves()
         if moves_again:
             await service.move(shard, A)
-            await cluster.sleep(A_WHILE)
+            service.corner(ck, *outsiders)
             await service.check(ck, key, "new", "that was put before the shard moved back")
             service.part([first], others, service.groups[A])
-            await service.move(shard, B)
+            await service.begin_move(shard, B)
             await cluster.sleep(A_WHILE)
+            service.part([first, *service.masters])
             service.part_groups(A, B)  # the old copy is now the only data that group 101 can get
             await cluster.sleep(1.5 * A_WHILE)
-        service.part()
+        service.reconnect_groups()
+        await service.finish_moves()
         service.corner(ck, first, *service.masters)
         hint = f"that was put after the shard's first Move, while {first} was cut off"
         await service.check(ck, key, "new", hint)

@@ -1,9 +1,10 @@
 """The sharded key/value service: shards that move together with their data and their duplicate tables."""
 
 import asyncio
+import math
 from contextlib import suppress
 
-from lab3_parameters import plain_changes
+from lab3_parameters import calls_time_out, plain_changes
 from paxosrsm_helpers import CATCH_UP_WITHIN
 from shardkv_helpers import (
     MEGABYTE,
@@ -58,27 +59,54 @@ async def test_nobody_serves_at_first(cluster: Cluster) -> None:
     await service.check(ck, "a", "1")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A14 B6 B9")
+@graded(part="B+", points=0.5, within=150.0, rules="A14 B6 B9")
 async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     """A shard that has moved is deleted from its old group.
 
-    There are three keys in each shard. A second group joins, then the first group leaves and is shut down. After each
-    step, only one group may have each key. Catches: a group that keeps a copy of a shard, or that never hands over its
-    last shards.
+    There are three keys in each shard. Two more groups join. One shard moves on before its first group hears that it
+    has arrived. Then group 100 leaves and is shut down, while one server of each group is dead or cut off. After each
+    step, GetShards must show each key at only one group. Catches: a group that keeps a copy of a shard, or that never
+    hands over its last shards; a group that no longer confirms a shard in a later configuration; a deletion that waits
+    for a certain server; a GetShards that needs the log.
     """
-    service = await Service.start(cluster, 2, A)
+    service = await ServiceWithoutTies.start(cluster, 3)
+
+    def are_empty(said: dict[str, Shards]) -> bool:
+        return all(each.num == 0 and {has.state for has in each.shards} <= {"gone"} for each in said.values())
+
+    await service.until(are_empty, "GetShards to show configuration 0, and each shard as gone")
+    await service.join(A)
     ck = await service.clerk("ck-1")
     values = {key + more: key + more for key in service.keys for more in ("", "a", "b")}
     for key, value in values.items():
         await service.put(ck, key, value)
-    await service.expect_keys([3] * service.shards)
-    await service.join(B)
-    await service.expect_keys([3] * service.shards)
+    counts = [3] * service.shards
+    await service.expect_keys(counts)
+    for gid in B, C:
+        await service.join(gid)
+        await service.expect_keys(counts)
+
+    shard = await service.shard_at(A)
+    confirmations = await service.move_unconfirmed(shard, ck, values[service.keys[shard]])
+    await service.begin_move(shard, C)
+    await service.until_arrived(shard, C, 2 * A_WHILE)
+    await cluster.sleep(A_WHILE / 2)  # time for group 101 to delete its copy
+    for trap in confirmations:
+        trap.drop()
+    await service.expect_keys(counts)
+
+    away, *others = service.groups[C]
+    service.part([away], others)
+    if not calls_time_out(cluster.parameters):
+        service.part_one_way([ck.name, *service.masters, *service.servers(away)], [away])
+    for gid in A, B:
+        await cluster.kill(service.groups[gid][0])
     await service.leave(A)
-    await service.expect_keys([3] * service.shards)
-    for name in service.groups[A]:
+    await service.expect_keys(counts, away)
+    await service.until(lambda said: away in said, f"{away} to answer GetShards without the rest of its group")
+    for name in (away, *service.groups[A][1:]):
         await cluster.kill(name)
-    await service.check_all(ck, values, f"group {B} reported all keys before group {A} was killed")
+    await service.check_all(ck, values, f"the other groups reported all keys before group {A} was killed")
 
 
 @graded(part="B+", points=0.5, within=150.0, rules="A14 B6", long=True, symptom="wrong")
@@ -279,38 +307,51 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     await service.check_all(ck, values)
 
 
+async def join_without(service: Service, ck: Clerk, other: Clerk, blocked: int, reachable: int) -> None:
+    """Let group C join while it is cut off from one group. It must serve the shards that it gets from the other one."""
+    before = (await service.config()).shards
+    service.part_groups(blocked, C)
+    await service.join(C)
+    after = (await service.config()).shards
+    given = {gid: [s for s in range(service.shards) if (before[s], after[s]) == (gid, C)] for gid in (A, B)}
+    with about_config():
+        for gid, shards in given.items():
+            assert shards, f"group {C} got no shard from group {gid} when it joined: the shards are at {after}"
+    await service.until_leaving(given[blocked][0], blocked)
+    key = service.keys[given[blocked][0]]
+    get = service.cluster.spawn(other.get(key))
+    for shard in given[reachable]:
+        hint = f"the Join of group {C} took its shard from group {reachable}"
+        await service.check(ck, service.keys[shard], service.keys[shard], hint)
+    hint = f"its shard now belongs to group {C}, which is cut off from group {blocked}"
+    await service.unanswered(get, f'Get("{key}") by ck-2', hint)
+    service.part()
+    expect_value(other, key, await service.finish(get, f'Get("{key}") by ck-2, after the partition had ended,'), key)
+    await service.settle()
+    await service.check_all(ck)
+
+
 @graded(part="B+", points=0.5, within=120.0, rules="B4 B8 B15 B16", symptom="hang")
 async def test_served_as_they_arrive(cluster: Cluster) -> None:
     """A shard is served as soon as it has arrived.
 
-    A third group gets shards from two other groups, but one of these two cannot reach the third group. Catches: a group
-    that serves none of its new shards until it has all of them.
+    A third group gets shards from two other groups, but one of these two cannot reach the third group. Then the Join is
+    undone, and repeated while the other one is cut off. Catches: a group that serves none of its new shards until it
+    has all of them; a group that fetches one shard after the other.
     """
     cluster.lose_replies_at_cuts()
     service = await ServiceWithoutTies.start(cluster, 3, A, B)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.put_all(ck)
-    before = (await service.config()).shards
-    service.part_groups(A, C)
-    await service.join(C)
-    after = (await service.config()).shards
-    of_a, of_b = ([s for s in range(service.shards) if (before[s], after[s]) == (gid, C)] for gid in (A, B))
-    with about_config():
-        for gid, given in (A, of_a), (B, of_b):
-            assert given, f"group {C} got no shard from group {gid} when it joined: the shards are at {after}"
-    await service.until_leaving(of_a[0], A)
-    get = cluster.spawn(other.get(service.keys[of_a[0]]))
-    for shard in of_b:
-        await service.check(
-            ck, service.keys[shard], service.keys[shard], f"the Join of group {C} took its shard from group {B}"
-        )
-    hint = f"its shard now belongs to group {C}, which is cut off from group {A}"
-    await service.unanswered(get, f'Get("{service.keys[of_a[0]]}") by ck-2', hint)
-    service.part()
-    key = service.keys[of_a[0]]
-    expect_value(other, key, await service.finish(get, f'Get("{key}") by ck-2, after the partition had ended,'), key)
+    before = await service.config()
+    await join_without(service, ck, other, blocked=A, reachable=B)
+    if plain_changes(cluster.parameters):
+        return
+    for shard in shards_of(await service.config(), C):
+        await service.move(shard, before.shards[shard])
+    await service.leave(C)
     await service.settle()
-    await service.check_all(ck)
+    await join_without(service, ck, other, blocked=B, reachable=A)
 
 
 @graded(part="B+", points=1, within=150.0, rules="B6 B8 B9 B15 B16")
@@ -572,7 +613,8 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     """A retry that comes to the shard's new group is still a duplicate.
 
     An Append is executed, but its reply is lost. The shard moves, and the clerk sends the Append again. It first asks
-    servers that do not serve the shard, and then the new group. Catches: a duplicate table that does not move with its
+    servers that do not serve the shard, and then a server of the new group that can get the shard only from its log.
+    Catches: a duplicate table that does not move with its shard, or that reaches only the server that receives the
     shard; a clerk that gives a request a new number after a refusal.
     """
     service = await Service.start(cluster, 2, A, B)
@@ -584,8 +626,13 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     await service.until_leaving(shard, A)
     for name in service.groups[A]:
         cluster.untap(name)
+    learner = service.groups[B][-1]
+    service.corner(ck, *service.masters, *service.groups[A], learner)
     await cluster.sleep(A_WHILE)
+    service.part(service.servers(learner))
+    await cluster.finishes(append, 3 * A_WHILE)  # in some solutions, the move needs the links of that server
     service.part()
+    service.free(ck)
     await service.finish(append, f'Append("{service.keys[shard]}", "D") by ck-1')
     await service.settle()
     await service.check(
@@ -662,13 +709,14 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
 async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     """A refused request is executed once the group has the shard.
 
-    Three clerks append to a shard that must move to group 101, but the two groups cannot reach each other. Later the
-    shard arrives at group 101, and then it moves back. Catches: a request that is recorded as executed although it was
-    refused.
+    Three clerks append to a shard that must move to group 101, and one reads it, but the two groups cannot reach each
+    other. Later the shard arrives at group 101, and then it moves back. Catches: a request that is recorded as executed
+    although it was refused; a Get that is answered before the data has arrived.
     """
     cluster.lose_replies_at_cuts()
     service = await Service.start(cluster, 2, A, B)
     clerks = [await service.clerk(f"ck-{client}") for client in range(3)]
+    reader = await service.clerk("reader")
     shard = await service.shard_at(A)
     key = service.keys[shard]
     for client, ck in enumerate(clerks):
@@ -677,6 +725,7 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     await service.begin_move(shard, B)
     await service.until_leaving(shard, A)
     appends = [cluster.spawn(ck.append(key, token(client, 1))) for client, ck in enumerate(clerks)]
+    get = cluster.spawn(reader.get(key))  # the check of the history judges its answer
     hint = f"group {B} has been cut off from group {A} since before Move({shard}, {B})"
     if service.masters_push:  # the Move has not returned, so the old group may still serve the shard
         await cluster.finishes(appends[0], 2 * A_WHILE)
@@ -687,6 +736,7 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
         await service.finish(
             append, f'Append("{key}", …) by ck-{client}, after the groups could reach each other again,'
         )
+    await service.finish(get, f'Get("{key}") by reader, after the groups could reach each other again,')
     await service.settle()
     await service.check_tokens(clerks[0], key, [2] * 3)
     await service.move(shard, A)
@@ -695,7 +745,7 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     await service.read_at_each_replica(clerks[0], key)
 
 
-@graded(part="B+", points=1, within=90.0, rules="A13 B5", symptom="wrong")
+@graded(part="B+", points=1, within=90.0, rules="B5", symptom="wrong")
 async def test_late_request_after_return(cluster: Cluster) -> None:
     """A late copy of an executed request does nothing, even after its shard has moved away and back.
 
@@ -709,16 +759,18 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
     key, first = service.keys[shard], service.groups[A][0]
     service.corner(ck, first, *service.masters)
     await service.append(ck, key, token(0, 0))
-    cluster.hold(ck.name, first)
-    before = cluster.calls(first)
+    late = cluster.trap(ck.name, first, count=math.inf)
     append = cluster.spawn(ck.append(key, token(0, 1)))
     with about(asked=ck.name, key=key, servers=[first]):
         await cluster.until(
-            lambda: cluster.calls(first) > before,
+            lambda: bool(late.held),
             ANSWER_WITHIN,
             f"ck-1 to send its request to {first}, the only server that it reaches",
         )
     service.free(ck)
+    if not calls_time_out(cluster.parameters):
+        cluster.cut(ck.name, first)
+        await service.hang_up(late)
     await service.finish(append, f'Append("{key}", …) by ck-1, whose requests to {first} are held back,')
     for number, gid in enumerate((B, A)):
         await service.move(shard, gid)
@@ -726,7 +778,7 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
         if gid == B:
             await service.append(ck, key, token(0, 2))
         await service.append(other, key, token(1, number))
-    cluster.release(ck.name, first)
+    late.release()
     await cluster.sleep(A_WHILE)
     await service.check_tokens(other, key, [3, 2])
     await service.read_at_each_replica(other, key)

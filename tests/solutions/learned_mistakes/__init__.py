@@ -3,11 +3,11 @@
 Each table lists them by the solution that they change. The tests in `caught_by` must fail with every seed.
 """
 
-from tests.solutions.learned_mistakes import lab1, lab2, lab3
+from tests.solutions.learned_mistakes import lab1, lab2, lab3, lab3_shardkv
 
 LEARNED = [
     (solution, mistake)
-    for table in (lab1, lab2, lab3)
+    for table in (lab1, lab2, lab3, lab3_shardkv)
     for solution, mistakes in table.MISTAKES.items()
     for mistake in mistakes
 ]
