@@ -310,11 +310,12 @@ async def test_server_without_memory(cluster: Cluster) -> None:
 async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     """A server that was cut off during many changes catches up.
 
-    kv-101-2 can reach only the masters, while shards come to its group, get Appends, and leave. A clerk that has used
-    kv-101-2 must find another server. When kv-101-2 is connected again, it must catch up. Then it must be able to form
-    a majority with either of the other two servers of its group. Catches: a server that applies the configurations but
-    does not get the data of the shards; an old copy of a shard that is sent with a newer duplicate table; an old
-    configuration that is applied again; a clerk that never asks a group again after one of its servers has refused.
+    kv-101-2 is cut off while shards come to its group, get Appends, and leave. It reaches the masters only during the
+    first move. If your course demands timeouts, a clerk that has used kv-101-2 can still call it, and must find another
+    server. When kv-101-2 is connected again, it must catch up, and form a majority with either of the other two servers
+    of its group. Catches: a server that applies the configurations but does not get the data of the shards; an old copy
+    of a shard that is sent with a newer duplicate table; an old configuration that is applied again; a clerk that never
+    asks a group again after one of its servers has refused.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, loyal = await service.clerk("ck-1"), await service.clerk("ck-loyal")
@@ -332,9 +333,11 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     if not calls_time_out(cluster.parameters):
         service.part_one_way([ck.name, loyal.name], [away])
     may_rejoin = not plain_changes(cluster.parameters)
-    for gid in (A, B):
-        await service.move(shard, gid)
-        await service.settle(away)
+    await service.move(shard, A)
+    await cluster.gather(service.settle(away), cluster.sleep(A_WHILE / 2))
+    service.part([away], service.masters)
+    await service.move(shard, B)
+    await service.settle(away)
     await (service.leave(A) if may_rejoin else service.move(new, B))
     await service.settle(away)
     await service.check(
@@ -344,7 +347,6 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
         await service.append(ck, key, "+")
     await (service.join(A) if may_rejoin else service.move(shard, A))
     await service.settle(away)
-    service.part([away], service.masters)
     service.part()
     await cluster.sleep(A_WHILE)  # so it gets the log of its group before it can ask the masters
     service.part(everybody)
@@ -676,7 +678,8 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
     A shard moves to group 101. The messages between the groups are delivered step by step, until group 101 has executed
     a Put. Further messages are held back, and the shard moves back to group 100. The second time, it also moves to
     group 101 again, whose requests arrive first. Catches: a group that serves its old copy again, because it does not
-    know yet that the copy has arrived; a group that hands over the copy of an earlier move.
+    know yet that the copy has arrived; a group that hands over the copy of an earlier move; a late confirmation that
+    deletes a shard which has returned.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -687,6 +690,7 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
         requests, replies = await service.move_unconfirmed(shard, writer, "new")
         get = cluster.spawn(ck.get(key))  # it may go to the old copy
         await cluster.finishes(get, A_WHILE / 2)
+        confirmations = {message.method for message in (*requests.held, *replies.held)}
         await service.begin_move(shard, A)
         if moves_again:
             await service.begin_move(shard, B)
@@ -694,6 +698,11 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
         await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
         last_get = cluster.spawn(writer.get(key))
         await cluster.finishes(last_get, A_WHILE / 2)
+        end = cluster.now() + (0.0 if moves_again else A_WHILE)
+        while cluster.now() < end and not await cluster.finishes(last_get, A_WHILE / 20):
+            for message in (*requests.held, *replies.held):
+                if message.method not in confirmations:  # so the shard is back before its old copy is deleted
+                    message.release()
         requests.release()
         replies.release()
         await service.finish_moves()
