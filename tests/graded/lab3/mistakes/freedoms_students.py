@@ -230,94 +230,6 @@ PLAIN_ROWS = [
         spends=("the reply to a fetch",),
     ),
     on_plain(
-        "only a majority of a group moves shards, and the other servers apply the log every five seconds",
-        "Rule A14 gives an idle server 15 seconds to catch up. By rule B9, it reports its own state meanwhile.",
-        (
-            Edit(RSM, "self._submitted = 0", "self._submitted = 0\nself.is_lazy = False"),
-            Edit(
-                RSM,
-                "while True:\n    _, value = self.paxos.status(self._next_seq)",
-                """
-                while self._waiting or not self.is_lazy:
-                    _, value = self.paxos.status(self._next_seq)
-                """,
-            ),
-            Edit(RSM, "self._propose_oldest()\nreturn result", "self._apply_decided()\nreturn result"),
-            Edit(
-                RSM,
-                "await self.host.sleep(self.host.random.uniform(IDLE, 2 * IDLE))",
-                "await self.host.sleep(5.0 if self.is_lazy else self.host.random.uniform(IDLE, 2 * IDLE))",
-            ),
-            Edit(
-                SERVER,
-                "self.rsm = PaxosRSM(host, servers, self.group, Entry)",
-                """
-                self.rsm = PaxosRSM(host, servers, self.group, Entry)
-                self.rsm.is_lazy = servers.index(host.name) > len(servers) // 2
-                """,
-            ),
-            Edit(
-                SERVER,
-                "self.host.spawn(self._follow())",
-                "if self.rsm.is_lazy:\n    return\nself.host.spawn(self._follow())",
-            ),
-        ),
-        when=PULL,
-        suites=PART_B,
-        spends=("idle", "the ticks of a group"),
-    ),
-    on_plain(
-        "the old group sends a shard, which the new group logs even before it knows the configuration",
-        "Rule B6: the data is safe once it is in the new group's log. That group serves it when it has caught up.",
-        (
-            Edit(MESSAGES, "", "class Take(Request[Done]):\n    install: Install"),
-            Edit(CORE, "self.gid = gid", "self.gid = gid\nself.early: dict[int, dict[int, Install]] = {}"),
-            Edit(
-                CORE,
-                "self._configure(entry.config)",
-                """
-                self._configure(entry.config)
-                for install in self.early.pop(self.config.num, {}).values():
-                    self.apply(install)
-                """,
-            ),
-            Edit(
-                CORE,
-                "case Delete():",
-                """
-                case Install() if entry.num > self.config.num:
-                    self.early.setdefault(entry.num, {})[entry.shard] = entry
-                case Delete():
-                """,
-            ),
-            Edit(SERVER, "", "from lab3_shardkv.shardkv.messages import Take"),
-            Edit(
-                SERVER,
-                "handlers = {Execute: self.execute, Fetch: self.fetch, HasArrived: self.has_arrived}",
-                """
-                async def take(request: Take) -> Done:
-                    if isinstance(self.has_arrived(request.install), NotYet):
-                        await self.rsm.submit(request.install)
-                    return Done()
-
-                handlers = {Execute: self.execute, Take: take}
-                """,
-            ),
-            Edit(SERVER, "self._start(self._take, self.group.config.num, shard, servers)", "pass"),
-            Edit(
-                SERVER,
-                "if await ask_in_turn(self.host, servers, HasArrived(num, shard)):",
-                """
-                _, data = self.group.leaving.get((num, shard), ([], None))
-                if data and await ask_in_turn(self.host, servers, Take(Install(num, shard, data))):
-                """,
-            ),
-        ),
-        when=f"B6 and {PULL}",
-        suites=PART_B,
-        spends=("the reply to a fetch",),
-    ),
-    on_plain(
         "a group asks for the next configuration every 0.9 s",
         "Rule B3 says regularly, and a pause may take a second.",
         (Edit(SERVER, "TICK: Final = 0.25", "TICK: Final = 0.9"),),
@@ -393,6 +305,94 @@ PLAIN_ROWS = [
         (Edit(RSM, "await self.host.sleep(self.host.random.uniform(IDLE, 2 * IDLE))", "await self.host.sleep(6.0)"),),
         when=PULL,
         spends=("idle",),
+    ),
+    on_plain(
+        "only a majority of a group moves shards, and the other servers apply the log every five seconds",
+        "Rule A14 gives an idle server 15 seconds to catch up. By rule B9, it reports its own state meanwhile.",
+        (
+            Edit(RSM, "self._submitted = 0", "self._submitted = 0\nself.is_lazy = False"),
+            Edit(
+                RSM,
+                "while True:\n    _, value = self.paxos.status(self._next_seq)",
+                """
+                while self._waiting or not self.is_lazy:
+                    _, value = self.paxos.status(self._next_seq)
+                """,
+            ),
+            Edit(RSM, "self._propose_oldest()\nreturn result", "self._apply_decided()\nreturn result"),
+            Edit(
+                RSM,
+                "await self.host.sleep(self.host.random.uniform(IDLE, 2 * IDLE))",
+                "await self.host.sleep(5.0 if self.is_lazy else self.host.random.uniform(IDLE, 2 * IDLE))",
+            ),
+            Edit(
+                SERVER,
+                "self.rsm = PaxosRSM(host, servers, self.group, Entry)",
+                """
+                self.rsm = PaxosRSM(host, servers, self.group, Entry)
+                self.rsm.is_lazy = servers.index(host.name) > len(servers) // 2
+                """,
+            ),
+            Edit(
+                SERVER,
+                "self.host.spawn(self._follow())",
+                "if self.rsm.is_lazy:\n    return\nself.host.spawn(self._follow())",
+            ),
+        ),
+        when=PULL,
+        suites=PART_B,
+        spends=("idle",),
+    ),
+    on_plain(
+        "the old group sends a shard, which the new group logs even before it knows the configuration",
+        "Rule B6: the data is safe once it is in the new group's log. That group serves it when it has caught up.",
+        (
+            Edit(MESSAGES, "", "class Take(Request[Done]):\n    install: Install"),
+            Edit(CORE, "self.gid = gid", "self.gid = gid\nself.early: dict[int, dict[int, Install]] = {}"),
+            Edit(
+                CORE,
+                "self._configure(entry.config)",
+                """
+                self._configure(entry.config)
+                for install in self.early.pop(self.config.num, {}).values():
+                    self.apply(install)
+                """,
+            ),
+            Edit(
+                CORE,
+                "case Delete():",
+                """
+                case Install() if entry.num > self.config.num:
+                    self.early.setdefault(entry.num, {})[entry.shard] = entry
+                case Delete():
+                """,
+            ),
+            Edit(SERVER, "", "from lab3_shardkv.shardkv.messages import Take"),
+            Edit(
+                SERVER,
+                "handlers = {Execute: self.execute, Fetch: self.fetch, HasArrived: self.has_arrived}",
+                """
+                async def take(request: Take) -> Done:
+                    if isinstance(self.has_arrived(request.install), NotYet):
+                        await self.rsm.submit(request.install)
+                    return Done()
+
+                handlers = {Execute: self.execute, Take: take}
+                """,
+            ),
+            Edit(SERVER, "self._start(self._take, self.group.config.num, shard, servers)", "pass"),
+            Edit(
+                SERVER,
+                "if await ask_in_turn(self.host, servers, HasArrived(num, shard)):",
+                """
+                _, data = self.group.leaving.get((num, shard), ([], None))
+                if data and await ask_in_turn(self.host, servers, Take(Install(num, shard, data))):
+                """,
+            ),
+        ),
+        when=f"B6 and {PULL}",
+        suites=PART_B,
+        spends=("the reply to a fetch",),
     ),
     on_plain(
         "no call of a plain solution times out, and new clerks know the configuration",
