@@ -10,9 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Coroutine, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from types import MappingProxyType
-from typing import Annotated, Any, Final, Literal, NamedTuple
-
-from msgspec import Meta
+from typing import Any, Final, Literal, NamedTuple
 
 from labs.cluster import Clerk, Cluster, NotInTime, programs
 from labs.cluster.episode_trap import BLOCKED_AFTER_SECONDS, REACTION_SECONDS
@@ -25,7 +23,6 @@ from labs.cluster.verdicts import judge
 from labs.support.text import shown
 from labs.traces.events import EventData
 
-Seconds = Annotated[float, Meta(ge=0, le=60)]
 Verb = Literal["get", "put", "append", "put_empty", "put_large", "append_same", "append_many"]
 
 FAULT_SETTLE_SECONDS: Final = 0.11
@@ -271,13 +268,13 @@ class Player(Stage, ABC):
             self.cluster.resume(self._paused.pop(0))
 
     @step
-    async def wait(self, seconds: Seconds) -> None:
+    async def wait(self, seconds: float) -> None:
         """Let some time pass."""
         self.say(f"Wait for {seconds:g} s.")
         await self.cluster.sleep(seconds)
 
     @step
-    async def retry(self, role: str, within: Seconds) -> None:
+    async def retry(self, role: str, within: float) -> None:
         """Let the first clerk that waits for an answer give up its call, and reach only the servers with this role."""
         clerk = next((name for name in self.clerks if not self.is_free(name)), "")
         servers = await self.names_of(role)
@@ -319,7 +316,7 @@ class StorePlayer(Player):
         return "do", verb, key, clerk or swarm.pick(1, 1, 1, 2), role, swarm.pick(0.3, 0.3, 0.3, 0.02, 0)
 
     @step
-    async def do(self, verb: Verb, key_index: int, clerk: int, role: str, within: Seconds) -> None:
+    async def do(self, verb: Verb, key_index: int, clerk: int, role: str, within: float) -> None:
         """Begin an operation with a `free_clerk`, and wait up to `within` seconds for its answer."""
         name = await self.free_clerk(clerk, role)
         if not name:

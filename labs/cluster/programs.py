@@ -9,7 +9,7 @@ import inspect
 import re
 from collections.abc import Callable, Collection, Coroutine, Iterable, Iterator
 from random import Random
-from typing import Any, Final, Literal, TypeVar, get_args, get_origin
+from typing import Annotated, Any, Final, Literal, TypeVar, get_args, get_origin
 
 import msgspec
 
@@ -19,6 +19,8 @@ F = TypeVar("F", bound=Callable[..., Coroutine[Any, Any, None]])
 ProgramStep = tuple[str | int | float, ...]
 """One step of a program: the name of a method with `@step`, and then its arguments, as in `("kill", "primary")`."""
 
+_Seconds = Annotated[float, msgspec.Meta(ge=0, le=60)]
+
 SEPARATOR: Final = "/"
 _WORD: Final = r"[\w.-]+"
 _NAME: Final = re.compile(rf"start(:{_WORD})*(/{_WORD}(:{_WORD})*)*")
@@ -27,8 +29,9 @@ _NAME: Final = re.compile(rf"start(:{_WORD})*(/{_WORD}(:{_WORD})*)*")
 def step(method: F) -> F:
     """Mark a method of a `Player` as a step of its programs.
 
-    Annotate each parameter with `int`, `float`, `str` or a `Literal`. A parameter whose name ends with `role` takes one
-    of the player's `roles`. Shrinking deletes steps, so a step must do nothing in a state in which it makes no sense.
+    Annotate each parameter with `int`, `str`, a `Literal`, or `float` for a time of up to 60 seconds. A parameter whose
+    name ends with `role` takes one of the player's `roles`. Shrinking deletes steps, so a step must do nothing in a
+    state in which it makes no sense.
     """
     method.is_step = True  # type: ignore[attr-defined]
     return method
@@ -76,7 +79,7 @@ def _argument(word: str, parameter: inspect.Parameter, roles: Collection[str]) -
             raise ValueError(f"{word!r} must be one of {', '.join(choices)}")
         return choices[word]
     try:
-        return msgspec.convert(word, kind, strict=False)
+        return msgspec.convert(word, _Seconds if kind is float else kind, strict=False)
     except msgspec.ValidationError as error:
         raise ValueError(f"{word!r} does not fit: {error}") from None
 

@@ -750,7 +750,7 @@ async def test_much_was_missed(cluster: Cluster) -> None:
         while not await peers.knowing(seq, ["px-4"]) and cluster.now() < end:
             await cluster.sleep(0.1)
     await cluster.kill("px-4")
-    if cluster.parameters.get("repeated_announcements", True):
+    if cluster.has_rule("A9"):
         part(cluster, "03", "12")
         for seq in range(12):
             with about(rules="A9"):

@@ -1,17 +1,15 @@
 """Generated scenarios for Paxos. `lab test --for` plays them, and they give no points."""
 
 from collections.abc import Iterator
-from typing import Annotated, Literal
+from typing import Literal
 
 from lab2_recovery import check_peers
-from msgspec import Meta
 from paxos_helpers import Peers
 from replica_player import ReplicaPlayer
 
 from labs.testing import Cluster, ProgramStep, Swarm, graded, shown, step
 
 SUITE = "paxos"
-Instance = Annotated[int, Meta(ge=0)]
 
 
 class PeersPlayer(ReplicaPlayer):
@@ -42,7 +40,7 @@ class PeersPlayer(ReplicaPlayer):
         self.servers = self.peers.names
 
     @step
-    async def propose(self, role: str, seq: Instance, kind: Literal["text", "empty"], seconds: float) -> None:
+    async def propose(self, role: str, seq: int, kind: Literal["text", "empty"], seconds: float) -> None:
         """Call Start at a peer, wait for some seconds, and ask each peer for the result."""
         for number in (await self._awake(role))[:1]:
             value = "" if kind == "empty" else f"({len(self.cluster.played)})"
@@ -52,7 +50,7 @@ class PeersPlayer(ReplicaPlayer):
             await self.peers.knowing(seq, list(filter(self.is_awake, self.servers)))
 
     @step
-    async def done(self, role: str, seq: Instance) -> None:
+    async def done(self, role: str, seq: int) -> None:
         """Call Done at these peers."""
         if numbers := await self._awake(role):
             self.say(f"Done({seq}) at {', '.join(self.servers[number] for number in numbers)}.")
@@ -60,7 +58,7 @@ class PeersPlayer(ReplicaPlayer):
             await self.peers.finish(number, seq)
 
     @step
-    async def look(self, seq: Instance) -> None:
+    async def look(self, seq: int) -> None:
         """Call Status, Min and Max at each peer."""
         self.say(f"Status({seq}), Min() and Max() at each peer.")
         for number in await self._awake("all"):

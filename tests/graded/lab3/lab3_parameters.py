@@ -28,11 +28,6 @@ def calls_time_out(parameters: Parameters) -> bool:
     return bool(parameters.get("timeouts", True))
 
 
-def reports_deletion(parameters: Parameters) -> bool:
-    """Whether the course has the rules B6 and B9, so that a shard that is reported as gone must be at its new group."""
-    return bool(parameters.get("reports_deletion", True))
-
-
 def is_unhurried(parameters: Parameters) -> bool:
     """Whether the added tests are `unhurried`, too. An idle replica may need long to catch up at its first request."""
     return bool(parameters.get("unhurried"))

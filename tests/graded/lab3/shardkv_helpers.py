@@ -2,9 +2,9 @@
 
 The servers of group 100 are kv-100-0, kv-100-1 and kv-100-2. Each test starts its own service. It changes
 configurations with the master clerk mck. A configuration is carried out when each group answers Gets in its shards. If
-the servers report this with GetShards, the test need not try it. Only the tests of rules B6 and B9 fail without these
-reports, or without the deletion of moved shards. After each test, all requests and replies of the clerks are also
-checked for linearizability.
+the servers report this with GetShards, the test need not try it. Only the tests of rules B6 and B9, the storm and the
+attack fail without these reports, or without the deletion of moved shards. After each test, all requests and replies of
+the clerks are also checked for linearizability.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ from functools import partial
 from itertools import chain, product
 from typing import Any, Final, Self, TypeVar
 
-from lab3_parameters import is_unhurried, masters_push, plain_changes, reports_deletion, shard_count
+from lab3_parameters import is_unhurried, masters_push, plain_changes, shard_count
 from majority_scenarios import Scenarios, store_scenarios
 
 from common.host import CallRefused
@@ -544,7 +544,7 @@ class Service(Asking):
 
         A server in an older configuration does not count, because it may not even have received the shard yet.
         """
-        if self.masters_push or not reports_deletion(self.cluster.parameters):
+        if self.masters_push or not (self.cluster.has_rule("B6") and self.cluster.has_rule("B9")):
             return []
         config = await self.config()
         said = await self.look(*self.servers(*self.groups[gid]))

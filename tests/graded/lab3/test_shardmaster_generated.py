@@ -2,11 +2,10 @@
 
 from collections.abc import Iterator
 from itertools import pairwise
-from typing import Annotated, Final, Literal
+from typing import Final, Literal
 
 from lab3_parameters import plain_changes
 from lab3_recovery import check_master_recovery
-from msgspec import Meta
 from replica_player import ReplicaPlayer
 from shardmaster_helpers import Change, Clerk, Masters, check_fewest_moves, said
 
@@ -15,7 +14,6 @@ from labs.testing import Cluster, ProgramStep, Swarm, about, graded, step
 
 SUITE = "shardmaster"
 FIRST_GROUPS: Final = (1, 2, 3)
-Gid = Annotated[int, Meta(ge=1, le=1000)]
 
 
 class MastersPlayer(ReplicaPlayer):
@@ -63,23 +61,23 @@ class MastersPlayer(ReplicaPlayer):
             await self.reader.join(gid)
 
     @step
-    async def join(self, gid: Gid, role: str, within: float) -> None:
+    async def join(self, gid: int, role: str, within: float) -> None:
         """Begin a Join. If the rules allow it, each Join of a group has another server."""
         suffix = "" if plain_changes(self.cluster.parameters) else f"-{len(self.cluster.played)}"
         await self._send(Join(gid, [f"kv-{gid}{suffix}"]), role, within)
 
     @step
-    async def leave(self, gid: Gid, role: str, within: float) -> None:
+    async def leave(self, gid: int, role: str, within: float) -> None:
         """Begin a Leave."""
         await self._send(Leave(gid), role, within)
 
     @step
-    async def move(self, shard: int, gid: Gid, role: str, within: float) -> None:
+    async def move(self, shard: int, gid: int, role: str, within: float) -> None:
         """Begin a Move."""
         await self._send(Move(shard, gid), role, within)
 
     @step
-    async def query(self, num: Annotated[int, Meta(ge=-1)], role: str, within: float) -> None:
+    async def query(self, num: int, role: str, within: float) -> None:
         """Begin a Query."""
         await self._send(Query(num), role, within)
 
