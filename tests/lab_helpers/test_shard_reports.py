@@ -61,10 +61,11 @@ def failed(names):
 
 @pytest.mark.parametrize("edit", [refuse, renaming("gone", "leaving")], ids=["no reports", "no deletion"])
 @pytest.mark.parametrize("names", [QUICK, pytest.param(TESTS, marks=pytest.mark.slow)], ids=["some", "all"])
-def test_without_reports_or_deletion_only_two_tests_fail(report, edit, names):
+def test_without_reports_or_deletion_only_four_tests_fail(report, edit, names):
     report(edit)
     expected = {"test_moved_shards_are_deleted", "test_group_is_switched_off"}
     assert all({"B6", "B9"} <= set(TESTS[name].grade.rules) for name in expected)
+    expected |= {"test_storm", "test_attack_without_rules"}  # their final check follows the course's rules
     assert failed(names) == expected.intersection(names)
 
 
