@@ -39,8 +39,8 @@ MEMBERS: Final = {
     ),
     "StoreStage": "write read",
     "Player": (
-        "roles __init__ servers clerks killed draw check names_of in_words may_kill play say pending is_awake "
-        "free_clerk ask launch"
+        "roles final_check __init__ servers clerks killed draw check names_of in_words may_kill play say pending "
+        "is_awake free_clerk ask launch"
     ),
     "StorePlayer": "keys draw_large_values draw_operation do",
     "Swarm": "random pick chance rounds",

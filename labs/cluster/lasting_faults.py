@@ -22,7 +22,7 @@ MAX_COPIES: Final = 40
 """At most this many late requests or copies arrive at the end of a fault: the oldest and the newest ones."""
 
 _BEGINNINGS: Final[dict[FaultKind, str]] = {
-    "partition": "Cut the links between {caller} and {callee}.",
+    "partition": "Cut the links from {caller} to {callee}, in both directions.",
     "cut": "Cut the links from {caller} to {callee}.",
     "lose_replies": "Lose {replies} from {callee} to {caller}.",
     "hold": "Hold {requests} from {caller} to {callee}.",
@@ -43,10 +43,7 @@ def describe_fault(kind: FaultKind, caller: str, callee: str, scope: Scope) -> s
     """Describe the beginning of a fault in a sentence."""
     requests, replies = _SCOPES[scope].format("request"), _SCOPES[scope].format("reply")
     sentence = _BEGINNINGS[kind].format(caller=caller, callee=callee, requests=requests, replies=replies)
-    if caller == callee:
-        for same_servers in f"from {caller} to {caller}", f"between {caller} and {caller}":
-            sentence = sentence.replace(same_servers, f"among {caller}")
-    return sentence
+    return sentence.replace(f"from {caller} to {callee}", f"among {caller}") if caller == callee else sentence
 
 
 class Cuts:

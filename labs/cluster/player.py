@@ -52,6 +52,8 @@ class Player(Stage, ABC):
 
     The description is empty if the names say enough.
     """
+    final_check: str = "check the service"
+    """What `check` does, for the last line of a printed program."""
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
@@ -93,15 +95,17 @@ class Player(Stage, ABC):
         By default, this is the program that the user has named with `--episode`, or else the one that the seed draws.
         """
         cluster = self.cluster
-        if not program:
-            cluster.episode = program = cluster.episode or programs.name_of(self.draw(Swarm(cluster.seed)))
-            cluster.episode_triggered = True
+        if not (program or cluster.is_generated):
+            raise ValueError(f"add player={type(self).__name__} to the test's @graded, or give `play` a program")
+        program = program or cluster.episode or programs.name_of(self.draw(Swarm(cluster.seed)))
         (start, arguments), *steps = programs.parse(program, type(self))
+        if cluster.is_generated:
+            cluster.episode, cluster.episode_triggered = program, True
         await fixture(getattr(type(self), start))(self, *arguments)
         for method, arguments in steps:
             cluster.check()
             await getattr(self, method)(*arguments)
-        self._note("End all faults, deliver what they have kept, and check the service.")
+        self._note(f"End all faults, and deliver their messages. Then {self.final_check}.")
         await self._end_all_faults()
         try:
             await self.check()

@@ -38,8 +38,8 @@ def step(method: F) -> F:
 
 
 def is_program(name: str) -> bool:
-    """Whether a text has the form of a program's name."""
-    return _NAME.fullmatch(name) is not None
+    """Whether a value of `--episode` is meant as a program, even if it is mistyped."""
+    return SEPARATOR in name or name.partition(":")[0] == "start"
 
 
 def name_of(program: Iterable[ProgramStep]) -> str:
@@ -49,7 +49,7 @@ def name_of(program: Iterable[ProgramStep]) -> str:
 
 def parse(name: str, player: Any) -> list[tuple[str, list[Any]]]:
     """Return the method and the arguments of each step, for a subclass of `Player`. Raises `ValueError`."""
-    if not is_program(name):
+    if not _NAME.fullmatch(name):
         raise ValueError(f"{name!r} is not a program. It must look like start:3/kill:primary/wait:0.3")
     methods = {name: each for name, each in inspect.getmembers(player) if getattr(each, "is_step", False)}
     program = []

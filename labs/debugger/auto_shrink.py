@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from labs.debugger.fault_descriptions import random_faults
 from labs.debugger.fault_search import FaultSearch
-from labs.debugger.program_shrinking import shrink_program
+from labs.debugger.program_shrinking import ProgramShrinker
 from labs.debugger.schedule_files import Schedule, job_of, run
 from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
 from labs.runner.graded_item import GradedItem
@@ -51,11 +51,12 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
     with SimWorker() as worker:
         if options.episode or not item.is_generated:  # a program that the user has named stays as it is
             return _with_fewer_faults(worker, job, item, failure, progress)
-        job = shrink_program(worker, job, failure.finding, progress)
+        shrinker = ProgramShrinker(worker, job, failure.finding, progress)
+        job = shrinker.shrink()
         item = item.for_episode(job.episode)
         shorter = _replace_run(worker, job, item, failure, options)
-        if shorter is None:
-            return None
+        if shorter is None or shrinker.interrupted:
+            return shorter
         with suppress(KeyboardInterrupt):  # the original run is gone, so Ctrl-C keeps the shorter program
             return _with_fewer_faults(worker, job, item, shorter, progress) or shorter
         return shorter

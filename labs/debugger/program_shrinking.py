@@ -18,6 +18,8 @@ from labs.traces.findings import Finding
 
 WORK_BUDGET: Final = 2_000_000
 """The limit for the work of all runs, in steps of the event loop."""
+GO_WORK_BUDGET: Final = 800_000
+"""The same for servers in Go, whose steps take longer."""
 SEEDS_PER_TRY: Final = (1, 6)
 """The number of seeds with which a shorter program is tried, in the first pass and in the second.
 
@@ -25,30 +27,43 @@ Deleting a step shifts all later delays. So with one seed alone, a race would se
 """
 
 
-def shrink_program(worker: SimWorker, job: SimJob, finding: Finding, progress: Callable[[str], object]) -> SimJob:
-    """Return the job with the shortest program found that fails like `job.episode`, and a seed with which it does."""
-    start, *steps = job.episode.split(SEPARATOR)
-    work_left = WORK_BUDGET
+class ProgramShrinker:
+    """The search for a shorter program that fails like `job.episode` has, with this `finding`."""
 
-    def fails(seeds: int, kept: list[str]) -> bool:
-        nonlocal job, work_left
-        progress(f"shrinking the program: {pluralize(job.episode.count(SEPARATOR), 'step')} left")
-        for seed in range(job.seeds[0], job.seeds[0] + seeds):
-            if work_left <= 0:
+    def __init__(self, worker: SimWorker, job: SimJob, finding: Finding, progress: Callable[[str], object]) -> None:
+        self.best = job
+        """The job with the shortest program so far, and a seed with which it fails."""
+        self.interrupted = False
+        self._worker = worker
+        self._finding = finding
+        self._progress = progress
+        self._start, *self._steps = job.episode.split(SEPARATOR)
+        self._work_left = GO_WORK_BUDGET if job.go else WORK_BUDGET
+
+    def shrink(self) -> SimJob:
+        """Search, and return `best`. Ctrl-C ends the search early."""
+        try:
+            for seeds in SEEDS_PER_TRY:
+                self._steps = delete_steps(self._steps, partial(self._fails, seeds))
+        except KeyboardInterrupt:
+            self.interrupted = True
+        return self.best
+
+    def _fails(self, seeds: int, steps: list[str]) -> bool:
+        self._progress(f"shrinking the program: {pluralize(self.best.episode.count(SEPARATOR), 'step')} left")
+        (first_seed,) = self.best.seeds
+        for seed in range(first_seed, first_seed + seeds):
+            if self._work_left <= 0:
                 break
-            shorter = replace(job, episode=SEPARATOR.join([start, *kept]), seeds=[seed])
-            quick = replace(shorter, record_choices=False, digests=False, failed_twice=False, max_steps=work_left)
-            (outcome,) = worker.run(quick)
+            job = replace(self.best, episode=SEPARATOR.join([self._start, *steps]), seeds=[seed])
+            quick = replace(job, record_choices=False, digests=False, failed_twice=False, max_steps=self._work_left)
+            (outcome,) = self._worker.run(quick)
             has_blocked = outcome.runaway or not outcome.steps  # a watchdog has waited for seconds
-            work_left -= WORK_BUDGET // 10 if has_blocked else outcome.steps
-            if outcome.status == "failed" and outcome.finding.is_like(finding):
-                job = shorter
+            self._work_left -= WORK_BUDGET // 10 if has_blocked else outcome.steps
+            if outcome.status == "failed" and outcome.finding.is_like(self._finding):
+                self.best = job
                 return True
         return False
-
-    for seeds in SEEDS_PER_TRY:
-        steps = delete_steps(steps, partial(fails, seeds))
-    return job
 
 
 def delete_steps(steps: list[str], fails: Callable[[list[str]], bool]) -> list[str]:

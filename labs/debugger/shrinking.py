@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from labs.course import Course
-from labs.debugger.program_shrinking import shrink_program
+from labs.debugger.program_shrinking import ProgramShrinker
 from labs.debugger.schedule_files import Schedule, describe_counts, job_of, kind_of, listing, run
 from labs.runner.selection import select_one
 from labs.simulation.choices import Choice
@@ -77,8 +77,11 @@ def shrink(
                 f"{item.name} with seed {seed} has {first.status}, so there is no failure to shrink."
                 f" Run the tests to find a seed that fails{details}"
             )
+        interrupted = False
         if item.is_generated and schedule is None:
-            job = shrink_program(worker, replace(job, episode=first.episode), first.finding, status.update)
+            of_program = ProgramShrinker(worker, replace(job, episode=first.episode), first.finding, status.update)
+            job = of_program.shrink()
+            interrupted = of_program.interrupted
             first = run(worker, job, None)
         item = item.for_episode(first.episode)
         job = replace(job, episode=item.episode)
@@ -89,8 +92,7 @@ def shrink(
                 " seed alone."
             )
             return EXIT_FAILED
-        shrinker = Shrinker(trial, first, runs, seconds, status.update)
-        interrupted = False
+        shrinker = Shrinker(trial, first, 0 if interrupted else runs, seconds, status.update)
         try:
             shrinker.shrink()
         except KeyboardInterrupt:  # the smallest run so far is still useful

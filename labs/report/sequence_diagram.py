@@ -222,4 +222,5 @@ def _tip(start: int, end: int, fate: DeliveryStatus) -> ArrowTip:
 def _text(line: Line, lane_of: Mapping[str, Lane]) -> str:
     """Return the text of a row. It names the servers, unless the row has an arrow between lanes of single servers."""
     is_exact = line.src and line.dst and all(len(lane_of[name].members) == 1 for name in _names(line))
-    return printable_line(line.label if is_exact and line.label else line.text)
+    is_note = not (line.src or line.dst)
+    return printable_line(line.label if line.label and (is_exact or is_note) else line.text)

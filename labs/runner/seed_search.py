@@ -181,6 +181,8 @@ class _SeedSearch:
         seeds = f"seeds {self._first} to {self._newest}" if self._newest > self._first else f"seed {self._first}"
         runs = f"{len(self._passed):,} runs of {pluralize(len(reached), 'test')} passed{end}, with {seeds}."
         unreached = "" if self.failed else not_reached(list(self._items.values()), reached)
+        if self.failed and self.failed[0].is_generated:  # its seed is not in that range
+            runs = f"{len(self._passed):,} runs passed, and the generated program of seed {self.failed[1].seed} failed."
         # Suggest new seeds only if no test is still unreached. Such a test, if a sweep, would skip its first episodes.
         if not unreached:
             runs += f" To continue with new seeds, add --seed {self._newest + 1}."

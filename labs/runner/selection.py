@@ -72,8 +72,8 @@ def select(
     if keyword and keyword.strip():
         items = named_by_keyword(course, items, keyword) or _matching(course, items, keyword)
         asked_for |= _if_all_generated(items)
-    if strict:
-        asked_for.clear()
+    if strict and asked_for:
+        raise BadUsage("generated scenarios give no points, so they cannot be graded. Name other tests")
     items = [item for item in items if search or not item.is_generated or item.id in asked_for]
     if not items:
         raise BadUsage(_why_none(course, targets, keyword, original))

@@ -78,7 +78,7 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
     else:
         lines = _evidence(run, verdict, course, last)
     if lines:
-        lines += fault_evidence.program_lines(run)
+        lines += [line for line in fault_evidence.program_lines(run) if line.time <= last.time]
     lines.sort(key=lambda line: (line.event, line.time))
     if lines or focus.asked is not None:
         lines.append(last)

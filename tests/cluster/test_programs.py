@@ -4,9 +4,12 @@ import pytest
 
 from labs.cluster.programs import Swarm, name_of, parse
 from labs.course import inherited_course
-from labs.debugger.program_shrinking import delete_steps
+from labs.debugger.program_shrinking import ProgramShrinker, delete_steps
 from labs.runner.selection import select_one
+from labs.simulation.job import SimJob
+from labs.simulation.one_run import Outcome
 from labs.testing import graded
+from labs.traces.findings import Finding
 from tests import simulating
 
 COURSE = inherited_course()
@@ -108,6 +111,17 @@ def test_impossible_steps_do_nothing_and_get_no_number():
 @pytest.mark.parametrize("needed", ["", "a", "t", "ajt", "bcdefgh"])
 def test_shrinking_leaves_exactly_the_steps_that_are_needed(needed):
     assert delete_steps(list("abcdefghijklmnopqrst"), set(needed).issubset) == list(needed)
+
+
+def test_ctrl_c_keeps_the_shortest_program_so_far():
+    class Worker:
+        def run(self, job):
+            if job.episode == "start/a":
+                raise KeyboardInterrupt
+            yield Outcome(1, "failed" if "/a" in job.episode else "passed", steps=1)
+
+    shrinker = ProgramShrinker(Worker(), SimJob("", seeds=[1], episode="start/a/b/c/d"), Finding(), str)
+    assert (shrinker.shrink().episode, shrinker.interrupted) == ("start/a/b", True)
 
 
 def test_a_generated_scenario_cannot_give_points():

@@ -39,7 +39,7 @@ def test_they_run_only_in_a_search_or_by_name(targets, options, suites):
 
 
 def test_they_are_never_graded():
-    with pytest.raises(BadUsage):
+    with pytest.raises(BadUsage, match="no points"):
         catalogue(inherited_course(), ["paxos::test_generated"])
 
 
@@ -117,4 +117,16 @@ def test_the_story_says_when_each_step_began(tmp_path):
 @pytest.mark.slow
 def test_a_program_must_fit_its_test():
     assert "kill:ROLE" in refused("test", "pbservice", "--episode", "start:2/kill")
+    assert "start:3" in refused("test", "pbservice", "--episode", "strat:2/kill:primary")
     assert "generated scenario" in refused("test", "viewservice", "--episode", "start:2")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("old", "new", "advice"),
+    [(", player=Counter", "", "player=Counter"), ('yield "increment"', 'yield "add"', "'add'")],
+)
+def test_an_authors_mistake_is_named(example, old, new, advice):
+    file, _ = example
+    file.write_text(file.read_text().replace(old, new))
+    assert advice in lab("test", f"{file}::test_generated", "--world", "sim", "--for", "1m", status=1).stdout

@@ -2,19 +2,24 @@
 
 import pytest
 
-from labs.course.mistakes import Mistake
+from labs.cluster.programs import Swarm
+from labs.course import read_course
+from labs.course.mistakes import Edit, Mistake, plant
 from labs.mistakes.trial import trial
 from labs.runner.options import TestOptions as Options
 from labs.runner.selection import select, select_one
+from tests import simulating
 from tests.commands import lab
 from tests.solutions.test_tabled_mistakes import COURSE, TABLED, reference_of
 from tests.solutions.unseen import package_of
+from tests.stages.solutions import write_solution
 
 FOUND = {
     "pbservice": "the duplicate table stays behind",
     "paxos": "an acceptor accepts without looking at what it promised",
     "paxosrsm": "holes are not filled",
     "kvpaxos": "a retry is a new request",
+    "shardmaster": "a clerk gives a retried request a new number",
     "shardkv": "the duplicate table stays behind when a shard moves",
 }
 """For each suite, a mistake of the tables that needs a fault."""
@@ -49,3 +54,34 @@ def test_programs_find_a_mistake(suite):
     with trial(mistake, reference_of(item.suite.lab), Options(course=COURSE, world="sim")) as planted:
         *_, last = planted.run(item, range(1, 301), until_failure=True, digests=False)
     assert last.status == "failed"
+
+
+@pytest.mark.parametrize("suite", ["shardmaster", "shardkv"])
+@pytest.mark.parametrize("dropped", [[], ["lab3::A13"], ["lab3::A11", "lab3::B11"]])
+def test_a_replica_of_lab_3_restarts_only_in_a_course_with_restarts_and_timeouts(suite, dropped, tmp_path):
+    (tmp_path / "course.toml").write_text(f"without_rules = {dropped}")
+    player, drawn = select_one(COURSE, f"{suite}::test_generated").grade.player, set()
+
+    async def draw(cluster):
+        for seed in range(200):
+            drawn.update(method for method, *_ in player(cluster).draw(Swarm(seed)))
+
+    simulating.run(draw, "lab3_shardkv", rules=read_course(str(tmp_path)).rules("lab3_shardkv"))
+    assert drawn & {"kill", "restart"} == ({"kill"} if dropped else {"kill", "restart"})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("dropped", "status"), [([], 1), (["lab2::A6"], 0)])
+def test_an_attack_demands_forgetting_only_if_the_course_does(dropped, status, tmp_path):
+    (tmp_path / "course.toml").write_text(f"without_rules = {dropped}")
+    ignores_done = Edit("paxos/paxos.py", "", "Paxos.done = lambda self, seq: None")
+    plant(Mistake("", "", "", (ignores_done,), ()), package_of("lab2-textbook", tmp_path / "old"), tmp_path / "mine")
+    options = "--course", tmp_path / "course.toml", "--submission", tmp_path / "mine", "--world", "sim", "--seed", 1
+    lab("test", "paxos::test_attack_on_peers", *options, status=status)
+
+
+@pytest.mark.slow
+def test_a_service_that_goes_on_after_a_death_must_survive_its_primary_in_an_edition_too(tmp_path):
+    write_solution(COURSE, "lab1", 4, tmp_path)  # it does not replicate yet
+    options = "--edition", "mit2015", "--submission", tmp_path, "--world", "sim", "--seed", 1
+    lab("test", "pbservice", "--episode", "start:3/restart:idle", *options, status=1)

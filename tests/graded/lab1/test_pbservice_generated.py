@@ -33,6 +33,7 @@ LINKS: Final = (
 class PrimaryBackupPlayer(StorePlayer):
     """The view server, up to three servers, and four clerks. ck-3 and ck-4 rarely act, so their view gets old."""
 
+    final_check = "start a backup if needed, read, kill the primary, and read again"
     roles = MappingProxyType(
         {
             "primary": "the primary",
@@ -124,7 +125,7 @@ class PrimaryBackupPlayer(StorePlayer):
     async def start(self, servers: Literal[0, 1, 2, 3]) -> None:
         """Start the service. If it has a server, each clerk appends once, and so learns that pb-1 is primary."""
         parts = ["vs", "pb-1 (primary)", "pb-2 (backup)", "pb-3 (spare)"][: 1 + servers]
-        self.say(f"Start {', '.join(parts)}." + (' Each clerk appends to "a".' if servers else ""))
+        self.say(f"Start {', '.join(parts)}." + (' Each clerk appends its number to "a".' if servers else ""))
         self.service = await Service.start(self.cluster, servers)
         self.servers = ["vs", *SERVERS]
         self.clerks = [f"ck-{number}" for number in range(1, 5)]

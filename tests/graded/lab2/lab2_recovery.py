@@ -30,7 +30,7 @@ async def check_peers(peers: Peers) -> None:
     instances = [seq for seq in peers.proposed if seq > max(peers.done.values())]
     for seq in instances:
         proposers = [name for name in voters if name in peers.proposers[seq]]
-        if proposers:
+        if proposers and cluster.has_rule("A5"):
             await peers.until_decided(seq, proposers, hint="a proposer must try until its instance is decided")
         if voters == peers.names and cluster.has_rule("A9"):
             await peers.until_decided(seq, hint="each peer must learn the decision without proposing")
@@ -42,7 +42,7 @@ async def check_peers(peers: Peers) -> None:
         if voters and seq in instances:
             await peers.until_decided(seq, voters)
         await peers.knowing(seq)
-    if voters == peers.names:
+    if voters == peers.names and cluster.has_rule("A6") and cluster.has_rule("A12"):
         await _check_forgetting(peers)
 
 

@@ -11,8 +11,6 @@ class ReplicaPlayer(Player):
     """Three or five replicas. A role is the number of one, or `all`. A subclass adds the operations."""
 
     roles = MappingProxyType(dict.fromkeys(["0", "1", "2", "3", "4", "all", "clerk"], ""))
-    restart_rule = "B6"
-    """The rule that lets a replica restart."""
     has_clerks = True
     duel_probability = 0.15
     count = 3
@@ -25,6 +23,10 @@ class ReplicaPlayer(Player):
     def draw_rival(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:
         """Draw an operation that competes with those at the other replicas."""
         return self.draw_request(swarm, role)
+
+    def may_restart(self) -> bool:
+        """Whether the course's rules let a replica restart."""
+        return self.cluster.has_rule("B6")
 
     def group(self, name: str) -> Sequence[str]:
         return self.servers if name in self.servers else ()
@@ -55,7 +57,7 @@ class ReplicaPlayer(Player):
                 yield from self.draw_rival(swarm, one)
             for voter in voters:
                 yield "deliver", one, voter, swarm.pick(1, 1, 2, 2, 3), swarm.pick("all", "newest")
-            if swarm.chance(swarm.pick(0.0, 0.0, 0.3)) and self.cluster.has_rule(self.restart_rule):
+            if swarm.chance(swarm.pick(0.0, 0.0, 0.3)) and self.may_restart():
                 yield "restart", voters[0]
             if swarm.chance(swarm.pick(0.0, 0.1, 0.4)):  # lose all that is held, so that the rivals try again
                 yield "fault", "hold", "all", "all", "all"
@@ -87,7 +89,7 @@ class ReplicaPlayer(Player):
     def _draw_event(self, swarm: Swarm) -> Iterator[ProgramStep]:
         match swarm.pick("request", "request", "request", "request", "fail", "clerk", "wait"):
             case "fail":
-                restart = "restart" if self.cluster.has_rule(self.restart_rule) else "kill"
+                restart = "restart" if self.may_restart() else "kill"
                 yield swarm.pick("kill", restart, restart, "pause"), self._draw_replica(swarm)
             case "clerk" if self.has_clerks:
                 yield ("retry", self._draw_replica(swarm), 0.3) if swarm.chance(0.8) else ("restart_clerk",)

@@ -17,6 +17,7 @@ class PeersPlayer(ReplicaPlayer):
 
     has_clerks = False
     duel_probability = 0.6
+    final_check = "let the peers decide and forget all instances"
     peers: Peers
 
     def draw_rival(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:

@@ -3,7 +3,7 @@
 The original course had no tests of this part. In these tests, the state machine is a list of strings: an operation adds
 one string, and its result is the index of that string. Each test starts its own replicas rsm-0, rsm-1 … and compares
 every reply with the list that all replicas must agree on. Most tests end with `flush`, which submits one more operation
-to each replica. So only two tests need replicas that catch up by themselves (rule B4).
+to each replica. So only two tests, the storm and the attack need replicas that catch up by themselves (rule B4).
 """
 
 import asyncio

@@ -18,6 +18,7 @@ class ListPlayer(ReplicaPlayer):
     """Replicas of a list. `Replicas` compares each reply with all earlier ones."""
 
     has_clerks = False
+    final_check = "compare the lists of all replicas"
     replicas: Replicas
 
     def __init__(self, cluster: Cluster) -> None:

@@ -17,6 +17,8 @@ from shardmaster_helpers import NEWEST, Asked, Masters, check_history, check_ord
 from common.protocol import NOBODY, Config, Query
 from labs.testing import A_WHILE, ANSWER_WITHIN, Clerk, about
 
+DELETE_WITHIN: Final = 20.0
+"""Seconds until no server has an old copy of a shard. A replica may need 15 of them to catch up (rule A14)."""
 COMPARED_CONFIGURATIONS: Final = 10
 """The masters are compared on this many of the newest configurations. A difference is passed on to later ones."""
 
@@ -113,4 +115,4 @@ async def _check_deletion(service: Service) -> None:
 
     what = f"each server to have exactly the shards of its group in configuration {config.num}"
     with about(rules="A14 B6 B9"):
-        await service.until(has_only_own_shards, what, *service.cluster.restarted, within=2 * SETTLE_WITHIN)
+        await service.until(has_only_own_shards, what, *service.cluster.restarted, within=DELETE_WITHIN)

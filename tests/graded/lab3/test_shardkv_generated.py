@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from types import MappingProxyType
 from typing import Final, Literal
 
-from lab3_parameters import masters_push, plain_changes
+from lab3_parameters import calls_time_out, masters_push, plain_changes
 from lab3_recovery import check_group_recovery
 from shardkv_helpers import A, B, Change, Service
 
@@ -29,6 +29,7 @@ class GroupsPlayer(StorePlayer):
     roles = MappingProxyType(
         {part + replica: "" for part in PARTS for replica in ("", ".0", ".1", ".2")} | {"ck-1": ""}
     )
+    final_check = "wait for all moves, and read at each replica"
     service: Service
     reader: Clerk
 
@@ -79,7 +80,8 @@ class GroupsPlayer(StorePlayer):
                 yield self._draw_change(swarm)
             case "fail":
                 part = swarm.pick("owner", "next", "masters")
-                restart = "restart" if self.cluster.has_rule("A11" if part == "masters" else "B11") else "kill"
+                may_restart = self.cluster.has_rule("A11" if part == "masters" else "B11")
+                restart = "restart" if may_restart and calls_time_out(self.cluster.parameters) else "kill"
                 if part != "masters" or not plain_changes(self.cluster.parameters):
                     yield swarm.pick("kill", restart, "pause"), part + self._draw_replica(swarm)
             case "other":
@@ -111,9 +113,10 @@ class GroupsPlayer(StorePlayer):
         service.masters = service.masters[:masters]
         service.groups = {gid: service.groups[gid][:size] for gid, size in sizes.items()}
         self.keys = [*service.keys[:2], f"{service.keys[0]}b"]
+        groups = ", ".join(f"{size} in group {gid}" for gid, size in sizes.items())
         self.say(
-            f'Start group {A} with shard 0 (key "{self.keys[0]}") and group {B} with shard 1 (key "{self.keys[1]}"). '
-            f"Each clerk appends once."
+            f'Start the servers: {groups}. Group {A} has shard 0 (key "{self.keys[0]}"), and group {B} has shard 1 '
+            f'(key "{self.keys[1]}"). Each clerk appends its number to one key.'
         )
         await service.start_all()
         await service.join(A, B)

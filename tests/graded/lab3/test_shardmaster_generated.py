@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Final, Literal
 
-from lab3_parameters import plain_changes
+from lab3_parameters import calls_time_out, plain_changes
 from lab3_recovery import check_master_recovery
 from replica_player import ReplicaPlayer
 from shardmaster_helpers import Change, Clerk, Masters, check_fewest_moves, said
@@ -19,9 +19,13 @@ FIRST_GROUPS: Final = (1, 2, 3)
 class MastersPlayer(ReplicaPlayer):
     """The masters and four clerks. No change is sent twice, so each configuration shows which request has made it."""
 
-    restart_rule = "A11"
+    final_check = "compare the configurations of all masters"
     masters: Masters
     reader: Clerk
+
+    def may_restart(self) -> bool:
+        """A restarted master need not answer, so its callers must have timeouts."""
+        return self.cluster.has_rule("A11") and calls_time_out(self.cluster.parameters)
 
     def draw(self, swarm: Swarm) -> Iterator[ProgramStep]:
         self._only_moves = swarm.chance(0.3)
