@@ -31,7 +31,7 @@ MEMBERS: Final = {
     "Storm": "__init__ deaths slowness survivors rage",
     "Attack": "__init__ servers killed may_lose_disk rage",
     "Trap": "caught next held close release drop repeat",
-    "Message": "src dst method is_reply is_held release drop repeat hang_up text",
+    "Message": "src dst method is_reply is_held release drop repeat hang_up text size",
     "Stage": (
         "repeats episode_rules __init__ caught stalled role callee_role group weight is_needed sweep release repeat "
         "long_meanwhiles ten_seconds_pass the_caller_is_cut_off_for_ten_seconds go_on crash ends_with_disks confine "

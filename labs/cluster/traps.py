@@ -10,7 +10,10 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Final
 
+import msgspec
+
 from labs.cluster.waiting import Timing
+from labs.support.text import params_text
 
 MAX_HELD_MESSAGES: Final = 2000
 """A trap or a link holds at most this many messages. Further ones are lost: a longer list would block the harness."""
@@ -62,9 +65,17 @@ class Message(ABC):
         """Mark the message as held. The catcher that calls this must keep it."""
         self.is_held = True
 
-    @abstractmethod
     def text(self) -> str:
         """Return the fields of the message as readable text."""
+        return params_text(self._encoded())
+
+    @property
+    def size(self) -> int:
+        """The size of the message's fields as MessagePack, in bytes."""
+        return len(memoryview(self._encoded()))
+
+    @abstractmethod
+    def _encoded(self) -> bytes | msgspec.Raw: ...
 
     @abstractmethod
     def _pass_on(self) -> None: ...

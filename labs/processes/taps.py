@@ -33,7 +33,6 @@ from common.wire import (
 from labs.cluster.faults import NONE, Faults, MessageFate, Slowdown
 from labs.cluster.traps import Interceptor, Message, is_caught
 from labs.processes.paced_channel import PacedChannel
-from labs.support.text import params_text
 from labs.traces.events import NO_DATA, Event, EventData, Kind
 from labs.traces.kinds import FailReason
 from labs.traces.message_bodies import MAX_BODY_LENGTH, body_of, truncate_text
@@ -317,8 +316,8 @@ class TappedMessage(Message):
     def hang_up(self) -> None:
         self._call.fail("closed")
 
-    def text(self) -> str:
-        return params_text(self._call.frame.params if self._reply is None else self._reply.result)
+    def _encoded(self) -> msgspec.Raw:
+        return self._call.frame.params if self._reply is None else self._reply.result
 
     def _pass_on(self) -> None:
         if self._reply is None:

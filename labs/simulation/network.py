@@ -44,7 +44,6 @@ from labs.simulation.choices import Choices, Leg
 from labs.simulation.digest import Digest
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import OWNER, SimFuture, SimHandle, SimLoop, wake
-from labs.support.text import params_text
 from labs.traces.events import NO_DATA, Event, EventData, Kind
 from labs.traces.kinds import FailReason, Subkind
 from labs.traces.message_bodies import body_of
@@ -643,11 +642,11 @@ class SimMessage(Message):
             self.call.hung_up = True
             self._network.fail(self.call, "closed", "the connection was closed")
 
-    def text(self) -> str:
+    def _encoded(self) -> bytes:
         if self._reply is None:
-            return params_text(self.call.params)
+            return self.call.params
         result, _ = self._reply
-        return params_text(result)
+        return result
 
     def _pass_on(self) -> None:
         network, call = self._network, self.call

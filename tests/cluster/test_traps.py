@@ -3,8 +3,9 @@
 import math
 
 import pytest
-from echo_lab.roles import Texts
+from echo_lab.roles import Echo, Texts
 
+from common.wire import encode
 from tests.cluster.test_faults import SOON, begin, received, start, strike
 
 LAB = "echo_lab"
@@ -41,6 +42,19 @@ def test_a_caught_message(play, replies, faults, then, result, arrived):
         assert await call == result
         if arrived is not None:
             await received(cluster, *arrived)
+
+    play(scenario)
+
+
+def test_a_message_has_the_size_of_its_encoded_fields(play):
+    async def scenario(cluster):
+        await start(cluster)
+        for text in "x", "x" * 100_000:
+            requests = cluster.trap("a", "b", "Echo", holds=False)
+            replies = cluster.trap("a", "b", "Echo", replies=True, holds=False)
+            await begin(cluster, text)
+            assert requests.caught[0].size == len(encode(Echo(text, 0.0)))
+            assert replies.caught[0].size == len(encode(text))
 
     play(scenario)
 

@@ -249,8 +249,7 @@ async def test_lost_reply_of_backup(cluster: Cluster) -> None:
 
 def carries(message: Message, characters: int) -> bool:
     """Whether a message is large enough for a random value of this length, even if that is compressed."""
-    size, _, unit = message.text().partition(" ")  # a large message is shown only as its size
-    return unit == "bytes" and size.isdecimal() and int(size) >= characters / 3
+    return message.size >= characters / 3
 
 
 def is_data(message: Message) -> bool:
