@@ -148,6 +148,19 @@ STATES = [
         ),
         ("test_backup_restarts_in_its_view",),
     ),
+    Mistake(
+        "",
+        "a server keeps its store in each view, and operations travel between the parts of a transfer",
+        "If the service loses its very first Append, a former backup still has it.",
+        (
+            Edit(
+                SERVER,
+                "self.store = Store()\nfor _, answer in self.waiting.values():",
+                "for _, answer in self.waiting.values():",
+            ),
+        ),
+        ("test_backup_comes_back",),
+    ),
 ]
 
 MISTAKES = {"lab1_one_at_a_time": ONE_AT_A_TIME, "lab1_states": STATES}
