@@ -6,7 +6,17 @@ from functools import cache
 from typing import Final
 
 from viewservice_helpers import Players, about_newest_view
-from viewservice_orders import ENDS_WITH_A_LATE_PING, FALLS_SILENT, LAGS, RECOVERS, RESTARTS, STARTS, Event, Order
+from viewservice_orders import (
+    ENDS_WITH_A_LATE_PING,
+    FALLS_SILENT,
+    LAGS,
+    RECOVERS,
+    RESTARTS,
+    SEEMS_TO_RESTART,
+    STARTS,
+    Event,
+    Order,
+)
 
 from labs.testing import Cluster, graded
 
@@ -37,6 +47,8 @@ GRADED: Final = [
     [*UNACKNOWLEDGED, ("pb-1", FALLS_SILENT), ("pb-1", RESTARTS)],
 ]
 """The orders of every run."""
+LATE_FIRST_PING: Final = [*PAIR_WITHOUT_DATA, ("pb-1", SEEMS_TO_RESTART), ("pb-2", FALLS_SILENT)]
+"""One more order for a course with rule B11, in which pb-2 cannot take over."""
 LENGTH: Final = 3
 SEEDS: Final = 20
 """This many seeds in a row play all orders of `LENGTH` events."""
@@ -89,11 +101,12 @@ async def test_short_orders(cluster: Cluster) -> None:
     """The views follow the rules in each short order of Pings, silences and restarts.
 
     Up to three servers start, restart, fall silent and recover. A server that "lags" pings with an old number: as
-    primary it acknowledges nothing, and as backup it does not report the data. Each run plays the same eighteen orders.
+    primary it acknowledges nothing, and as backup it does not report the data. Each run plays the same fixed orders.
     In the simulation, twenty seeds together also play all orders of three events, which do not count for points.
     Catches: a view server that handles each event alone, but not a second one while it still waits because of the
-    first.
+    first; a view server that still takes a late Ping(0) for a restart after the next Ping (rule A8).
     """
-    await play_side_by_side(cluster, GRADED)
+    backup_reports = cluster.parameters.get("acknowledges_at_once", True)
+    await play_side_by_side(cluster, [*GRADED, LATE_FIRST_PING] if backup_reports else GRADED)
     if cluster.world == "sim":
         await play_side_by_side(cluster, all_orders()[cluster.seed % SEEDS :: SEEDS])

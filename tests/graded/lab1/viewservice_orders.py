@@ -21,6 +21,8 @@ LAGS: Final = "lags"
 RECOVERS: Final = "recovers"
 """It is no longer silent, and no longer lags."""
 ENDS_WITH_A_LATE_PING: Final = "falls silent after a late Ping"
+SEEMS_TO_RESTART: Final = "keeps its data while an old Ping(0) arrives"
+"""Its next Ping corrects that (rule A8)."""
 
 SETTLED_AFTER: Final = 3
 """The next event comes when the view has been right for this many ping intervals."""
@@ -104,6 +106,8 @@ class Order:
             server.lags_at = None
         elif action == ENDS_WITH_A_LATE_PING and server.sent > 1:
             await self._ping(name, server.sent - 1)
+        elif action == SEEMS_TO_RESTART:
+            await self._ping(name, 0)
 
     async def _settle(self) -> None:
         """Ping until the view stays the same, and no rule calls for another."""

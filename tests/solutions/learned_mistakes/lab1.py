@@ -163,4 +163,20 @@ STATES = [
     ),
 ]
 
-MISTAKES = {"lab1_one_at_a_time": ONE_AT_A_TIME, "lab1_states": STATES}
+PULLING_BACKUP = [
+    Mistake(
+        "",
+        "the next Ping does not correct a late Ping(0)",
+        "The view service waits forever for a dead backup, although the primary has the data.",
+        (
+            Edit(
+                "viewservice/views.py",
+                "self.restarted.discard(server)  # if it was there, an old Ping(0) had arrived late",
+                "pass",
+            ),
+        ),
+        ("test_short_orders",),
+    ),
+]
+
+MISTAKES = {"lab1_one_at_a_time": ONE_AT_A_TIME, "lab1_pulling_backup": PULLING_BACKUP, "lab1_states": STATES}
