@@ -25,9 +25,10 @@ class Service(Asking):
 
     @classmethod
     @fixture
-    async def start(cls, cluster: Cluster, count: int, disks: bool = False) -> Self:
-        """Start `count` servers, each with a disk if `disks` is true."""
+    async def start(cls, cluster: Cluster, count: int, disks: bool = False, prefix: str = "kv") -> Self:
+        """Start `count` servers, each with a disk if `disks` is true. A second service needs another `prefix`."""
         service = cls(cluster, count)
+        service.servers = [f"{prefix}-{number}" for number in range(count)]
         for name in service.servers:
             await cluster.start("kvpaxos", name, disk=disks, servers=service.servers)
         return service
@@ -64,7 +65,7 @@ class Service(Asking):
 
     def part(self, *groups: str) -> None:
         """Split the servers into groups that cannot reach each other. "02" stands for kv-0 and kv-2."""
-        self.cluster.partition(*([f"kv-{number}" for number in group] for group in groups))
+        self.cluster.partition(*([self.servers[int(number)] for number in group] for group in groups))
 
     def corner(self, ck: Clerk, *numbers: int) -> None:
         """From now on, let the clerk reach only the servers with these numbers."""

@@ -328,8 +328,9 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
     """When a partition ends, waiting operations are answered within three seconds.
 
     Each of five servers is cut off from all others and gets an operation. After twelve seconds the partition ends.
-    During these twelve seconds, three other clerks reach no server at all. Catches: a server or clerk that retries
-    without a pause, or with pauses that keep growing.
+    During these twelve seconds, three other clerks reach no server at all. Two other services, kx and ky, are split for
+    twelve and eight seconds, and get only one operation each. Catches: a server or clerk that retries without a pause,
+    or with pauses that keep growing.
     """
     most = 400
     service = await Service.start(cluster, 5)
@@ -339,12 +340,19 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
         cluster.tap(name, Faults(request_lost=1.0), sources=[clerk.name for clerk in lost])
     for clerk in at:
         await service.append(clerk, "a", "1")
+    # The first server that retries can wake all others of its service. And a pause that keeps doubling may happen to
+    # end soon after twelve seconds, or soon after eight, but not both.
+    kx, ky = [await Service.start(cluster, 3, prefix=prefix) for prefix in ("kx", "ky")]
+    at_kx, at_ky = await kx.clerk("ck-at-kx", 0), await ky.clerk("ck-at-ky", 0)
     service.part("0", "1", "2", "3", "4")
-    appends: list[asyncio.Task[None]] = []
+    kx.part("0", "1", "2")
+    appends = {at_kx.name: cluster.spawn(at_kx.append("x", "2"))}
     began = cluster.now()
     for clerk in (*lost, *at):
-        appends.append(cluster.spawn(clerk.append("a" if clerk in at else "b", "2")))
+        appends[clerk.name] = cluster.spawn(clerk.append("a" if clerk in at else "b", "2"))
         await cluster.sleep(0.5)
+    ky.part("0", "1", "2")
+    appends[at_ky.name] = cluster.spawn(at_ky.append("y", "2"))
     await cluster.sleep(12.0 - 8 * 0.5)
     calls, seconds = cluster.calls("kv-0", lost[0].name), cluster.now() - began
     if calls > most * seconds:
@@ -354,14 +362,16 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
                 f"expected at most {most} a second. Does it pause before it tries again?"
             )
     service.part("01234")
+    kx.part("012")
+    ky.part("012")
     for name in service.servers:
         cluster.untap(name)
 
     def waiting() -> list[str]:
-        return [clerk.name for clerk, append in zip((*lost, *at), appends, strict=True) if not append.done()]
+        return [name for name, append in appends.items() if not append.done()]
 
     def what() -> str:
-        return f"eight Appends to be answered after all links were repaired (still waiting: {', '.join(waiting())})"
+        return f"ten Appends to be answered after all links were repaired (still waiting: {', '.join(waiting())})"
 
     try:
         await cluster.until(lambda: not waiting(), 3.3, what)  # the rule says three seconds

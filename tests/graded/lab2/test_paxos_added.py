@@ -311,9 +311,9 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     """A late message does not bring a forgotten instance back.
 
     px-2 proposes ten or more values of a megabyte, but its messages to px-1 are late by seconds. Meanwhile px-0 and
-    px-2 decide these instances, Done() is called for them at all peers, and px-1 forgets them. In real processes, a
-    leak of this size counts only for Python on Linux. Catches: a peer that opens a forgotten instance again because of
-    a late Prepare or Accept, and then keeps it forever.
+    px-2 decide these instances, Done() is called for them at all peers, and px-1 forgets them. At the end, px-0
+    gets the requests of px-2 a second time. In real processes, a leak of this size counts only for Python on Linux.
+    Catches: a peer that opens a forgotten instance again because of a late Prepare, Accept or announcement.
     """
     peers = await Peers.start(cluster, 3)
     for number in range(3):
@@ -334,11 +334,17 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     if not cluster.parameters.get("timeouts", True):
         cluster.spawn(time_out(cluster, messages))
     cluster.tap("px-0", Faults(delay=0.1), sources=["px-2"])  # a proposer need not ask px-1 if px-0 votes at once
+    # px-1 answers nothing, so it may be sent only the first announcement. px-0 gets them all, unless it asks first.
+    copies = cluster.trap("px-2", "px-0", count=math.inf, holds=False)
+    if cluster.parameters.get("repeated_announcements", True):
+        cluster.cut("px-0", "px-2")
     for pair in (late[at : at + 2] for at in range(0, count, 2)):  # more long calls at once could all time out
         for seq in pair:
             await peers.propose(2, seq, random_text(cluster, MEGABYTE))
         for seq in pair:
             await peers.until_decided(seq, among=["px-0", "px-2"])
+    copies.close()
+    cluster.join("px-0", "px-2")
     messages.close()
     for message in messages.held:
         message.hang_up()
@@ -357,6 +363,16 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
         await peers.expect_status("px-1", seq, Forgotten(), "it is below Min()")
     since = f"instances 3 to {last} were proposed"
     await until_freed(cluster, before, allowed, since, "they are below Min(), also after the late messages of px-2")
+
+    before = await live_memory(cluster, ["px-0"])
+    for request in copies.caught:
+        request.repeat()
+        await cluster.sleep(0.005)  # all at once, they would need large buffers
+    await cluster.sleep(ROUND)
+    for seq in late:
+        await peers.expect_status("px-0", seq, Forgotten(), "it is below Min()")
+    since = "it got late copies of the requests of px-2"
+    await until_freed(cluster, before, allowed, since, f"instances 3 to {last} are below Min()")
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A5 A12", symptom="wrong")
@@ -419,10 +435,11 @@ async def test_proposers_die(cluster: Cluster) -> None:
     px-0 proposes in ten instances, and is killed after phase 2, before it can announce a decision. Then px-1 proposes
     in these and in ten more, and is killed after phase 1. During each phase, the proposer gets a second Start() with
     another value for some instances. Values that were decided must stay decided. In a second group, py-2 dies after
-    phase 1, and only py-0 proposes, which has missed that ballot. Catches: a value that is reported as decided before a
-    majority has accepted it; an acceptor that forgets its accepted value when it makes a promise; instances that only
-    their first proposer can finish; a second Start() that gives a ballot a second value; a proposer that gives up after
-    a refusal.
+    phase 1, and only py-0 proposes, which has missed that ballot. If pauses must be short, pz-0 in a third group misses
+    the ballots of eighty instances, and has ten seconds to finish the last one. Catches: a value that is reported as
+    decided before a majority has accepted it; an acceptor that forgets its accepted value when it makes a promise;
+    instances that only their first proposer can finish; a second Start() that gives a ballot a second value; a proposer
+    that gives up after a refusal, or ignores the ballot in it.
     """
     peers = await Peers.start(cluster, 5)
     for number, instances, phases in ((0, 10, 2), (1, 20, 1)):
@@ -450,6 +467,26 @@ async def test_proposers_die(cluster: Cluster) -> None:
     peers.part("01")
     await peers.propose(0, 0, "refused at first")
     await peers.until_decided(0, among=["py-0"])
+    if cluster.parameters.get("short_pauses", True):
+        await finish_after_many_ballots(cluster)
+
+
+async def finish_after_many_ballots(cluster: Cluster) -> None:
+    """Let pz-2 die during phase 1 of many instances, which only pz-1 has heard of. pz-0 must finish the last one."""
+    instances = range(80)
+    peers = await isolated_peers(cluster, "pz", 3)
+    cluster.join("pz-2", "pz-1")
+    promises = cluster.trap("pz-2", "pz-1", replies=True, count=math.inf)
+    for seq in instances:
+        await peers.propose(2, seq, "unfinished")
+    await cluster.sleep(STEP)
+    await cluster.kill("pz-2")
+    promises.drop()
+    peers.part("01")
+    await peers.propose(0, instances[-1], "far behind")
+    hint = "after a refusal, its next ballot must be higher than the one that pz-1 has promised"
+    with about(rules="A5"):
+        await peers.until_decided(instances[-1], among=["pz-0"], within=10 * A_WHILE, hint=hint)
 
 
 @graded(part="A+", points=1, within=90.0, rules="A2 A13", symptom="wrong")

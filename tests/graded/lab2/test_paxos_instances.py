@@ -1,7 +1,9 @@
 """Which instances a Paxos peer counts in Max(), and which ones it frees."""
 
+import math
+
 from paxos_ballots import announced_ballot, isolated_peers
-from paxos_helpers import A_WHILE, MEGABYTE, Peers, leak_limits, part, slack
+from paxos_helpers import A_WHILE, MEGABYTE, SENT_WITHIN, Peers, leak_limits, part, slack
 
 from common.protocol import Pending
 from labs.testing import Cluster, Faults, graded, live_memory, random_text, until_freed
@@ -53,13 +55,29 @@ async def test_max(cluster: Cluster) -> None:
     await check_what_raises_max(await isolated_peers(cluster, "py", 3))
 
 
+async def abandon_proposal(peers: Peers, seq: int, value: str) -> None:
+    """Let px-2 propose a long value. Call Done(seq) there after it has sent the value, but before it gets a vote."""
+    cluster, others = peers.cluster, ["px-0", "px-1"]
+    replies = cluster.trap("px-2", others, replies=True, count=math.inf)
+    before = {name: cluster.bytes_to(name, "px-2") for name in others}
+    await peers.propose(2, seq, value)
+    while reply := await replies.next(SENT_WITHIN):
+        if cluster.bytes_to(reply.dst, "px-2") - before[reply.dst] > len(value) / 2:
+            break
+        reply.release()
+    await peers.finish(2, seq)
+    replies.release()
+
+
 @graded(part="A+", points=0.5, within=90.0, rules="A6 A12", symptom="wrong")
 async def test_forgetting_with_gaps(cluster: Cluster) -> None:
     """Instances are forgotten one by one, with unused ones between them.
 
     The peers take turns to propose values of five or more megabytes in all, in every seventh instance. After each
-    decision, all call Done(). In real processes, a leak of this size counts only for Python on Linux. Catches: a peer
-    that stops freeing memory, or crashes, at an instance that it has never heard of.
+    decision, all call Done(). Then px-2 proposes as many values again, but all peers are done with each instance before
+    they know its decision. In real processes, a leak of this size counts only for Python on Linux. Catches: a peer that
+    stops freeing memory, or crashes, at an instance that it has never heard of; a peer that frees only decided
+    instances.
     """
     peers = await Peers.start(cluster, 3)
     megabytes, allowed = await leak_limits(cluster, "px-0", 5, slack(cluster))
@@ -72,3 +90,16 @@ async def test_forgetting_with_gaps(cluster: Cluster) -> None:
     await peers.forget(7 * count)
     since = f"{count} values of {size:,} bytes were decided"
     await until_freed(cluster, before, allowed, since, "Done() was called for all of them at every peer")
+
+    first = 7 * count + 7
+    undecided = range(first, first + 7 * count, 7)
+    last = undecided[-1]
+    before = await live_memory(cluster, peers.names)
+    for number in (0, 1):
+        await peers.finish(number, last)
+    await peers.spread_done(last + 1)
+    for seq in undecided:
+        await abandon_proposal(peers, seq, random_text(cluster, size))
+    await peers.forget(last + 3)
+    since = f"px-2 proposed {count} more values of {size:,} bytes"
+    await until_freed(cluster, before, allowed, since, "instances below Min() must be freed, also undecided ones")

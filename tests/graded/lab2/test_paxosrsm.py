@@ -9,6 +9,7 @@ to each replica. So only two tests need replicas that catch up by themselves (ru
 import asyncio
 from collections import Counter
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from lab2_recovery import check_replicas
@@ -22,6 +23,8 @@ from labs.testing import (
     CallFailed,
     Cluster,
     Faults,
+    Message,
+    NotInTime,
     Storm,
     about,
     expect_dead,
@@ -164,14 +167,46 @@ async def test_two_halves_wait(cluster: Cluster) -> None:
     await replicas.expect_count(3)
 
 
+async def leave_refused_proposal(cluster: Cluster, replicas: Replicas) -> list[asyncio.Task[int]]:
+    """Let rsm-1 outbid rsm-0, cut both off, and deliver the proposal of rsm-0. Return the two waiting Submits.
+
+    A kind of request counts as a proposal if it carries the operation to several replicas. If that guess is wrong, the
+    test is only easier.
+    """
+    majority = set(replicas.names[2:])
+    replicas.part("0", "1", "234")
+    requests = cluster.trap_if(lambda each: each.src not in majority and not each.is_reply and "rival" in each.text())
+
+    def has_proposed(name: str) -> bool:
+        return len({each.dst for each in requests.caught if each.src == name}) >= 2
+
+    waiting = []
+    for number, name in enumerate(replicas.names[:2]):
+        for other in sorted(majority):
+            cluster.join(name, other)
+            cluster.tap(other, sources=[name])
+        waiting.append(cluster.spawn(replicas.submit(number, f"rival {number}")))
+        with suppress(NotInTime):
+            await cluster.until(partial(has_proposed, name), A_WHILE, "a proposal")
+    replicas.part("01", "234")
+    outbid = [each for each in requests.caught if each.src == "rsm-0"]
+    for request in outbid:
+        if any(each.method == request.method and each.dst != request.dst for each in outbid):
+            request.release()
+    requests.drop()
+    await cluster.sleep(A_WHILE / 20)
+    return waiting
+
+
 @graded(part="B+", points=0.5, within=90.0, rules="A13 B2", symptom="hang")
 async def test_holes_are_filled(cluster: Cluster) -> None:
     """Instances without a decision do not block later ones.
 
     rsm-0 gets two operations. Its messages about the first are lost, those about the second arrive, and then it is cut
-    off. After that, three times, while many messages get lost, rsm-0 and rsm-1 get many operations, and are cut off
-    before all of these are decided. Each time, some instances may stay undecided, and the other three replicas must
-    decide them. Catches: a replica that waits for an instance in which nobody proposes any more.
+    off. Next, rsm-1 outbids rsm-0, and both are cut off before another replica has accepted a value. After that, three
+    times, while many messages get lost, rsm-0 and rsm-1 get many operations, and are cut off before all of these are
+    decided. Each time, some instances may stay undecided, and the other three replicas must decide them. Catches: a
+    replica that waits for an instance in which nobody proposes any more.
     """
     replicas = await Replicas.start(cluster, 5)
     replicas.part("023", "1", "4")  # so that rsm-0 needs the vote of rsm-2
@@ -187,7 +222,12 @@ async def test_holes_are_filled(cluster: Cluster) -> None:
     replicas.part("01234")
     for task in waiting:
         await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
-    total = 4
+    waiting = await leave_refused_proposal(cluster, replicas)
+    await replicas.answer(2, "after the refusal")
+    replicas.part("01234")
+    for task in waiting:
+        await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
+    total = 7
 
     async def submit_soon(number: int, operation: str) -> int:
         await cluster.sleep(cluster.random.uniform(0.0, 0.1))
@@ -412,6 +452,41 @@ async def test_many_long_operations(cluster: Cluster) -> None:
 LOOKS: Final = 50
 
 
+async def expect_pauses(cluster: Cluster, reachable: set[str], seconds: float) -> None:
+    """Watch the tapped links to the reachable replicas, and check that nobody makes one call right after the other.
+
+    If calls are slow, as in the simulation, even a loop without a pause stays below a limit on the rate. So a replica
+    that gets over 200 replies a second must wait for 3 ms between a reply and its next call, once in 25 replies.
+    """
+    replies: Counter[str] = Counter()
+    pauses: Counter[str] = Counter()
+    answered_at: dict[str, float] = {}
+
+    def note(message: Message) -> bool:
+        if message.dst not in reachable:
+            return False
+        now = cluster.now()
+        if message.is_reply:
+            replies[message.src] += 1
+            answered_at[message.src] = now
+        elif now - answered_at.pop(message.src, now) >= 0.003:
+            pauses[message.src] += 1
+        return False
+
+    began = cluster.now()
+    watching = cluster.trap_if(note, holds=False)
+    await cluster.sleep(seconds)
+    watching.close()
+    seconds = cluster.now() - began
+    for name, count in replies.items():
+        if count > 200 * seconds and pauses[name] < count / 25:
+            with about(servers=[name]):
+                raise AssertionError(
+                    f"{name} made {count} calls in {seconds:.1f} s, one right after the other, although it was idle: "
+                    f"it must pause between two questions"
+                )
+
+
 @graded(part="B+", points=0.5, within=90.0, rules="B4", symptom="wrong")
 async def test_rest(cluster: Cluster) -> None:
     """Idle replicas make few calls, even when one of them cannot be reached.
@@ -426,9 +501,10 @@ async def test_rest(cluster: Cluster) -> None:
     for name in replicas.names:
         cluster.tap(name)
     away = cluster.random.choice(replicas.names)
+    reachable = set(replicas.names)
     for what in ("all of them were reachable", f"{away} could not be reached"):
         before, began = sum(map(cluster.calls, replicas.names)), cluster.now()
-        await cluster.sleep(2 * A_WHILE)
+        await expect_pauses(cluster, reachable, 2 * A_WHILE)
         calls, seconds = sum(map(cluster.calls, replicas.names)) - before, cluster.now() - began
         if calls > 6 * most * seconds:
             with about(servers=replicas.names):
@@ -448,6 +524,7 @@ async def test_rest(cluster: Cluster) -> None:
                     f"expected no more than when they are idle: GetApplied must ask nobody"
                 )
         cluster.tap(away, Faults(request_lost=1.0))
+        reachable.discard(away)
         await replicas.answer((replicas.names.index(away) + 1) % 3, f"after {what}")
 
 

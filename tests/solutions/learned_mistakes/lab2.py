@@ -100,6 +100,37 @@ TEXTBOOK = [
         (before(SERVER, 'return self.values.get(op.key, "")  # rule B12', "self.newest[op.client] = op.number"),),
         ("test_two_servers_propose_one_operation",),
     ),
+    mistake(
+        "only decided instances are freed",
+        "Rule A6: a peer keeps an accepted value forever if it forgets the instance before it learns the decision.",
+        (
+            Edit(
+                PAXOS,
+                "self._instances = {seq: instance for seq, instance in self._instances.items() if seq >= self.min()}",
+                "for seq, instance in list(self._instances.items()):\n"
+                "    if seq < self.min() and instance.decision is not None:\n        del self._instances[seq]",
+            ),
+        ),
+        ("test_forgetting_with_gaps",),
+    ),
+    mistake(
+        "the ballot in a refusal is ignored",
+        "Rule A5: a proposer needs one try for each ballot that it has missed.",
+        (Edit(PAXOS, "self._highest_ballot = max(self._highest_ballot, reply.promised)", ""),),
+        ("test_proposers_die",),
+    ),
+    mistake(
+        "a late announcement is stored",
+        "Rule A12: the value of a forgotten instance is in memory again.",
+        (
+            before(
+                PAXOS,
+                "if instance is not None and instance.decision is None:",
+                "instance = self._instances.setdefault(seq, Instance())",
+            ),
+        ),
+        ("test_late_messages_are_forgotten",),
+    ),
 ]
 
 LEADER_OF_BATCHES = [
@@ -196,6 +227,30 @@ LEADER_OF_BATCHES = [
             ),
         ),
         ("test_two_servers_propose_one_operation",),
+    ),
+    mistake(
+        "the pause after a failed call keeps doubling",
+        "Rules A15 and B9: a server continues long after its partition has ended.",
+        (Edit(PAXOS, "return min(2 * pause, LONG_PAUSE)", "return 2 * pause"),),
+        ("kvpaxos::test_heal_is_noticed",),
+    ),
+    mistake(
+        "an idle replica asks without a pause",
+        "Rule B4: idle replicas keep the network and each other busy.",
+        (Edit(RSM, "IDLE_PAUSE: Final = 0.05", "IDLE_PAUSE: Final = 0.0"),),
+        ("test_rest",),
+    ),
+    mistake(
+        "the leader proposes after Max",
+        "Rule B2: nobody finishes an instance in which all living replicas have refused the Accept.",
+        (
+            Edit(
+                RSM,
+                "self.paxos.start(seq, encode(Entry(self.me, list(self._to_propose.values()))))",
+                "self.paxos.start(self.paxos.max() + 1, encode(Entry(self.me, list(self._to_propose.values()))))",
+            ),
+        ),
+        ("test_holes_are_filled",),
     ),
 ]
 
