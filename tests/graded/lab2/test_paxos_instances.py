@@ -3,7 +3,7 @@
 import math
 
 from paxos_ballots import announced_ballot, isolated_peers
-from paxos_helpers import A_WHILE, MEGABYTE, SENT_WITHIN, Peers, leak_limits, part, slack
+from paxos_helpers import A_WHILE, MEGABYTE, READ_WITHIN, SENT_WITHIN, Peers, leak_limits, part, slack
 
 from common.protocol import Pending
 from labs.testing import Cluster, Faults, graded, live_memory, random_text, until_freed
@@ -65,8 +65,11 @@ async def abandon_proposal(peers: Peers, seq: int, value: str) -> None:
         if cluster.bytes_to(reply.dst, "px-2") - before[reply.dst] > len(value) / 2:
             break
         reply.release()
-    await peers.finish(2, seq)
+    replies.close()
+    done = cluster.spawn(peers.finish(2, seq))
+    await cluster.finishes(done, READ_WITHIN)  # a course may allow Done() to wait for other peers
     replies.release()
+    await done
 
 
 @graded(part="A+", points=0.5, within=90.0, rules="A6 A12", symptom="wrong")
