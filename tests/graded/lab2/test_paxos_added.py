@@ -336,7 +336,7 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     cluster.tap("px-0", Faults(delay=0.1), sources=["px-2"])  # a proposer need not ask px-1 if px-0 votes at once
     # px-1 answers nothing, so it may be sent only the first announcement. px-0 gets them all, unless it asks first.
     copies = cluster.trap("px-2", "px-0", count=math.inf, holds=False)
-    if cluster.parameters.get("repeated_announcements", True):
+    if cluster.has_rule("A9"):
         cluster.cut("px-0", "px-2")
     for pair in (late[at : at + 2] for at in range(0, count, 2)):  # more long calls at once could all time out
         for seq in pair:
