@@ -39,6 +39,11 @@ def test_the_solution_gets_full_points_in_both_worlds(name, tmp_path, monkeypatc
         assert re.search(rf"{name} total +100/100", done.stdout)
 
 
+def test_the_solution_passes_generated_programs():
+    done = lab("test", "-k", "generated", "--world", "sim", "--seeds", 5, "--submission", SOLUTION, status=0)
+    assert "6 passed" in done.stdout
+
+
 def test_a_clerk_of_2015_may_give_up_if_it_cannot_reach_the_view_server(tmp_path):
     """Such a call never fails in that course. So its tests must not let it fail, in either world."""
     mine = shutil.copytree(SOLUTION, tmp_path / "mine")

@@ -18,6 +18,7 @@ TUNED_ON = {
     "a peer takes Done values from requests but not from replies": "test_done_goes_both_ways",
     "to save memory, the servers remember only the last hundred writes": "test_late_retry_at_another_server",
     "data that arrives counts for any handover of its shard": "test_late_data_of_a_shard",
+    "a server pauses after every configuration, even if it is behind": "test_group_that_missed_configurations",
 }
 """Mistakes, and the tests that were changed to notice them. They count as missed, so that tuning raises no figure."""
 
