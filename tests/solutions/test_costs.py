@@ -20,6 +20,8 @@ FAILS_ONLY = {
         "fewest_moves fewest_moves_after_moves more_groups_than_shards number_of_shards"
     ),
 }
+MAY_ALSO_FAIL = {"ties are broken by where a group lies in memory": {"masters_in_a_storm", "attack_without_rules"}}
+"""The final check compares the masters' configurations. Addresses in memory decide whether these differ in a run."""
 
 
 @pytest.mark.slow
@@ -33,7 +35,7 @@ def test_a_narrow_mistake_fails_only_its_own_added_tests(name):
             (run,) = solution.run(item, [1], digests=False)
             if run.noticed:
                 failed.add(item.name.removeprefix("test_"))
-    assert failed == set(FAILS_ONLY[name].split())
+    assert failed - MAY_ALSO_FAIL.get(name, set()) == set(FAILS_ONLY[name].split())
 
 
 def test_the_mistakes_for_the_measurement_of_costs_still_fit_the_reference():
