@@ -193,7 +193,7 @@ async def test_listing_the_held_requests_decodes_none(cluster: ProcessCluster, m
     cluster.hold("a", "b")
     sent = cluster.spawn(send(cluster, 1))
     await cluster.until(lambda: cluster.held("a", "b"), SOON, "the request at the tap")
-    monkeypatch.delattr("labs.processes.taps.params_text")
+    monkeypatch.delattr("labs.cluster.traps.params_text")
     assert cluster.held("a", "b") == [Held(1, "Add", "1")]
     cluster.cancel(sent)
 
