@@ -30,6 +30,16 @@ TRANSFER_WITHIN: Final = 3.0
 """Seconds within which a backup must have the data (rule B5)."""
 
 
+async def two_servers_are_silent(service: Service) -> bool:
+    """Watch the Pings for as long as it takes to notice a death. Return whether two running servers have sent none."""
+    cluster = service.cluster
+    running = [name for name in service.servers if cluster.running(name)]
+    pings = cluster.trap(running, "vs", count=math.inf, holds=False)
+    await cluster.sleep(DEAD_WITHIN)
+    pings.close()
+    return len(set(running) - {ping.src for ping in pings.caught}) >= 2
+
+
 class Pair(StoreStage):
     """The view server vs, the servers pb-1 to pb-3, and three clerks. The steps of the clerk ck-1 are swept."""
 
@@ -346,16 +356,11 @@ class Pair(StoreStage):
         There, a server may do nothing else during a call, and needs no timeout. An old primary and the new one may
         call each other at the same moment, and then both wait forever.
         """
-        cluster = self.cluster
         if self._has_timeouts:
             return False
-        running = [name for name in self.service.servers if cluster.running(name)]
         for ck in self.ck, self.writer, self.reader:
             if not await self.is_answered(ck.name, TRANSFER_WITHIN):
-                pings = cluster.trap(running, "vs", count=math.inf, holds=False)
-                await cluster.sleep(DEAD_WITHIN)
-                pings.close()
-                return len(set(running) - {ping.src for ping in pings.caught}) >= 2
+                return await two_servers_are_silent(self.service)
         return False
 
     # --- steps -------------------------------------------------------------------------------------------------------

@@ -1,13 +1,12 @@
 """Generated scenarios for the primary/backup service. `lab test --for` plays them, and they give no points."""
 
-import math
 from collections.abc import Iterator, Sequence
 from types import MappingProxyType
 from typing import Final, Literal
 
 from pbservice_helpers import Service
 from pbservice_recovery import check_recovery
-from pbservice_stage import DEAD_WITHIN, TRANSFER_WITHIN
+from pbservice_stage import DEAD_WITHIN, TRANSFER_WITHIN, two_servers_are_silent
 
 from common.protocol import PING_INTERVAL, GetView, View
 from labs.testing import ANSWER_WITHIN, Cluster, Message, ProgramStep, StorePlayer, Swarm, graded, step
@@ -214,10 +213,7 @@ class PrimaryBackupPlayer(StorePlayer):
         if self.cluster.parameters["timeouts"]:
             return False
         await self.cluster.sleep(TRANSFER_WITHIN)
-        pings = self.cluster.trap(self.service.servers, "vs", count=math.inf, holds=False)
-        await self.cluster.sleep(DEAD_WITHIN)
-        pings.close()
-        return len(set(self.service.servers) - {ping.src for ping in pings.caught}) >= 2
+        return await two_servers_are_silent(self.service)
 
 
 @graded(part="B+", points=0, within=300.0, rules="B1 B2 B3 B5 B9", player=PrimaryBackupPlayer)
