@@ -1,9 +1,11 @@
 """Shrink the failing program of a generated scenario by deleting steps.
 
-The search tries to delete half of the steps, then each quarter, and so on, until no single step can go. It is limited
-by the work of its runs and not by the clock, so a seed gives the same program on any machine.
+The search tries to delete half of the steps, then each quarter, and so on, until no single step can go. By default, it
+is limited only by the work of its runs, so a seed gives the same program on any machine.
 """
 
+import math
+import time
 from collections.abc import Callable
 from functools import partial
 from typing import Final
@@ -33,15 +35,18 @@ class ProgramShrinker:
     def __init__(self, worker: SimWorker, job: SimJob, finding: Finding, progress: Callable[[str], object]) -> None:
         self.best = job
         """The job with the shortest program so far, and a seed with which it fails."""
+        self.runs = 0
         self.interrupted = False
         self._worker = worker
         self._finding = finding
         self._progress = progress
         self._start, *self._steps = job.episode.split(SEPARATOR)
         self._work_left = GO_WORK_BUDGET if job.go else WORK_BUDGET
+        self._max_runs = self._deadline = math.inf
 
-    def shrink(self) -> SimJob:
+    def shrink(self, max_runs: float = math.inf, max_seconds: float = math.inf) -> SimJob:
         """Search, and return `best`. Ctrl-C ends the search early."""
+        self._max_runs, self._deadline = max_runs, time.monotonic() + max_seconds
         try:
             for seeds in SEEDS_PER_TRY:
                 self._steps = delete_steps(self._steps, partial(self._fails, seeds))
@@ -53,8 +58,9 @@ class ProgramShrinker:
         self._progress(f"shrinking the program: {pluralize(self.best.episode.count(SEPARATOR), 'step')} left")
         (first_seed,) = self.best.seeds
         for seed in range(first_seed, first_seed + seeds):
-            if self._work_left <= 0:
+            if self._work_left <= 0 or self.runs >= self._max_runs or time.monotonic() >= self._deadline:
                 break
+            self.runs += 1
             job = replace(self.best, episode=SEPARATOR.join([self._start, *steps]), seeds=[seed])
             quick = replace(job, record_choices=False, digests=False, failed_twice=False, max_steps=self._work_left)
             (outcome,) = self._worker.run(quick)

@@ -77,11 +77,12 @@ def shrink(
                 f"{item.name} with seed {seed} has {first.status}, so there is no failure to shrink."
                 f" Run the tests to find a seed that fails{details}"
             )
-        interrupted = False
+        began, program_runs, interrupted = time.monotonic(), 0, False
         if item.is_generated and schedule is None:
             of_program = ProgramShrinker(worker, replace(job, episode=first.episode), first.finding, status.update)
-            job = of_program.shrink()
-            interrupted = of_program.interrupted
+            job = of_program.shrink(runs, seconds)
+            program_runs, interrupted = of_program.runs, of_program.interrupted
+            seconds -= time.monotonic() - began
             first = run(worker, job, None)
         item = item.for_episode(first.episode)
         job = replace(job, episode=item.episode)
@@ -92,7 +93,7 @@ def shrink(
                 " seed alone."
             )
             return EXIT_FAILED
-        shrinker = Shrinker(trial, first, 0 if interrupted else runs, seconds, status.update)
+        shrinker = Shrinker(trial, first, 0 if interrupted else runs - program_runs, seconds, status.update)
         try:
             shrinker.shrink()
         except KeyboardInterrupt:  # the smallest run so far is still useful
@@ -111,7 +112,8 @@ def shrink(
     why_stopped = ""
     if not shrinker.done:
         why_stopped = " (interrupted)" if interrupted else " (the limit)"
-    console.print(f"took    {pluralize(shrinker.runs, 'run')}, {shrinker.elapsed:.0f} s{why_stopped}")
+    all_runs = pluralize(program_runs + shrinker.runs, "run")
+    console.print(f"took    {all_runs}, {time.monotonic() - began:.0f} s{why_stopped}")
     console.print(listing(best.choices) or "The test fails without any random delay or fault.")
     console.print(f"\n{message}\n")
     submission_option = f" --submission {shlex.quote(display_path(submission))}" if submission else ""

@@ -96,6 +96,16 @@ def test_lab_shrink_saves_the_shorter_program(example, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("limit", "took"), [("--runs=1", "1 run,"), ("--seconds=0", "0 runs,")])
+def test_the_limits_of_lab_shrink_also_hold_for_the_program(example, tmp_path, limit, took):
+    file, wrong = example
+    longer, out = f"{SHRUNK}/wait:1/increment:2", tmp_path / "small.json"
+    words = "--seed", 1, "--episode", longer, "--out", out, limit
+    assert took in lab("shrink", f"{file}::test_generated", *wrong, *words, status=0).stdout
+    assert json.loads(out.read_text())["episode"] == longer
+
+
+@pytest.mark.slow
 def test_a_fixed_program_is_an_ordinary_test(example, tmp_path):
     file, wrong = example
     lab("test", file, *wrong, "--world", "sim", "--json", tmp_path / "result.json", status=1)
