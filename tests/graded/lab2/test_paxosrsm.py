@@ -494,7 +494,7 @@ async def test_rest(cluster: Cluster) -> None:
     A replica must also answer GetApplied without calling the others. Catches: a replica that calls the others again and
     again without a pause, or before it answers GetApplied.
     """
-    most = 300
+    most = 600  # a no-op every 10 ms needs three calls to each replica, and more if it loses
     replicas = await Replicas.start(cluster, 3)
     await replicas.answer_all(0, 1, 2, count=2)
     await replicas.flush()
