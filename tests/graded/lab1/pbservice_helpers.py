@@ -85,23 +85,6 @@ class Service(Asking):
             raise NoStartInTime(str(error)) from None
         return service
 
-    async def start_over(self) -> None:
-        """Kill all servers and clerks, and start an empty service with the same servers. There must be two or more."""
-        cluster = self.cluster
-        for name in filter(cluster.running, cluster.names):
-            await cluster.kill(name)
-        await cluster.sleep(PING_INTERVAL)  # no message of the old service may reach the new one
-        cluster.heal()
-        for name in "vs", *self.servers:
-            cluster.untap(name)
-        await cluster.restart("vs")
-        for name in self.servers:
-            await cluster.restart(name)
-            await self.until_view("pb-1", "" if name == "pb-1" else "pb-2")
-        await self.until_acknowledged(await self.view())
-        await self._until_pinged("pb-2")
-        self._settled = None
-
     async def start_view_server(self) -> None:
         """Start the view server vs."""
         await self.cluster.start("viewserver", "vs")

@@ -19,6 +19,7 @@ from pbservice_helpers import (
     expect_tokens,
     expect_value,
 )
+from pbservice_recovery import settled_view
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL, Ping, View
 from labs.testing import (
@@ -928,57 +929,63 @@ async def test_backup_comes_back(cluster: Cluster) -> None:
 
     pb-2 executes an Append, but its reply to pb-1 is lost. Then pb-2 leaves the view, and pb-3 gets the data from pb-1,
     but not the Append. pb-3 becomes primary and pb-2 its backup. Another clerk appends, the first one repeats its
-    Append, and pb-3 dies. If the transfer does not end without the Append, all this is repeated in an empty
-    service, whose transfer is shorter. Catches: a server that keeps old values or an old duplicate table when it is no
-    longer in the view, and adds the transfer to them.
+    Append, and pb-3 dies. If the transfer does not end without the Append, the test tries again with more data, and
+    with pb-2 and pb-3 in each other's roles. Catches: a server that keeps old values or an old duplicate table when it
+    is no longer in the view, and adds the transfer to them.
     """
     service = await Service.start(cluster, 3)
-    ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
-    await service.put(other, "large", random_text(cluster, LARGE))  # ck-1 must not be in the duplicate table yet
-    if not await bring_backup_back(service, ck, other, "k", is_empty=False):
-        await service.start_over()
-        await bring_backup_back(service, await service.clerk("ck-3"), await service.clerk("ck-4"), "e", is_empty=True)
+    other = await service.clerk("ck-2")
+    with slow_transfer(cluster):
+        if not await bring_backup_back(service, await service.clerk("ck-1"), other, is_empty=True):
+            await service.put(other, "large", random_text(cluster, LARGE))
+            await settled_view(service)
+            await bring_backup_back(service, await service.clerk("ck-3"), other, is_empty=False)
 
 
-async def bring_backup_back(service: Service, ck: Clerk, other: Clerk, key: str, is_empty: bool) -> bool:
-    """Play the scenario of `test_backup_comes_back`. Return False if pb-3 could not take over without the Append."""
+async def bring_backup_back(service: Service, ck: Clerk, other: Clerk, is_empty: bool) -> bool:
+    """Play the scenario of `test_backup_comes_back` with a new clerk `ck`, which is in no duplicate table yet.
+
+    If the spare server cannot take over without the Append, end the faults and return False.
+    """
     cluster = service.cluster
-    text = random_text(cluster, MEDIUM)
+    view = await service.until_backup()
+    primary, backup, spare = view.primary, view.backup, service.idle_in(view)
+    key, text = f"k{view.viewnum}", random_text(cluster, MEDIUM)
     for name in service.servers:
         cluster.tap(name)
-    cluster.tap("pb-2", Faults(reply_lost=1.0), sources=["pb-1"])
+    cluster.tap(backup, Faults(reply_lost=1.0), sources=[primary])
     forward = cluster.trap_if(is_forward, count=1, holds=False)
     append = cluster.spawn(ck.append(key, text))
     await forward.next(A_WHILE)
     service.corner(ck)
-    data = cluster.trap_if(lambda message: "pb-3" in (message.src, message.dst) and is_data(message), holds=False)
+    data = cluster.trap_if(lambda message: spare in (message.src, message.dst) and is_data(message), holds=False)
     forwards = lose_if(cluster, lambda message: (is_empty or bool(data.caught)) and is_forward(message))
-    cluster.cut("pb-2", "vs")
-    view = await service.until_view("pb-1", "pb-3")
+    cluster.cut(backup, "vs")
+    view = await service.until_view(primary, spare)
     await (cluster.sleep(3 * PING_INTERVAL) if is_empty else data.next(TRANSFER_WITHIN))
     await service.until_acknowledged(view)
-    cluster.cut("pb-1", "vs")
+    cluster.cut(primary, "vs")
     try:
-        await service.until_view("pb-3", "")
-        await cluster.kill("pb-1")
-    except NotInTime:
-        cluster.cancel(append)
-        return False  # This transfer ends only with the Append, or only while pb-1 can ping. Both are allowed.
+        await service.until_view(spare, "")
+        await cluster.kill(primary)
+    except NotInTime:  # This transfer ends only with the Append, or only while the primary can ping. Both are allowed.
+        cluster.untap(backup)
+        cluster.heal()
+        await cluster.sleep(2 * PING_INTERVAL)  # the primary is heard again before the transfer ends
+        return False
     finally:
         forwards.close()
-    cluster.join("pb-2", "vs")
-    with slow_transfer(cluster):
-        await service.until_view("pb-3", "pb-2")
-        await service.settle()
-        await service.append(other, key, "!")
-        cluster.heal()
-        await service.finish(append, f'Append("{key}", …) by {ck.name}')
-        value = await service.get(other, key)
-        if value != text + "!":
-            expect_value(other, key, value, "!" + text, "both Appends were answered, and may come in either order")
-        await service.kill_primary("pb-3")
-        await service.check(other, key, value, UNCHANGED)
-        return value == "!" + text
+    cluster.join(backup, "vs")
+    await service.until_view(spare, backup)
+    await service.settle()
+    await service.append(other, key, "!")
+    cluster.heal()
+    await service.finish(append, f'Append("{key}", …) by {ck.name}')
+    value = await service.get(other, key)
+    if value != text + "!":
+        expect_value(other, key, value, "!" + text, "both Appends were answered, and may come in either order")
+    await service.kill_primary(spare)
+    await service.check(other, key, value, UNCHANGED)
     return True
 
 
