@@ -435,11 +435,10 @@ async def test_proposers_die(cluster: Cluster) -> None:
     px-0 proposes in ten instances, and is killed after phase 2, before it can announce a decision. Then px-1 proposes
     in these and in ten more, and is killed after phase 1. During each phase, the proposer gets a second Start() with
     another value for some instances. Values that were decided must stay decided. In a second group, py-2 dies after
-    phase 1, and only py-0 proposes, which has missed that ballot. If pauses must be short, pz-0 in a third group misses
-    the ballots of eighty instances, and has ten seconds to finish the last one. Catches: a value that is reported as
-    decided before a majority has accepted it; an acceptor that forgets its accepted value when it makes a promise;
-    instances that only their first proposer can finish; a second Start() that gives a ballot a second value; a proposer
-    that gives up after a refusal, or ignores the ballot in it.
+    phase 1, and only py-0 proposes, which has missed that ballot. Catches: a value that is reported as decided before a
+    majority has accepted it; an acceptor that forgets its accepted value when it makes a promise; instances that only
+    their first proposer can finish; a second Start() that gives a ballot a second value; a proposer that gives up after
+    a refusal.
     """
     peers = await Peers.start(cluster, 5)
     for number, instances, phases in ((0, 10, 2), (1, 20, 1)):
@@ -467,26 +466,6 @@ async def test_proposers_die(cluster: Cluster) -> None:
     peers.part("01")
     await peers.propose(0, 0, "refused at first")
     await peers.until_decided(0, among=["py-0"])
-    if cluster.parameters.get("short_pauses", True):
-        await finish_after_many_ballots(cluster)
-
-
-async def finish_after_many_ballots(cluster: Cluster) -> None:
-    """Let pz-2 die during phase 1 of many instances, which only pz-1 has heard of. pz-0 must finish the last one."""
-    instances = range(80)
-    peers = await isolated_peers(cluster, "pz", 3)
-    cluster.join("pz-2", "pz-1")
-    promises = cluster.trap("pz-2", "pz-1", replies=True, count=math.inf)
-    for seq in instances:
-        await peers.propose(2, seq, "unfinished")
-    await cluster.sleep(STEP)
-    await cluster.kill("pz-2")
-    promises.drop()
-    peers.part("01")
-    await peers.propose(0, instances[-1], "far behind")
-    hint = "after a refusal, its next ballot must be higher than the one that pz-1 has promised"
-    with about(rules="A5"):
-        await peers.until_decided(instances[-1], among=["pz-0"], within=10 * A_WHILE, hint=hint)
 
 
 @graded(part="A+", points=1, within=90.0, rules="A2 A13", symptom="wrong")
@@ -883,8 +862,8 @@ async def test_attack_on_peers(cluster: Cluster) -> None:
 
     Peers die, restart and are paused, and links fail, while all peers propose in a few instances. Several of these
     failures happen at the same time. Then all failures end. If a majority never died, every instance must be decided.
-    If no peer died, all must then forget the instances. Catches: mistakes that need two failures at the same time; a
-    late or duplicated message that is mistaken for a new one.
+    If no peer died and your course has forgetting, all must then forget the instances. Catches: mistakes that need two
+    failures at the same time; a late or duplicated message that is mistaken for a new one.
     """
     random = cluster.random
     peers = await Peers.start(cluster, random.choice([3, 3, 5]))

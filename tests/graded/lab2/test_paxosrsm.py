@@ -7,7 +7,7 @@ to each replica. So only two tests, the storm and the attack need replicas that 
 """
 
 import asyncio
-from collections import Counter
+from collections import Counter, defaultdict
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -456,9 +456,10 @@ async def expect_pauses(cluster: Cluster, reachable: set[str], seconds: float) -
     """Watch the tapped links to the reachable replicas, and check that nobody makes one call right after the other.
 
     If calls are slow, as in the simulation, even a loop without a pause stays below a limit on the rate. So a replica
-    that gets over 200 replies a second must wait for 3 ms between a reply and its next call, once in 25 replies.
+    that asks another the same kind of question over 150 times a second must wait for 3 ms between a reply and its next
+    call, once in 25 replies. A timer of 10 ms stays below that rate, even if each question takes the whole 10 ms.
     """
-    replies: Counter[str] = Counter()
+    replies: defaultdict[str, Counter[tuple[str, str]]] = defaultdict(Counter)
     pauses: Counter[str] = Counter()
     answered_at: dict[str, float] = {}
 
@@ -467,7 +468,7 @@ async def expect_pauses(cluster: Cluster, reachable: set[str], seconds: float) -
             return False
         now = cluster.now()
         if message.is_reply:
-            replies[message.src] += 1
+            replies[message.src][message.dst, message.method] += 1
             answered_at[message.src] = now
         elif now - answered_at.pop(message.src, now) >= 0.003:
             pauses[message.src] += 1
@@ -478,8 +479,9 @@ async def expect_pauses(cluster: Cluster, reachable: set[str], seconds: float) -
     await cluster.sleep(seconds)
     watching.close()
     seconds = cluster.now() - began
-    for name, count in replies.items():
-        if count > 200 * seconds and pauses[name] < count / 25:
+    for name, kinds in replies.items():
+        count = kinds.total()
+        if max(kinds.values()) > 150 * seconds and pauses[name] < count / 25:
             with about(servers=[name]):
                 raise AssertionError(
                     f"{name} made {count} calls in {seconds:.1f} s, one right after the other, although it was idle: "

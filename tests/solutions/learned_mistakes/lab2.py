@@ -114,12 +114,6 @@ TEXTBOOK = [
         ("test_forgetting_with_gaps",),
     ),
     mistake(
-        "the ballot in a refusal is ignored",
-        "Rule A5: a proposer needs one try for each ballot that it has missed.",
-        (Edit(PAXOS, "self._highest_ballot = max(self._highest_ballot, reply.promised)", ""),),
-        ("test_proposers_die",),
-    ),
-    mistake(
         "a late announcement is stored",
         "Rule A12: the value of a forgotten instance is in memory again.",
         (

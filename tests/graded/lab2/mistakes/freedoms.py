@@ -917,6 +917,12 @@ OF_THE_SERVICE = [
         spends=("idle",),
     ),
     textbook(
+        "a proposer learns no ballot from a refusal",
+        "A2 does not say that a refusal reports a ballot. By A5, the proposer tries higher ones until it succeeds.",
+        (paxos("self._highest_ballot = max(self._highest_ballot, reply.promised)", "pass"),),
+        suites=("paxos",),
+    ),
+    textbook(
         "a replica keeps the last instance that it has applied",
         "B5 does not say that Done must name the newest instance.",
         (*APPLY_NEXT, rsm("self.paxos.done(self._next_seq)", "self.paxos.done(self._next_seq - 1)")),
