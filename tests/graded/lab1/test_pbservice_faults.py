@@ -752,7 +752,7 @@ async def test_few_calls(cluster: Cluster) -> None:
     and then thirty Gets. Then the backup restarts, and the primary does not hear of the new view. Then the backup
     cannot be reached, first before it has the data, and again after that. Then an old primary does not know that it was
     replaced. Finally all data is lost. Catches: loops that retry without a pause, after a refusal or a failed call; a
-    clerk that asks the view service before each Get; a server that waits half a minute for a reply.
+    clerk that asks the view service before each Get; a server that waits over ten seconds for a reply.
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
@@ -789,7 +789,8 @@ async def test_few_calls(cluster: Cluster) -> None:
     await cluster.until_sent("pb-1", "vs", 2, VIEW_WITHIN)
     await check("while pb-2, which had restarted, could not get the data")
     await lose_silently_and_repair()
-    await service.settle()
+    with about(rules="B5 B12"):
+        await service.settle()
     tap_both_ways(Faults(request_lost=1.0))
     put = cluster.spawn(ck.put("a", "2"))
     await check("while pb-1 could not reach pb-2")

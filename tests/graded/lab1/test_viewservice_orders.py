@@ -48,7 +48,7 @@ GRADED: Final = [
 ]
 """The orders of every run."""
 LATE_FIRST_PING: Final = [*PAIR_WITHOUT_DATA, ("pb-1", SEEMS_TO_RESTART), ("pb-2", FALLS_SILENT)]
-"""One more order for a course with rule B11, in which pb-2 cannot take over."""
+"""One more order for a course with rules A8 and B11, in which pb-2 cannot take over."""
 LENGTH: Final = 3
 SEEDS: Final = 20
 """This many seeds in a row play all orders of `LENGTH` events."""
@@ -106,7 +106,7 @@ async def test_short_orders(cluster: Cluster) -> None:
     Catches: a view server that handles each event alone, but not a second one while it still waits because of the
     first; a view server that still takes a late Ping(0) for a restart after the next Ping (rule A8).
     """
-    backup_reports = cluster.parameters.get("acknowledges_at_once", True)
-    await play_side_by_side(cluster, [*GRADED, LATE_FIRST_PING] if backup_reports else GRADED)
+    has_both_rules = cluster.has_rule("A8") and cluster.has_rule("B11")
+    await play_side_by_side(cluster, [*GRADED, LATE_FIRST_PING] if has_both_rules else GRADED)
     if cluster.world == "sim":
         await play_side_by_side(cluster, all_orders()[cluster.seed % SEEDS :: SEEDS])

@@ -251,5 +251,7 @@ class Order:
         return f"\nThe order after view 1: {', '.join(self._events)}."
 
     def _fail(self, rules: str, message: str) -> NoReturn:
+        if any(event.endswith(SEEMS_TO_RESTART) for event in self._events):
+            rules += " A8"
         with about(rules=rules):
             raise AssertionError(message + self._so_far)

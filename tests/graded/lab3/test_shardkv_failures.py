@@ -869,7 +869,8 @@ async def test_storm(cluster: Cluster) -> None:
 
     Clerks that share keys continue while shards move, and links, messages and servers fail in many ways. One master
     and one server of each group die. Then all others recover. Every request must be answered, and each shard must be
-    served by its group, and be gone from the others. Catches: mistakes that no other test looks for.
+    served by its group. If your course has the deletion of shards, GetShards must show it as gone from the others.
+    Catches: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 2, A, B)
     storm = Storm(cluster, service.masters, *service.groups.values(), deaths=3)
