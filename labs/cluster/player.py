@@ -23,7 +23,7 @@ from labs.cluster.verdicts import judge
 from labs.support.text import shown
 from labs.traces.events import EventData
 
-Verb = Literal["get", "put", "append", "put_empty", "put_large", "append_same", "append_many"]
+Verb = Literal["get", "put", "append", "put_empty", "put_large", "put_unchanged", "append_same", "append_many"]
 
 FAULT_SETTLE_SECONDS: Final = 0.11
 """The pause after a fault has begun. It lets the fault catch a periodic message, such as a Ping."""
@@ -314,10 +314,21 @@ class StorePlayer(Player):
     def draw_operation(self, swarm: Swarm, role: str, verb: str = "", clerk: int = 0) -> ProgramStep:
         """Return a step `do` at the servers with this role. Draw the verb and the clerk unless they are given."""
         if not verb and swarm.chance(swarm.pick(0.0, 0.05, 0.3)):
-            verb = swarm.pick("put_empty", "put_large", "append_same", "append_many")
+            verb = swarm.pick("put_empty", "put_large", "put_unchanged", "append_same", "append_many")
         verb = verb or swarm.pick("append", "append", "append", "append", "put", "get", "get")
         key = 0 if swarm.chance(0.5) else swarm.pick(0, 0, 1, 2)
         return "do", verb, key, clerk or swarm.pick(1, 1, 1, 2), role, swarm.pick(0.3, 0.3, 0.3, 0.02, 0)
+
+    def draw_copied_requests(self, swarm: Swarm, clerk_role: str, role: str) -> Iterator[ProgramStep]:
+        """Draw a fault that copies a few requests of the first clerk, and then a write that the copies must not undo.
+
+        The operations go to the servers with `role`. Independent steps would rarely give one clerk such a sequence.
+        """
+        yield "fault", "copy", clerk_role, role, "all"
+        for _ in range(swarm.pick(1, 2, 3)):
+            verb = swarm.random.choice(["get", "get", "append", "append", "put", "put_empty", "put_unchanged"])
+            yield "do", verb, 0, 1, role, 0.3
+        yield "do", "append", 0, 2, role, 0.3
 
     @step
     async def do(self, verb: Verb, key_index: int, clerk: int, role: str, within: float) -> None:
@@ -334,10 +345,16 @@ class StorePlayer(Player):
             await self.ask(name, ck.get(key), f"Get({shown(key)})", within)
         elif verb == "append_many":
             await self.ask(name, _append_many(ck, key, unique), f"{MANY_APPENDS} Appends to {shown(key)}", within)
+        elif verb == "put_unchanged":
+            await self.ask(name, _put_unchanged(ck, key), f"Get({shown(key)}) and a Put of that value", within)
         elif verb.startswith("put"):
             await self.ask(name, ck.put(key, value), f"Put({shown(key)}, {text})", within)
         else:
             await self.ask(name, ck.append(key, value), f"Append({shown(key)}, {text})", within)
+
+
+async def _put_unchanged(ck: Clerk, key: str) -> None:
+    await ck.put(key, await ck.get(key))
 
 
 async def _append_many(ck: Clerk, key: str, prefix: str) -> None:

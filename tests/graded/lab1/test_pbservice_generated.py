@@ -72,11 +72,14 @@ class PrimaryBackupPlayer(StorePlayer):
         yield from swarm.rounds(self._draw_fault, self._draw_event, self._draw_probe)
 
     def _draw_fault(self, swarm: Swarm) -> Iterator[ProgramStep]:
+        parameters = self.cluster.parameters
+        if parameters["late_copies_of_requests"] and swarm.chance(0.08):
+            yield from self.draw_copied_requests(swarm, "ck-1", "all")
+            return
         caller, callee = swarm.pick(*LINKS)
         kind = swarm.pick("partition", "cut", "lose_replies", "hold", "hold_replies", "hold_replies", "late", "copy")
         if callee == "vs" and swarm.chance(0.5):
             kind = "hold_replies"  # events cut such links anyway
-        parameters = self.cluster.parameters
         may_copy = parameters["late_copies_of_requests" if caller == "ck-1" else "copies_between_servers"]
         if not may_copy and (kind == "copy" or (kind == "late" and not parameters["timeouts"])):
             kind = "hold"

@@ -44,7 +44,7 @@ class ReplicaPlayer(Player):
         if swarm.chance(self.duel_probability):
             yield from self._draw_duel(swarm)
         else:
-            yield from swarm.rounds(self._draw_fault, self._draw_event, self._draw_any_request)
+            yield from swarm.rounds(self.draw_fault, self._draw_event, self._draw_any_request)
 
     def _draw_duel(self, swarm: Swarm) -> Iterator[ProgramStep]:
         """Hold all requests between the replicas, and let each rival get through only some phases at some peers."""
@@ -71,7 +71,7 @@ class ReplicaPlayer(Player):
     def _draw_any_request(self, swarm: Swarm) -> Iterator[ProgramStep]:
         return self.draw_request(swarm, self._draw_replica(swarm))
 
-    def _draw_fault(self, swarm: Swarm) -> Iterator[ProgramStep]:
+    def draw_fault(self, swarm: Swarm) -> Iterator[ProgramStep]:
         """Draw a fault, usually with a request that runs into it."""
         one, other = map(str, swarm.random.sample(range(self.count), 2))
         links = {"out": (one, "all"), "in": ("all", one), "one": (one, other), "every": ("all", "all")}

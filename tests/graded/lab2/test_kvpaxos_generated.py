@@ -21,6 +21,9 @@ class ServersPlayer(ReplicaPlayer, StorePlayer):
     def draw_request(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:
         yield self.draw_operation(swarm, role if swarm.chance(0.8) else "all")
 
+    def draw_fault(self, swarm: Swarm) -> Iterator[ProgramStep]:
+        return self.draw_copied_requests(swarm, "clerk", "all") if swarm.chance(0.08) else super().draw_fault(swarm)
+
     @step
     async def start(self, count: Literal[3, 5]) -> None:
         """Start the servers and the clerks."""

@@ -49,6 +49,9 @@ class GroupsPlayer(StorePlayer):
 
     def _draw_fault(self, swarm: Swarm) -> Iterator[ProgramStep]:
         """Draw a fault, usually with a step that sends something over its links."""
+        if swarm.chance(0.08):
+            yield from self.draw_copied_requests(swarm, "ck-1", "groups")
+            return
         group, other = swarm.pick(("owner", "next"), ("next", "owner"), ("next", "owner"), ("last", "next"))
         replica = group + self._draw_replica(swarm)
         near = replica if swarm.chance(0.3) else group
