@@ -1,7 +1,9 @@
 """Gets, puts and appends by clerks, for the tests of all key/value services."""
 
 import asyncio
+import math
 from collections.abc import Coroutine, Iterable, Sequence
+from functools import partial
 from typing import Any, Final, TypeVar
 
 from labs.cluster import Clerk, Cluster, NotInTime
@@ -118,6 +120,32 @@ class Asking(Waiting):
         for ck in clerks[1:]:
             await self.check(ck, key, value, f"{clerks[0].name} got that value a moment before")
         return value
+
+    async def check_late_copies(
+        self, ck: Clerk, other: Clerk, servers: Sequence[str], key: str, only_newest: bool = False
+    ) -> None:
+        """Check that late copies of a clerk's requests to these servers do not undo a Put by the `other` clerk.
+
+        If a server fails to record a request, the clerk's next one hides that. So each kind of request is once the
+        newest: a Put that changes nothing, a Get, and an Append. With `only_newest`, no earlier request is copied.
+        """
+        get, put = partial(self.get, ck, key), partial(self.put, ck, key, "old")
+        append = partial(self.append, ck, key, "+")
+        for newest in put, get, append:
+            requests = self.cluster.trap(ck.name, servers, count=math.inf, holds=False)
+            for operation in get, append, put:
+                await operation()
+            first_copied = len(requests.caught) if only_newest else 0
+            await newest()
+            requests.close()
+            await self.put(other, key, "new")
+            copies = requests.caught[first_copied:]
+            for request in copies:
+                request.repeat()
+                await self.cluster.sleep(A_WHILE / 5 / len(copies))  # so that they arrive in this order
+            hint = f"since that Put, the servers have only got copies of requests that {ck.name} had finished before it"
+            with about(servers=[ck.name]):
+                await self.check(other, key, "new", hint)
 
 
 async def append_tokens(ck: Clerk, client: int, key: str, count: int) -> None:

@@ -214,6 +214,24 @@ IN_TEXTBOOK = [
         source=PAXOS,
     ),
 ]
+APPLIES_FIRST = Variant(
+    "the primary applies before it forwards, and a restarted server never starts an empty service",
+    "pbservice",
+    [
+        Edit("pbservice/server.py", "if view.viewnum == 1:", "if view.viewnum == 1 and not self.host.lives:"),
+        Edit(
+            "pbservice/server.py",
+            "store = self.store if self._is_serving() else None",
+            """
+            store = self.store if self._is_serving() else None
+            values = {result: store.apply(op) for op, result in batch if store is not None}
+            """,
+        ),
+        Edit("pbservice/server.py", "result.set_result(store.apply(op))", "result.set_result(values[result])"),
+    ],
+    {"test_backup_comes_back": "passed"},
+    source=HERE / "lab1_unseen",
+)
 LOST, LATE = "test_a_lost_reply_counts_once", "test_a_late_copy_counts_once"
 TUTORIAL = [
     counter("server.py", "if request.number > newest:", "if True:", LOST, LATE),
@@ -235,6 +253,7 @@ VARIANTS = [
     *NOT_REPLICATED,
     *WRONG,
     *UNUSUAL,
+    APPLIES_FIRST,
     *UNPLANNED,
     *IN_TEXTBOOK,
     *TUTORIAL,

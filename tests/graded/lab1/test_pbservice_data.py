@@ -1028,24 +1028,27 @@ async def test_late_duplicate(cluster: Cluster) -> None:
     """A late copy of a request that was already answered is not executed.
 
     A clerk sends two Appends and two Puts. The network delivers each request at once, and a copy of it some seconds
-    later. Another clerk overwrites the value of the Puts. After that, the delayed copies arrive. Then pb-1 is
-    killed, to see what pb-2 has. In the simulation, a hundred more clerks write before the copies arrive. That part
-    does not count for points. In a course without rule B13, only the clerk's last request is copied. Catches: a server
-    that recognises repeated requests only if they are the clerk's newest, if they are Appends, or (in the simulation)
-    if the clerk has written recently.
+    later. Another clerk overwrites the value of the Puts. After that, the delayed copies arrive. The copies of a third
+    clerk also include Gets, and a Put that changes nothing. Then pb-1 is killed, to see what pb-2 has. In the
+    simulation, a hundred more clerks write before the copies arrive. That part does not count for points. In a course
+    without rule B13, only the clerk's last request is copied. Catches: a server that recognises repeated requests only
+    if they are the clerk's newest, if they are Appends, if they had an effect, or (in the simulation) if the clerk has
+    written recently; a Get that lowers or deletes its client's number in the duplicate table.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
+    only_newest = not cluster.parameters.get("late_copies_of_requests", True)
     await service.get(ck, "k")
     requests = cluster.trap("ck-1", "pb-1", count=math.inf, holds=False)
     for letter, value in (("A", "old"), ("B", "new")):
         await service.append(ck, "k", letter)
-        if not cluster.parameters.get("late_copies_of_requests", True):  # forget the requests so far
+        if only_newest:  # forget the requests so far
             requests.close()
             requests = cluster.trap("ck-1", "pb-1", count=math.inf, holds=False)
         await service.put(ck, "p", value)
     due = cluster.now() + (2.0 if cluster.world == "process" else 5.0)  # a server may forget clients after a while
     await service.put(other, "p", "newest")
+    await service.check_late_copies(await service.clerk("ck-3"), other, ["pb-1"], "c", only_newest)
     for number in range(GUESTS if cluster.world == "sim" else 0):  # real processes would take too long
         guest = await service.clerk(f"guest-{number}")
         await service.put(guest, "guest", guest.name)
@@ -1056,5 +1059,6 @@ async def test_late_duplicate(cluster: Cluster) -> None:
     for _ in range(2):
         await service.check(other, "k", "AB", "ck-1 appended A and B once each, and each must be executed exactly once")
         await service.check(other, "p", "newest", "ck-2 put that value after both Puts of ck-1 were answered")
+        await service.check(other, "c", "new", "ck-2 put that value after all requests of ck-3 were answered")
         if cluster.running("pb-1"):
             await service.kill_primary("pb-1")

@@ -42,6 +42,8 @@ GRADED: Final = [
     [*PAIR_WITHOUT_DATA, ("pb-1", FALLS_SILENT), ("pb-2", FALLS_SILENT), ("pb-1", RESTARTS)],
     [*PAIR_WITHOUT_DATA, ("pb-1", FALLS_SILENT), ("pb-3", STARTS), ("pb-1", RECOVERS)],
     [*PAIR_WITHOUT_DATA, ("pb-1", RESTARTS), ("pb-2", FALLS_SILENT), ("pb-3", STARTS)],
+    [*PAIR_WITHOUT_DATA, ("pb-1", RESTARTS), ("pb-1", FALLS_SILENT), ("pb-2", RECOVERS)],
+    [*PAIR_WITHOUT_DATA, ("pb-3", STARTS), ("pb-1", RESTARTS), ("pb-3", FALLS_SILENT), ("pb-2", RECOVERS)],
     [*UNACKNOWLEDGED, ("pb-2", RESTARTS), ("pb-1", RECOVERS), ("pb-1", FALLS_SILENT)],
     [*UNACKNOWLEDGED, ("pb-2", FALLS_SILENT), ("pb-3", STARTS), ("pb-1", RECOVERS)],
     [*UNACKNOWLEDGED, ("pb-1", FALLS_SILENT), ("pb-1", RESTARTS)],
@@ -50,7 +52,7 @@ GRADED: Final = [
 LATE_FIRST_PING: Final = [*PAIR_WITHOUT_DATA, ("pb-1", SEEMS_TO_RESTART), ("pb-2", FALLS_SILENT)]
 """One more order for a course with rules A8 and B11, in which pb-2 cannot take over."""
 LENGTH: Final = 3
-SEEDS: Final = 20
+SEEDS: Final = 10
 """This many seeds in a row play all orders of `LENGTH` events."""
 MAX_PROCESSES: Final = 6
 """This many real view servers run at once. With more, the test cannot send its Pings in time on a busy machine."""
@@ -102,7 +104,7 @@ async def test_short_orders(cluster: Cluster) -> None:
 
     Up to three servers start, restart, fall silent and recover. A server that "lags" pings with an old number: as
     primary it acknowledges nothing, and as backup it does not report the data. Each run plays the same fixed orders.
-    In the simulation, twenty seeds together also play all orders of three events, which do not count for points.
+    In the simulation, ten seeds together also play all orders of three events, which do not count for points.
     Catches: a view server that handles each event alone, but not a second one while it still waits because of the
     first; a view server that still takes a late Ping(0) for a restart after the next Ping (rule A8).
     """

@@ -576,7 +576,8 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
     test does all of this twice. At last, kv-0 gets late copies of a Get, an Append and a Put, after their clerk has
     written and read again. Catches: a server that looks for duplicates when a request arrives, but not when it is
     executed; a server that compares a request only with the previous one, or returns the reply to an earlier request; a
-    Get that lowers or deletes its client's number in the duplicate table.
+    Get that lowers or deletes its client's number in the duplicate table; a Put that changes nothing and is not
+    recorded.
     """
     service = await Service.start(cluster, 3)
     ck, other = await service.clerk("ck-1", 0, 1), await service.clerk("ck-2", 0)
@@ -632,6 +633,7 @@ async def propose_late_copies(service: Service) -> None:
     for reader in at:
         await service.check(reader, "a", "once", "ck-3 sent its only Append to two servers")
         await service.check(reader, "p", "new", 'ck-3 sent its Put of "old" to two servers, and then put "new"')
+    await service.check_late_copies(at[2], at[1], ["kv-2"], "c")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B3 B8")

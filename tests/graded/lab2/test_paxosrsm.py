@@ -274,15 +274,16 @@ async def test_lagging_replica_catches_up(cluster: Cluster) -> None:
 async def test_catches_up_from_whoever_knows(cluster: Cluster) -> None:
     """A replica can catch up from any other replica.
 
-    One of three replicas misses some operations and can then reach only the second replica. Later it misses more
+    One of three replicas misses five operations and can then reach only the second replica. Later it misses sixty more
     operations and can reach only the third. No new operations are submitted while it catches up. Catches: a replica
-    that always asks the same other replica; a replica that learns a decision only from the replica that proposed it.
+    that always asks the same other replica; a replica that learns a decision only from the replica that proposed it; a
+    replica that pauses before it asks for each missed instance.
     """
     replicas = await Replicas.start(cluster, 3)
     away, one, other = cluster.random.sample(range(3), 3)
-    for turn, (source, proposer) in enumerate([(one, other), (other, one)]):
+    for turn, (source, proposer, count) in enumerate([(one, other, 5), (other, one, 60)]):
         replicas.part(f"{one}{other}", f"{away}")
-        for number in range(5):
+        for number in range(count):
             await replicas.answer(proposer, f"{turn} {number}")
         await replicas.until_same([f"rsm-{one}", f"rsm-{other}"])
         replicas.part(f"{away}{source}", f"{proposer}")

@@ -672,15 +672,39 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     await service.read_at_each_replica(ck, service.keys[shard])
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B4", symptom="wrong")
+async def confirm_during_a_later_move(service: Service, ck: Clerk) -> None:
+    """Move a shard to group B, back, and to B again. A hears of the first arrival before B knows of the last move."""
+    cluster = service.cluster
+    shard = await service.shard_at(A)
+    traps = await service.move_unconfirmed(shard, ck, "last")
+    confirmations = {(message.method, message.is_reply) for trap in traps for message in trap.held}
+    await service.begin_move(shard, A)
+    end = cluster.now() + 2 * A_WHILE
+    while cluster.now() < end and not await service.until_arrived(shard, A, A_WHILE / 10):
+        for message in [message for trap in traps for message in trap.held]:
+            if (message.method, message.is_reply) not in confirmations:
+                message.release()
+    service.part(service.masters, service.groups[B])
+    await service.begin_move(shard, B)
+    await cluster.sleep(A_WHILE / 2)  # time for group A to learn of the move
+    for trap in traps:
+        trap.release()
+    await cluster.sleep(A_WHILE / 2)
+    service.reconnect_groups()
+    await service.settle()
+    await service.check(ck, service.keys[shard], "last", "that was put before the shard moved back and forth")
+
+
+@graded(part="B+", points=1, within=90.0, rules="B3 B4")
 async def test_shard_returns_at_once(cluster: Cluster) -> None:
     """A shard that moves back at once has the values that were written in between.
 
     A shard moves to group 101. The messages between the groups are delivered step by step, until group 101 has executed
     a Put. Further messages are held back, and the shard moves back to group 100. The second time, it also moves to
-    group 101 again, whose requests arrive first. Catches: a group that serves its old copy again, because it does not
-    know yet that the copy has arrived; a group that hands over the copy of an earlier move; a late confirmation that
-    deletes a shard which has returned.
+    group 101 again, whose requests arrive first. With the deletion of shards, there is a third time, in which group 101
+    learns of that last move late. Catches: a group that serves its old copy again, because it does not know yet that
+    the copy has arrived; a group that hands over the copy of an earlier move; a late confirmation that deletes a shard
+    which has returned, or the copy for its next move.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -712,6 +736,8 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
             expect_value(reader, key, value, "new", f"ck-2 put that between the Move to group {B} and the Move back")
         await service.settle()
         await service.read_at_each_replica(ck, key)
+    if cluster.has_rule("B6") and not service.masters_push:
+        await confirm_during_a_later_move(service, ck)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B1 B4", symptom="wrong")

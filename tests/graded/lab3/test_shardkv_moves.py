@@ -201,23 +201,29 @@ async def test_group_comes_back(cluster: Cluster) -> None:
 async def test_last_group_leaves(cluster: Cluster) -> None:
     """When the last group leaves, the data waits for the next group that joins.
 
-    While there is no group, no request may be answered. Then another group joins, leaves, and joins again. Catches: a
-    group that deletes its data although no other group can take it; a group that continues to answer because there is
-    no other group.
+    While there is no group, no request may be answered. Then another group joins, leaves, and joins again. Before each
+    Leave, the reply to an Append is lost. Catches: a group that deletes its data or its duplicate table although no
+    other group can take it; a group that continues to answer because there is no other group.
     """
     service = await Service.start(cluster, 2, A)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.put_all(ck)
     turns = (A,) if plain_changes(cluster.parameters) else (A, B)
     for leaving in turns:
+        unheard, key = await service.clerk(f"ck-{leaving}"), f"{service.keys[0]}-{leaving}"
+        retry = await service.write_unheard(unheard, leaving, key, Clerk.append)
         await service.leave(leaving)
         await service.until_leaving(0, leaving)
+        for name in service.groups[leaving]:
+            cluster.untap(name)
         get = cluster.spawn(ck.get("1"))
         append = cluster.spawn(other.append("2", "+"))
         await service.unanswered(append, 'Append("2", "+") by ck-2', "it began after the Leave of the last group")
         await service.join(B)
         await service.finish(append, f'Append("2", "+") by ck-2, after group {B} had joined,')
         expect_value(ck, "1", await service.finish(get, 'Get("1") by ck-1'), "1")
+        await service.finish(retry, f'Append("{key}", "D") by {unheard.name}, after group {B} had joined,')
+        await service.check(ck, key, "D", f"{unheard.name} did one Append, before the last group left")
         await service.settle()
     await service.check_all(ck, {key: key if key != "2" else "2" + "+" * len(turns) for key in service.keys})
 
@@ -750,8 +756,10 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
     """A late copy of an executed request does nothing, even after its shard has moved away and back.
 
     One copy of an Append to kv-100-0 is delayed. The clerk sends the Append to another server, which executes it. The
-    shard moves to the other group, where the clerk appends more, and then back. Then the delayed copy arrives. Catches:
-    a duplicate table that is deleted when the shard leaves, and is not restored when it returns.
+    shard moves to the other group, where the clerk appends more, and then back. Then the delayed copy arrives. At last,
+    Gets and Puts arrive again, too. Catches: a duplicate table that is deleted when the shard leaves, and is not
+    restored when it returns; a Get that lowers or deletes its client's number there; a Put that changes nothing and is
+    not recorded.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -781,4 +789,5 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
     late.release()
     await cluster.sleep(A_WHILE)
     await service.check_tokens(other, key, [3, 2])
-    await service.read_at_each_replica(other, key)
+    await service.check_late_copies(ck, other, service.groups[A], f"{key}c")
+    await service.read_at_each_replica(other, key, f"{key}c")

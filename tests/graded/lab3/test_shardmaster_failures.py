@@ -62,13 +62,14 @@ async def late_copy_of_a_needless_change(ck: Clerk, needless: Change, other: Cle
     """
     cluster = ck.cluster
     requests = cluster.trap(ck.name, ck.masters.names, count=math.inf, holds=False)
+    await ck.query()  # its copy must not lower the clerk's number in the duplicate table
     await ck.do(needless)
     requests.close()
     await other.do(opposite)
     before = await ck.query()
     requests.repeat()
     await cluster.sleep(A_WHILE / 5)
-    hint = f"only a copy of {said(needless)} has arrived since, which had been answered before {said(opposite)}"
+    hint = f"only copies have arrived since: of a Query and of {said(needless)}, both from before {said(opposite)}"
     ck.expect_number(await ck.query(), before.num, hint)
 
 

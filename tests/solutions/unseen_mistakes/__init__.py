@@ -19,6 +19,12 @@ TUNED_ON = {
     "to save memory, the servers remember only the last hundred writes": "test_late_retry_at_another_server",
     "data that arrives counts for any handover of its shard": "test_late_data_of_a_shard",
     "a server pauses after every configuration, even if it is behind": "test_group_that_missed_configurations",
+    "a restarted primary becomes backup even if it has died since": "test_short_orders",
+    "a late Get lowers its client's number": "test_late_duplicate",
+    "an idle replica catches up by one instance for each probe": "test_catches_up_from_whoever_knows",
+    "a Put of the current value is not recorded": "test_two_servers_propose_one_operation",
+    "a deletion removes every copy of its shard": "test_shard_returns_at_once",
+    "the last group keeps only the values when it leaves": "test_last_group_leaves",
 }
 """Mistakes, and the tests that were changed to notice them. They count as missed, so that tuning raises no figure."""
 
