@@ -4,9 +4,15 @@ A language model wrote them from the assignments and these solutions, without si
 one, add it to `TUNED_ON`, and measure with a new set.
 """
 
-from tests.solutions.unseen_mistakes import first, fourth, second, third
+from tests.solutions.unseen_mistakes import fifth, first, fourth, second, third
 
-SETS = {"first": first.MISTAKES, "second": second.MISTAKES, "third": third.MISTAKES, "fourth": fourth.MISTAKES}
+SETS = {
+    "first": first.MISTAKES,
+    "second": second.MISTAKES,
+    "third": third.MISTAKES,
+    "fourth": fourth.MISTAKES,
+    "fifth": fifth.MISTAKES,
+}
 MISTAKES = first.MISTAKES  # scripts know the first set by this name
 
 TUNED_ON = {
