@@ -214,24 +214,47 @@ IN_TEXTBOOK = [
         source=PAXOS,
     ),
 ]
-APPLIES_FIRST = Variant(
-    "the primary applies before it forwards, and a restarted server never starts an empty service",
-    "pbservice",
-    [
-        Edit("pbservice/server.py", "if view.viewnum == 1:", "if view.viewnum == 1 and not self.host.lives:"),
-        Edit(
-            "pbservice/server.py",
-            "store = self.store if self._is_serving() else None",
-            """
-            store = self.store if self._is_serving() else None
-            values = {result: store.apply(op) for op, result in batch if store is not None}
-            """,
-        ),
-        Edit("pbservice/server.py", "result.set_result(store.apply(op))", "result.set_result(values[result])"),
-    ],
-    {"test_backup_comes_back": "passed"},
-    source=HERE / "lab1_unseen",
-)
+ALLOWED = [
+    Variant(
+        "the primary applies before it forwards, and a restarted server never starts an empty service",
+        "pbservice",
+        [
+            Edit("pbservice/server.py", "if view.viewnum == 1:", "if view.viewnum == 1 and not self.host.lives:"),
+            Edit(
+                "pbservice/server.py",
+                "store = self.store if self._is_serving() else None",
+                """
+                store = self.store if self._is_serving() else None
+                values = {result: store.apply(op) for op, result in batch if store is not None}
+                """,
+            ),
+            Edit("pbservice/server.py", "result.set_result(store.apply(op))", "result.set_result(values[result])"),
+        ],
+        {"test_backup_comes_back": "passed"},
+        source=HERE / "lab1_unseen",
+    ),
+    Variant(
+        "a proposer learns no ballot from a refusal",
+        "paxos",
+        [Edit("paxos/paxos.py", "self._highest_ballot = max(self._highest_ballot, reply.promised)", "pass")],
+        source=PAXOS,
+    ),
+    Variant(
+        "each replica submits a no-op every 10 ms",
+        "paxosrsm",
+        [
+            Edit(
+                "paxosrsm/rsm.py",
+                "await self.host.sleep(self.host.random.uniform(IDLE, 2 * IDLE))",
+                "await self.host.sleep(0.01)",
+            ),
+            Edit("paxosrsm/rsm.py", "if self._next_seq == before and not self._waiting:", "if not self._waiting:"),
+        ],
+        {"test_rest": "passed"},
+        source=PAXOS,
+    ),
+]
+"""Correct changes that run alone. As freedoms, they would slow down each solution that they are combined into."""
 LOST, LATE = "test_a_lost_reply_counts_once", "test_a_late_copy_counts_once"
 TUTORIAL = [
     counter("server.py", "if request.number > newest:", "if True:", LOST, LATE),
@@ -253,7 +276,7 @@ VARIANTS = [
     *NOT_REPLICATED,
     *WRONG,
     *UNUSUAL,
-    APPLIES_FIRST,
+    *ALLOWED,
     *UNPLANNED,
     *IN_TEXTBOOK,
     *TUTORIAL,

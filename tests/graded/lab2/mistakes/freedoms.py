@@ -907,22 +907,6 @@ OF_THE_SERVICE = [
         suites=("paxosrsm",),
     ),
     textbook(
-        "each replica submits a no-op every 10 ms",
-        "B4 says that a pause of 10 ms is enough, and a no-op is one way to ask.",
-        (
-            rsm("await self.host.sleep(self.host.random.uniform(IDLE, 2 * IDLE))", "await self.host.sleep(0.01)"),
-            rsm("if self._next_seq == before and not self._waiting:", "if not self._waiting:"),
-        ),
-        suites=("paxosrsm",),
-        spends=("idle",),
-    ),
-    textbook(
-        "a proposer learns no ballot from a refusal",
-        "A2 does not say that a refusal reports a ballot. By A5, the proposer tries higher ones until it succeeds.",
-        (paxos("self._highest_ballot = max(self._highest_ballot, reply.promised)", "pass"),),
-        suites=("paxos",),
-    ),
-    textbook(
         "a replica keeps the last instance that it has applied",
         "B5 does not say that Done must name the newest instance.",
         (*APPLY_NEXT, rsm("self.paxos.done(self._next_seq)", "self.paxos.done(self._next_seq - 1)")),
