@@ -7,6 +7,7 @@ to each replica. So only two tests, the storm and the attack need replicas that 
 """
 
 import asyncio
+import math
 from collections import Counter, defaultdict
 from contextlib import suppress
 from functools import partial
@@ -382,14 +383,17 @@ async def test_lost_memory(cluster: Cluster) -> None:
     """A replica that lost its memory does no harm.
 
     rsm-0 and rsm-2 apply operations while rsm-1 is cut off. Then rsm-2 restarts without memory, and rsm-0 is cut off.
-    Catches: a replica that votes again in an instance where it may have voted before its restart; a replica that starts
-    a new list, or skips forgotten instances.
+    In the end, rsm-2 gets late copies of the last requests of its former life. Catches: a replica that votes again in
+    an instance where it may have voted before its restart; a replica that starts a new list, or skips forgotten
+    instances.
     """
     replicas = await Replicas.start(cluster, 3)
     await replicas.answer_all(0, 1, 2, count=3)
     replicas.part("02", "1")
+    last_requests = cluster.trap("rsm-0", "rsm-2", count=math.inf, holds=False)
     await replicas.answer_all(0, count=3)
     await cluster.sleep(A_WHILE / 4)  # rsm-2 can apply these, and rsm-0 can hear of its Done value
+    last_requests.close()
     await cluster.kill("rsm-2")
     replicas.part("12", "0")
     await cluster.restart("rsm-2")
@@ -402,6 +406,7 @@ async def test_lost_memory(cluster: Cluster) -> None:
     await replicas.finish(waiting, "an operation submitted to rsm-1, after the partition had ended")
     await replicas.answer(0, "at last")
     await replicas.flush(["rsm-0", "rsm-1"])
+    last_requests.repeat()  # they include the oldest decision that is not forgotten
     await cluster.sleep(A_WHILE / 4)  # the new decisions can reach rsm-2
     await replicas.applied("rsm-2")
 

@@ -202,8 +202,9 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
     """When the last group leaves, the data waits for the next group that joins.
 
     While there is no group, no request may be answered. Then another group joins, leaves, and joins again. Before each
-    Leave, the reply to an Append is lost. Catches: a group that deletes its data or its duplicate table although no
-    other group can take it; a group that continues to answer because there is no other group.
+    Leave, the reply to an Append is lost. At last, the first group gets all shards back. Catches: a group that deletes
+    its data or its duplicate table although no other group can take it, or serves that copy after it has passed it on;
+    a group that continues to answer because there is no other group.
     """
     service = await Service.start(cluster, 2, A)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -225,7 +226,13 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
         await service.finish(retry, f'Append("{key}", "D") by {unheard.name}, after group {B} had joined,')
         await service.check(ck, key, "D", f"{unheard.name} did one Append, before the last group left")
         await service.settle()
-    await service.check_all(ck, {key: key if key != "2" else "2" + "+" * len(turns) for key in service.keys})
+    values = {key: key if key != "2" else "2" + "+" * len(turns) for key in service.keys}
+    await service.check_all(ck, values)
+    if not plain_changes(cluster.parameters):
+        await service.join(A)
+        await service.leave(B)
+        await service.settle()
+        await service.check_all(ck, values)
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="B4 B8 B14 B15 B16", symptom="hang")

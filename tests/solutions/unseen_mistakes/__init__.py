@@ -31,6 +31,8 @@ TUNED_ON = {
     "a Put of the current value is not recorded": "test_two_servers_propose_one_operation",
     "a deletion removes every copy of its shard": "test_shard_returns_at_once",
     "the last group keeps only the values when it leaves": "test_last_group_leaves",
+    "a replica steps over forgotten instances": "test_lost_memory",
+    "the last group still keeps its shards aside after it has passed them on": "test_last_group_leaves",
 }
 """Mistakes, and the tests that were changed to notice them. They count as missed, so that tuning raises no figure."""
 
