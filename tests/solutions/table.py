@@ -234,7 +234,7 @@ ALLOWED = [
         source=HERE / "lab1_unseen",
     ),
     Variant(
-        "a proposer learns no ballot from a refusal",
+        "a proposer counts upwards, as it must if refusals report no ballot",
         "paxos",
         [Edit("paxos/paxos.py", "self._highest_ballot = max(self._highest_ballot, reply.promised)", "pass")],
         source=PAXOS,

@@ -972,9 +972,11 @@ async def bring_backup_back(service: Service, ck: Clerk, other: Clerk, is_empty:
         cluster.untap(backup)
         cluster.heal()
         await cluster.sleep(2 * PING_INTERVAL)  # the primary is heard again before the transfer ends
-        return False
-    finally:
         forwards.close()
+        await service.finish(append, f'Append("{key}", …) by {ck.name}')
+        await service.put(other, key, "")  # in a later transfer, the value would look like a forwarded operation
+        return False
+    forwards.close()
     cluster.join(backup, "vs")
     await service.until_view(spare, backup)
     await service.settle()

@@ -463,7 +463,7 @@ async def expect_pauses(cluster: Cluster, reachable: set[str], seconds: float) -
 
     If calls are slow, as in the simulation, even a loop without a pause stays below a limit on the rate. So a replica
     that asks another the same kind of question over 150 times a second must wait for 3 ms between a reply and its next
-    call, once in 25 replies. A timer of 10 ms stays below that rate, even if each question takes the whole 10 ms.
+    call, once in 25 replies. That rate leaves room for a timer of 10 ms, whose gaps vanish on a slow machine.
     """
     replies: defaultdict[str, Counter[tuple[str, str]]] = defaultdict(Counter)
     pauses: Counter[str] = Counter()
