@@ -5,6 +5,7 @@ Labs import only `testing` and `layout`. These are the packages. Each one import
 Foundations:
 
 * `support`: Helpers for all other packages: paths, files, exit statuses, text, HTML.
+* `update`: `lab update` brings a release of the handout into a student's repository, and repairs conflicts.
 * `go`: Solutions in Go: the kit that they build on, the files of a build, and the stacks of goroutines.
 * `course`: The course and its labs, as `course.toml` and the manifests describe them, and the labs of a submission.
 * `building`: Builds a submission in a compiled language, and explains a build that fails.
@@ -30,7 +31,7 @@ Students' commands:
 * `repl`: The prompt of `lab debug` and `lab up`: its commands, completion and help.
 * `debugger`: The commands `lab debug`, `lab shrink` and `lab replay` for simulated runs.
 * `live`: `lab up` starts a live cluster to play with.
-* `starter`: A student's first files, from `lab new`, and `lab update`.
+* `starter`: A student's first files, from `lab new`, and notices about them.
 * `presubmit`: The checks of `lab pack`: what works on a student's machine, but would not in grading.
 * `archives`: `lab pack` makes the archive to hand in, and the grader unpacks it.
 

@@ -37,7 +37,10 @@ def main(root: Path, stamp: str) -> int:
             return _fail(f"cannot make a symbolic link in {folder}. Move {root} to your home folder, and try again")
         return _fail(f"cannot make {folder}: {error}")
     except subprocess.CalledProcessError as error:
-        return _fail(f"setting up {folder} failed (see above): {' '.join(error.cmd)}")
+        status = _fail(f"setting up {folder} failed (see above): {' '.join(error.cmd)}")
+        if (root / "labs/release.toml").exists():
+            _say("if a merge or an edit has damaged the course's files, repair them with: ./lab update")
+        return status
     except KeyboardInterrupt:
         return _fail("interrupted while setting up .venv; the next ./lab starts again", status=130)
     return 0

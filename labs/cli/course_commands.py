@@ -27,29 +27,19 @@ def demo(opens: bool) -> int:
 
 @lab.command("handout")
 @click.argument("folder", type=FOLDER, metavar="DIR")
-@click.option("--github", is_flag=True, help="Add a workflow for GitHub Actions that grades each push.")
+@click.option("--github/--no-github", default=None, help="Add a workflow for GitHub Actions that grades each push.")
 @click.option("--gradescope", is_flag=True, help="Make DIR/autograder.zip for Gradescope instead.")
 @click.option("--lab", multiple=True, metavar="TESTS", help="The tests for --github or --gradescope.")
 @click.option("--seconds", type=click.FloatRange(min=0, min_open=True), help="The autograder's time limit in seconds.")
 @click.option("--reference", multiple=True, metavar="LAB", help="Include the solution of this lab, for the next one.")
-@click.option("--compiled", is_flag=True, help="Include it without its source code.")
+@click.option("--compiled/--no-compiled", default=None, help="Include it without its source code.")
 @click.option("--tests", type=EXISTING_FOLDER, metavar="DIR", help="Hidden tests for the autograder of Gradescope.")
 @language_option
-def handout_(
-    course: Course,
-    folder: Path,
-    github: bool,
-    gradescope: bool,
-    lab: tuple[str, ...],
-    seconds: float | None,
-    reference: tuple[str, ...],
-    compiled: bool,
-    tests: Path | None,
-    language: Any,
-) -> int:
+def handout_(course: Course, folder: Path, gradescope: bool, tests: Path | None, **options: Any) -> int:
     """Make or update a repository for students.
 
-    It contains the assignments, skeletons, graded tests and the ./lab command.
+    It contains the assignments, skeletons, graded tests and the ./lab command. It keeps its options, so name only those
+    that change. `--reference none` takes the solutions out again. The exit status is 3 if DIR/mine has work in it.
 
     \b
     lab handout course                              a folder to publish for students
@@ -59,36 +49,13 @@ def handout_(
     lab handout course --github --lab lab1          with .github/workflows/classroom.yml
     lab handout staff --gradescope --lab lab1       staff/autograder.zip, to upload to Gradescope
     """
-    from labs.handout import autograders, given_code, handout
-    from labs.starter import default_language
-    from labs.starter.update import version_of, warn_of_outdated_assignments
+    from labs.handout import handout_command
 
-    language = language or default_language(course, folder / "mine")
-    if gradescope and github:
-        raise BadUsage("choose either --gradescope, which is for staff, or --github, which is for students")
-    if reference and language == "go":
-        raise BadUsage("the reference solutions are in Python, so a lab in Go cannot build on them")
-    if compiled and (gradescope or not reference):
-        raise BadUsage("--compiled is for a --reference in a repository for students")
-    if tests and not gradescope:
-        raise BadUsage("--tests is for --gradescope. Students can read all that is in their repository")
     if gradescope:
-        file = autograders.gradescope(course, folder, lab, seconds, reference, language, tests)
-        click.echo(f"{file} is ready for Gradescope")
-        return EXIT_PASSED
-    if not github and (lab or seconds):
-        raise BadUsage("--lab and --seconds need --gradescope or --github")
-    workflow = autograders.github(course, lab, seconds, reference, language) if github else ""
-    changes = handout(course, folder, reference, compiled, workflow, language)
-    changes.show()
-    warn_of_outdated_assignments(folder)
-    tutorials = [f"{each.name} (a tutorial)" for each in course.labs if each.tutorial]
-    labs_with_solution = [*tutorials, *reference]
-    for line in given_code(course):
-        click.echo(line)
-    click.echo(f"Solutions in this handout: {', '.join(labs_with_solution)}")
-    click.echo(f"{folder} is ready for students, with version {version_of(folder)}. Start with {folder / 'README.md'}")
-    return EXIT_PASSED
+        return handout_command.for_gradescope(course, folder, tests, options)
+    if tests:
+        raise BadUsage("--tests is for --gradescope. Students can read all that is in their repository")
+    return handout_command.for_students(course, folder, options)
 
 
 @lab.command("new-lab", has_course=False)

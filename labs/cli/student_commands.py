@@ -61,12 +61,9 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
     if watch and seconds:
         raise BadUsage("choose either --watch or --for")
     if paths.is_handout():
-        from labs.starter.official_files import describe_changes
-        from labs.starter.update import warn_of_outdated_assignments
+        from labs.starter import handout_notices
 
-        warn_of_outdated_assignments(paths.root())
-        if changes := describe_changes(paths.root()):
-            click.echo(f"Warning: {changes}", err=True)
+        handout_notices.show(options["course"], options["targets"], options["submission"])
     if watch:
         from labs.runner import watch_mode
 
@@ -110,7 +107,8 @@ def show(course: Course, run: str, opens: bool) -> int:
 def new(course: Course, name: str, folder: Path, language: Any) -> int:
     """Make a starting point for a lab: the assignment and a skeleton.
 
-    A skeleton in the other language is replaced, unless you have changed its code.
+    An older skeleton, or one in the other language, is replaced unless you have changed its code. A lab that you have
+    begun only gets back its missing given files, such as roles.py.
 
     \b
     lab new lab1 mine                    makes mine/lab1_pbservice
@@ -119,6 +117,9 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
     from labs import starter
     from labs.support.paths import command
 
+    if restored := starter.restore_given(course, name, folder, language):
+        click.echo(f"Restored {', '.join(map(str, restored))}. Your own code is unchanged.")
+        return EXIT_PASSED
     package = starter.new(course, name, folder, language)
     page = package / "README.md"
     click.echo(
@@ -149,12 +150,15 @@ def pack(course: Course, **options: Any) -> int:
 
 
 @lab.command(has_course=False)
-@click.argument("source", metavar="HANDOUT")
+@click.argument("source", metavar="[HANDOUT]", default="")
 def update(source: str) -> int:
     """Bring newer tests and guides into this repository. Your own code stays as it is.
 
-    HANDOUT is what your course has published: a folder, an archive, or the address of a git repository.
-    """
-    from labs.starter import update
+    HANDOUT is what your course has published: a folder, an archive, or the address of a git repository. Without it,
+    the command only repairs: it resolves conflicts with the course's files, and restores missing given files.
 
-    return update.update(source)
+    Exit status: 0 done, 1 conflicts in your own work remain, 2 not updated.
+    """
+    from labs.update import update_command
+
+    return update_command.update(source)

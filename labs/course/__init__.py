@@ -9,6 +9,8 @@
 * `helper_imports`: Finds the modules that lie beside a lab's tests.
 * `mistakes`, `freedoms`: Tables of changes to a lab's solution. Its tests must notice mistakes, and accept freedoms.
 * `submission`: The labs in a student's folder.
+* `lab_files`: The files of a submission that a lab uses, for `lab pack`, hand-ins and `--watch`.
+* `choices`: The choices of a handout, which an archive records for the grader.
 * `given_files`: Combines the staff's own skeleton with the editable files of a submission.
 * `tracebacks`: Separates the code of tests and servers from the code of the harness.
 * `exception_hints`: Begins a failure's message with the solution's exception, its line of code and a remedy.

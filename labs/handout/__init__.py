@@ -3,6 +3,8 @@
 It has neither the solution nor anything that only staff need. The students' code is in the folder `mine`.
 `course_files.py` adds the labs, and `guides.py` the guides. `autograders.py` makes the files with which Gradescope and
 GitHub Actions run `lab grade`. `new_lab.py` writes a small lab from which staff can start their own.
+`publishing.py` makes the files the next release of a folder, `saved_options.py` remembers its options, and
+`handout_command.py` is the command.
 """
 
 import configparser
@@ -11,7 +13,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Any, Final
 
 from labs import starter
 from labs.course import Course
@@ -19,19 +21,20 @@ from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.course.version_hash import version
 from labs.handout.course_files import add_course, lab_folder
 from labs.handout.guides import add_guides
+from labs.handout.publishing import check_folder, publish
 from labs.runner.course_overrides import load_course
 from labs.runner.discovery import check_stages, check_tests
 from labs.starter import Language
 from labs.starter.official_files import save_originals
-from labs.starter.update import CHECKSUM_FILE, UpdateResult, apply, write_checksums
 from labs.support import paths
 from labs.support.exit_status import BadUsage
-from labs.support.files import all_files, copy, copy_all, is_empty
+from labs.support.files import all_files, copy, copy_all
+from labs.update.install import UpdateResult
 
 HERE: Final = Path(__file__).parent
 WORKFLOW_FILE: Final = ".github/workflows/classroom.yml"
 REPOSITORY_FILES: Final = (
-    *("lab", "requirements.txt", "setup.cfg", "setup.py", "LICENSE", ".gitignore", ".gitattributes"),
+    *("lab", "requirements.txt", "setup.cfg", "setup.py", "LICENSE", ".gitignore"),
     "docs/pictures",
 )
 """The files and folders that students get besides the harness, labs and guides. `setup.py` puts them into a wheel."""
@@ -39,6 +42,8 @@ SETTINGS_FILES: Final = {
     "student.toml": "pyproject.toml",
     "conftest.py.in": "conftest.py",
     "settings.json": ".vscode/settings.json",
+    "ignore": ".ignore",
+    "gitattributes": ".gitattributes",
     "launch.json": ".vscode/launch.json",
 }
 """The settings of students' tools. Maps each file in our folder `settings/` to its path in a handout."""
@@ -53,16 +58,15 @@ def handout(
     compiled: bool = False,
     workflow: str = "",
     language: Language = "python",
+    options: dict[str, Any] | None = None,
 ) -> UpdateResult:
     """Make a repository for students in `folder`, or update the one that is already there.
 
     The repository contains the solutions of the labs in `references`. If `compiled` is true, it does not contain their
-    source code. `workflow` is the text of a workflow for GitHub that grades each push. Raises `BadUsage` if the folder
-    has files, but is no earlier handout.
+    source code. `workflow` is the text of a workflow for GitHub that grades each push. `options` are saved for the next
+    `lab handout`. Raises `BadUsage` if the folder has files, but is no earlier handout.
     """
-    has_files = folder.is_dir() and not is_empty(folder, ignored={".git"})
-    if has_files and not (folder / CHECKSUM_FILE).is_file():
-        raise BadUsage(f"{folder} contains other files. Choose an empty folder or an earlier handout")
+    check_folder(folder)
     for lab in course.labs:
         if lab.solution.is_relative_to(folder.resolve()):
             raise BadUsage(f"the solution of {lab.name} is inside {folder}. Move it out before you publish this folder")
@@ -73,8 +77,7 @@ def handout(
             (fresh / WORKFLOW_FILE).parent.mkdir(parents=True)
             (fresh / WORKFLOW_FILE).write_text(workflow)
         save_originals(fresh)
-        write_checksums(fresh)
-        return apply(fresh, folder)
+        return publish(course, fresh, folder, options or {})
 
 
 def build(
@@ -194,7 +197,7 @@ def _adapt_tools(settings: Path) -> None:
 
 
 def _adapt_setup(course: Course, folder: Path) -> None:
-    """Write the handout's version and packages into its setup.cfg."""
+    """Write the handout's version, its packages and the settings of flake8 into its setup.cfg."""
     setup = configparser.ConfigParser(interpolation=None)
     setup.read(folder / "setup.cfg")
     # `package_dir` has a line "PACKAGE = FOLDER" for each package that is installed from a folder with another name.
@@ -209,5 +212,7 @@ def _adapt_setup(course: Course, folder: Path) -> None:
                 packages[file.parent] = ".".join((name, *file.parent.relative_to(folder / top).parts))
     setup["options"]["packages"] = "\n".join(["", *sorted(packages.values())])
     setup["metadata"]["version"] += f"+{version(course)}"
+    not_students = [f"./{name}" for name in (".venv", "examples", "runs", "tests", "common", "labs", *course.packages)]
+    setup["flake8"] = {"max-line-length": "120", "extend-exclude": ", ".join(not_students)}
     with (folder / "setup.cfg").open("w") as out:
         setup.write(out)

@@ -38,7 +38,7 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
     useful = sorted({name for lab in needed for name in lab.builds_on})
     if useless := set(references).difference(useful):
         name = next(iter(useless))
-        advice = f"For --reference, choose from {', '.join(useful)}" if useful else "Leave out --reference"
+        advice = f"For --reference, choose from {', '.join(useful)}" if useful else "Use --reference none"
         raise BadUsage(f"no other lab builds on {name!r}. {advice}")
     for lab in {*course.labs, *needed}:
         _add_tests(course, lab, folder)

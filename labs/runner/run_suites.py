@@ -13,7 +13,7 @@ import pytest
 from labs.building.go_simulation_build import toolchain
 from labs.course.manifest import Suite
 from labs.course.submission import CONFIG_FILE as LAB_TOML
-from labs.course.submission import check_runnable, commands, module_path, packages, unused_changes
+from labs.course.submission import check_given_files, check_runnable, commands, module_path, packages, unused_changes
 from labs.processes import available_resources
 from labs.runner.course_overrides import load_course
 from labs.runner.discovery import warn_once
@@ -207,6 +207,7 @@ def selected(options: TestOptions, search: bool = False) -> list[GradedItem]:
     if submission:
         for suite in dict.fromkeys(item.suite for item in items):
             if suite.package not in offered:
+                check_given_files(course, submission, suite.package)
                 raise BadUsage(
                     f"there is no {suite.package} in the submission {submission}. "
                     f"To begin with it: {command()} new {suite.lab} {submission}"

@@ -2,12 +2,13 @@
 
 The lab's manifest names its parts: the skeleton, the assignment, and the given files of the solution.
 `adapt_assignments.py` adapts the assignment to the course, and `assignment_passages.py` changes its text.
-`update.py` brings a newer handout into a student's repository, and `official_files.py` finds changed files there.
+In a student's repository, `official_files.py` finds changed files, and `handout_notices.py` says what needs attention.
 """
 
 import ast
 import shutil
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, Literal
 
@@ -20,6 +21,8 @@ from labs.starter import adapt_assignments
 from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files, remove_if_empty
 from labs.support.paths import command
+from labs.update.originals import HandedOut
+from labs.update.release import TEXT_SUFFIXES
 
 Language = Literal["python", "go"]
 _OTHER_LANGUAGE: Final[dict[Language, Language]] = {"python": "go", "go": "python"}
@@ -28,13 +31,15 @@ _OTHER_LANGUAGE: Final[dict[Language, Language]] = {"python": "go", "go": "pytho
 def new(course: Course, lab: str, folder: Path, language: Language | None = None) -> Path:
     """Create the package of a lab in `folder`, as a starting point. Return the folder with the assignment.
 
-    If `folder` has the lab's unchanged skeleton in the other language (Python or Go), this is replaced. No other file
-    is overwritten or removed. Raises `BadUsage`.
+    If `folder` has the lab's unchanged skeleton in an older version or in the other language, this is replaced. No
+    other file is overwritten or removed. Raises `BadUsage`.
     """
-    packages = {each.name: each.package for each in course.labs}
-    chosen = course.lab_of(packages.get(lab, lab))
-    if chosen is None:
-        raise BadUsage(f"there is no lab {lab!r}. Choose one of {', '.join(packages)}")
+    chosen = _lab_named(course, lab)
+    if outdated := outdated_skeleton(course, chosen, folder):
+        current = files_for(course, chosen, _language_in(folder, chosen))
+        _remove(outdated, folder)
+        _add_missing(course, current, folder)
+        print(f"Replaced the unchanged skeleton of {chosen.name} by the newer one.")
     if chosen.package in course.given:
         return _new_given(course, chosen, folder)
     if not language:
@@ -55,6 +60,46 @@ def new(course: Course, lab: str, folder: Path, language: Language | None = None
     return folder / chosen.package
 
 
+def _lab_named(course: Course, name: str) -> Lab:
+    packages = {each.name: each.package for each in course.labs}
+    lab = course.lab_of(packages.get(name, name))
+    if lab is None:
+        raise BadUsage(f"there is no lab {name!r}. Choose one of {', '.join(packages)}")
+    return lab
+
+
+def restore_given(course: Course, name: str, folder: Path, language: Language | None = None) -> list[Path]:
+    """Add the given files that a begun lab has lost, and return them. Raises `BadUsage`."""
+    lab = _lab_named(course, name)
+    present = _language_in(folder, lab)
+    if lab.package in course.given or language not in (None, present) or not _is_begun(course, lab, folder, present):
+        return []
+    with suppress(BadUsage):  # it may complain about the missing file
+        if present == "python" and lab.package in commands(course, folder):
+            return []
+    files = given_code(course, lab) if present == "python" else go_submission.skeleton([])
+    missing = [folder / each for each in files if not (folder / each).exists()]
+    _add_missing(course, files, folder)
+    return missing
+
+
+def given_code(course: Course, lab: Lab) -> dict[Path, Path]:
+    """Return the source of each file of a lab in Python that students need not write, by its path in the submission."""
+    names = {*given(lab), Path("__init__.py"), Path("roles.py")}
+    files = starting_files(course, lab)
+    return {lab.package / name: files[name] for name in sorted(names) if name.suffix not in TEXT_SUFFIXES}
+
+
+def outdated_skeleton(course: Course, lab: Lab, folder: Path) -> list[Path]:
+    """Return a lab's code if `folder` is the `mine` of a handout, and this code is an unchanged older skeleton."""
+    if is_skeleton(course, lab.package, folder):
+        return []
+    files = _student_code(course, lab, folder).values()
+    handed_out = HandedOut(folder.absolute().parent)
+    names = [file.relative_to(folder) for file in files]
+    return names if all(handed_out.has(f"mine/{name}", (folder / name).read_bytes()) for name in names) else []
+
+
 def _add_missing(course: Course, files: dict[Path, Path], folder: Path) -> None:
     missing = {name: file for name, file in files.items() if not (folder / name).exists()}
     adapt_assignments.copy_for(course, missing, folder, command())
@@ -63,11 +108,11 @@ def _add_missing(course: Course, files: dict[Path, Path], folder: Path) -> None:
 def _new_given(course: Course, lab: Lab, folder: Path) -> Path:
     """Add the files of the staff's skeleton that the folder lacks."""
     _add_missing(course, files_for(course, lab, "python"), folder)
-    top = folder / _place_of_given(course, lab)
+    top = folder / place_of_given(course, lab)
     return top / lab.package if (top / lab.package).is_dir() else top
 
 
-def _place_of_given(course: Course, lab: Lab) -> Path:
+def place_of_given(course: Course, lab: Lab) -> Path:
     """Return the folder of a staff's skeleton in a submission.
 
     If there are several skeletons, each gets its own folder, because each could have a `go.mod` or a `Makefile`.
@@ -85,7 +130,7 @@ def _check_not_begun(course: Course, lab: Lab, folder: Path, language: Language)
     if is_complete or is_elsewhere or _is_begun(course, lab, folder, _OTHER_LANGUAGE[language]):
         raise BadUsage(
             f"there is already a {lab.package} in {folder}, and its code differs from the skeleton. "
-            "Remove that code, or choose another folder"
+            "It stays as it is. To get a new skeleton, name another folder"
         )
 
 
@@ -133,22 +178,36 @@ def is_skeleton(course: Course, package: str, folder: Path) -> bool:
     """Whether a submission has a lab exactly as it was handed out."""
     if (lab := course.lab_of(package)) is None:
         return False
+    code = _student_code(course, lab, folder)
     if staff_skeleton := course.given.get(package):
-        own = submission_files(course.given, folder).get(package, {})
-        editable = {name: file for name, file in own.items() if staff_skeleton.is_editable(name)}
-        return _are_copies(editable, staff_skeleton.files)
-    language: Language = "python" if (folder / package / "roles.py").is_file() else "go"
-    if language == "python":
+        return _are_copies(code, staff_skeleton.files)
+    if _language_in(folder, lab) == "python":
         in_package = given(lab) | glob_files(lab.skeleton / package)
         start = {package / name: file for name, file in in_package.items()}
     else:
         start = go_submission.skeleton([lab])
-    code = _code(lab, folder, language)
     return bool(code) and _are_copies(code, start)
 
 
+def _student_code(course: Course, lab: Lab, folder: Path) -> dict[Path, Path]:
+    """Return the files of a lab that the student may write, by their paths in the skeleton."""
+    if staff_skeleton := course.given.get(lab.package):
+        own = submission_files(course.given, folder).get(lab.package, {})
+        return {name: file for name, file in own.items() if staff_skeleton.is_editable(name)}
+    return _code(lab, folder, _language_in(folder, lab))
+
+
+def _language_in(folder: Path, lab: Lab) -> Language:
+    """Return the language in which a submission has a lab, even if it has lost `roles.py`."""
+    return "go" if _code(lab, folder, "go") and not (folder / lab.package / "roles.py").is_file() else "python"
+
+
 def _are_copies(files: dict[Path, Path], sources: dict[Path, Path]) -> bool:
-    return all(name in sources and file.read_bytes() == sources[name].read_bytes() for name, file in files.items())
+    """Whether all files equal their sources, apart from line endings."""
+    return all(
+        name in sources and file.read_bytes().splitlines() == sources[name].read_bytes().splitlines()
+        for name, file in files.items()
+    )
 
 
 def _remove_unused_kit(folder: Path) -> None:
@@ -172,7 +231,7 @@ def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:
     if staff_skeleton := course.given.get(lab.package):
         if not lab.tutorial:
             _check_no_solution(lab, (staff_skeleton.skeleton / name for name in staff_skeleton.stubs))
-        files = {_place_of_given(course, lab) / name: file for name, file in staff_skeleton.files.items()}
+        files = {place_of_given(course, lab) / name: file for name, file in staff_skeleton.files.items()}
         if lab.edition:  # an edition's tests refer to the rules in our assignment, so students need that, too
             return _texts(course, lab) | files
         return files

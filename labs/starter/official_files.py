@@ -1,17 +1,14 @@
 """The files of a handout of which the grader has its own copy, and a student's changes to them."""
 
-import hashlib
 import shutil
 import zipfile
 from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
-from labs.starter.update import read_checksums
 from labs.support.files import all_files
+from labs.update.release import ORIGINALS_ARCHIVE, digests_of, read_checksums
 
-ORIGINALS_ARCHIVE: Final = "labs/handout.originals"
-"""A zip archive of the official files outside of `labs`. It has another ending, because many let git ignore *.zip."""
 MAX_FILES_SHOWN: Final = 3
 
 
@@ -46,14 +43,7 @@ def changed_files(repository: Path) -> list[str]:
 
 
 def _differs(file: Path, digest: str) -> bool:
-    """Whether a file differs from its digest, apart from line endings, which Git and editors change."""
-    if not file.is_file():
-        return False
-    content = file.read_bytes()
-    if hashlib.sha256(content).hexdigest() == digest:
-        return False
-    unix = content.replace(b"\r\n", b"\n")
-    return all(hashlib.sha256(each).hexdigest() != digest for each in (unix, unix.replace(b"\n", b"\r\n")))
+    return file.is_file() and digest not in digests_of(file.read_bytes())
 
 
 def describe_changes(repository: Path) -> str:
@@ -64,7 +54,7 @@ def describe_changes(repository: Path) -> str:
     names = ", ".join(changed[:MAX_FILES_SHOWN])
     if len(changed) > MAX_FILES_SHOWN:
         names += f" and {len(changed) - MAX_FILES_SHOWN} more files"
-    return f"the grader will not see your changes to {names}. Undo them, and keep your code in mine/."
+    return f"the grader will not see your changes to {names}. Move your code into mine/."
 
 
 def pristine_folder(repository: Path, copy: Path) -> Path:

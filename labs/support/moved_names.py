@@ -16,6 +16,7 @@ MOVED_MODULES = {
     "labs.services.actors": _ACTORS,
     "labs.services.majorities": "majority_scenarios",
     **{f"labs.services.{name}": f"{name}_helpers" for name in _SERVICES.split()},
+    "labs.starter.update": "labs.update.release labs.update.install labs.update.update_command",
     "labs.storm": "labs.cluster.storm",
     "labs.texts": "labs.support.text",
     "labs.traces.table_text": "labs.story.table_text",

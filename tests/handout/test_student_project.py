@@ -10,7 +10,8 @@ from labs import starter
 from labs.course import inherited_course
 from labs.handout import handout
 from labs.handout.guides import for_handout
-from labs.starter.update import BACKUP_FOLDER, write_checksums
+from labs.update.release import write_checksums
+from labs.update.update_command import BACKUP_FOLDER
 from tests.commands import ROOT, python
 from tests.lab2_kvpaxos.skeleton import skeleton_example
 

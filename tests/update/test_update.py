@@ -12,7 +12,9 @@ from labs.course import inherited_course
 from labs.course.version_hash import version
 from labs.grade.intake import find_submissions
 from labs.handout import handout
-from labs.starter.update import BACKUP_FOLDER, apply, write_checksums
+from labs.update.install import apply
+from labs.update.release import write_checksums
+from labs.update.update_command import BACKUP_FOLDER
 from tests.commands import lab_of
 
 OWN: Final = "mine/lab1_pbservice/viewservice/server.py"

@@ -1,0 +1,66 @@
+"""What `lab test` tells a student about the state of the repository."""
+
+import shlex
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from labs import starter
+from labs.course import Course
+from labs.course.manifest import Lab
+from labs.course.submission import has_python
+from labs.starter.official_files import describe_changes
+from labs.support.exit_status import BadUsage
+from labs.support.paths import command, root
+from labs.update.conflicts import conflicted_files
+from labs.update.update_command import warn_of_outdated_assignments
+
+
+def show(course: Course, targets: Sequence[str], submission: Path | None) -> None:
+    """Print the notices for a run of these tests in a handout."""
+    warn_of_outdated_assignments(root())
+    for notice in _notices(course, targets, submission):
+        print(notice, file=sys.stderr)
+
+
+def _notices(course: Course, targets: Sequence[str], mine: Path | None) -> Iterator[str]:
+    if changes := describe_changes(root()):
+        yield f"Warning: {changes}"
+    if mine is None or mine.resolve() != (root() / "mine").resolve():
+        return
+    if conflicted := conflicted_files(root()):
+        yield f"Warning: git has left a conflict in {min(conflicted)}. Run: {command()} update"
+    for lab in _labs(course, targets):
+        if starter.outdated_skeleton(course, lab, mine):
+            renew = f"{command()} new {lab.name} {shlex.quote(str(mine))}"
+            yield f"{lab.name} has a newer skeleton. Unless your partner has begun it, run: {renew}"
+        for lower in course.used_labs(lab.package)[1:]:
+            if has_python(root() / lower.package) and has_python(mine / lab.package):
+                yield from _choice_of_solution(lab, lower, mine)
+
+
+def _labs(course: Course, targets: Sequence[str]) -> list[Lab]:
+    """Return the labs that the arguments of `lab test` name. The runner reports wrong names."""
+    suites = [] if targets else list(course.main_suites)
+    for target in targets:
+        with suppress(BadUsage):
+            suites += course.find_suites(target.partition("::")[0])
+    return [lab for lab in dict.fromkeys(course.lab_of(suite.package) for suite in suites) if lab]
+
+
+def _choice_of_solution(lab: Lab, lower: Lab, mine: Path) -> Iterator[str]:
+    """Say whether a lab runs on the student's `lower` lab or on the course's, and how to switch."""
+    own, aside = mine / lower.package, mine / f"my_{lower.name}"
+    if has_python(own):
+        yield f"{lab.name} uses your {lower.name}. To use the given one: {_rename(own, aside)}"
+    elif has_python(aside):
+        yield f"{lab.name} uses the given {lower.name}. To use yours: {_rename(aside, own)}"
+
+
+def _rename(source: Path, target: Path) -> str:
+    """Return a command that renames a folder. A plain `mv` would move it into a `target` that git has left behind."""
+    move = shlex.join(["mv", str(source), str(target)])
+    if not target.exists():
+        return move
+    return f"{_rename(target, target.with_name(f'{target.name}_old'))} && {move}"

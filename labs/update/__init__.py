@@ -1,0 +1,16 @@
+"""`lab update`: bring a release of the handout into a student's repository, and repair the course's files there.
+
+The invariant: a release never changes or deletes code in `mine/` on which somebody may have worked. Under git, that is
+all committed code, because a partner may have begun it in another clone. `lab handout` keeps the same rule, so it holds
+for `git pull`, too.
+
+* `git`: Reads the history and the index of a repository.
+* `release`: The list of a handout's files with their hashes, which tells our files from the student's work.
+* `originals`: Finds the content of a listed file by its hash.
+* `ownership`: Decides which files an update must leave alone.
+* `install`: Copies the other files.
+* `conflicts`: Resolves the conflicts that releases have caused in git.
+* `update_command`: The command.
+
+This package needs only the standard library, so `./lab` can run it when `.venv` cannot be built.
+"""

@@ -1,0 +1,130 @@
+"""The command `lab update`."""
+
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterable
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
+from labs.support.files import copy
+from labs.support.paths import display_path, root
+from labs.update import conflicts, git
+from labs.update.install import UpdateResult, apply, print_names
+from labs.update.originals import rebuild_handout
+from labs.update.release import CHECKSUM_FILE, RELEASE_FILE, Release, files_in, is_intact, version_of
+
+BACKUP_FOLDER: Final = "runs/before-update"
+"""The folder with the files from before the last update. To undo the update, pass this folder to `lab update`."""
+CLONE_COMMAND: Final = ("git", "clone", "--quiet", "--config", "core.autocrlf=false")
+"""Clones a handout without changing its line endings, even if it has no `.gitattributes`."""
+
+
+def update(source: str = "", repository: Path | None = None) -> int:
+    """Update a repository from a folder, an archive or a git address. Without one, repair it. Raises `BadUsage`."""
+    repository = repository or root()
+    if not (repository / CHECKSUM_FILE).is_file() and not (repository / RELEASE_FILE).is_file():
+        raise BadUsage(
+            "this repository was not made by lab handout. If you installed a package, install its newer version"
+        )
+    if source and Path(source).resolve() == repository.resolve():
+        raise BadUsage(f"{source} is this repository. Name the newer handout that your course has published")
+    with TemporaryDirectory() as scratch:
+        handout = _fetched(source, Path(scratch)) if source else Path(scratch)
+        if not source:
+            rebuild_handout(repository, handout)
+        if not is_intact((handout / CHECKSUM_FILE).read_bytes()):
+            raise BadUsage(f"{CHECKSUM_FILE} is damaged in {source}. Name the handout that your course has published")
+        resolution = conflicts.resolve(repository, Release.read(handout))
+        if resolution.resolved:
+            changes = _apply_after_merge(handout, repository, resolution)
+        else:
+            changes = _apply_with_backup(handout, repository)
+    warn_of_outdated_assignments(repository)
+    if resolution.unresolved:
+        print_names("both sides have work in", resolution.unresolved)
+        print(f"Edit these files to combine the work (see git status). Then run: {git.next_command(repository)}")
+        return EXIT_FAILED
+    if not changes.changed and not resolution.resolved:
+        if not source:
+            print("Nothing needed a repair. To get a newer release, add the address of your course's handout.")
+    elif git.tracked(repository) and (resolution.resolved or git.output(repository, "status", "--porcelain")):
+        print(f"Now commit: {git.next_command(repository)}")
+    return EXIT_PASSED
+
+
+def _apply_after_merge(handout: Path, repository: Path, resolution: conflicts.Resolution) -> UpdateResult:
+    """Finish the repair of a merge. This needs no backup, because git has both sides."""
+    changes = apply(handout, repository)
+    if git.unmerged(repository):
+        git.stage(repository, {*resolution.resolved, *changes.changed} - set(resolution.unresolved))
+    print_names("repaired", sorted({*resolution.resolved, *changes.changed}))
+    UpdateResult([], [], saved=[*resolution.saved, *changes.saved]).show()
+    print(f"This repository has version {version_of(repository)}")
+    return changes
+
+
+def _apply_with_backup(handout: Path, repository: Path) -> UpdateResult:
+    before = version_of(repository)
+    backup = repository / BACKUP_FOLDER
+    saved = backup.with_suffix(".new")  # renamed at the end, because `handout` may be the backup
+    _save(repository, files_in(repository) | files_in(handout), saved)
+    changes = apply(handout, repository)
+    changes.show()
+    now = version_of(repository)
+    print(f"This repository has version {now}" + ("" if now == before else f" (before: {before})"))
+    if changes.changed:
+        shutil.rmtree(backup, ignore_errors=True)
+        saved.rename(backup)
+        script = os.path.join(os.path.relpath(repository), "lab")
+        print(f"To undo this: {shlex.join([script, 'update', display_path(backup)])}")
+    else:
+        shutil.rmtree(saved, ignore_errors=True)
+    return changes
+
+
+def warn_of_outdated_assignments(repository: Path) -> None:
+    """Warn of each README.md of the student that still links to the removed page `RULES.md`.
+
+    Handouts until 0.5.0 have the rules of an edition on that page. An update removes the page, but keeps a README.md
+    that the student has changed. This README.md then has the wrong rules. The update from such a handout still runs the
+    old code, which lacks this warning. So `lab test` calls this function, too.
+    """
+    for current in sorted(repository.glob("tests/graded/*/start/*/README.md")):
+        page = repository / "mine" / current.parent.name / current.name
+        if page.is_file() and b"](RULES.md)" in page.read_bytes() and not page.with_name("RULES.md").exists():
+            print(
+                f"Warning: {display_path(page)} was changed, so the update kept it, but it lacks the rules of your "
+                f"course. Save your changes, and replace it with {display_path(current)}",
+                file=sys.stderr,
+            )
+
+
+def _save(repository: Path, names: Iterable[str], saved: Path) -> None:
+    shutil.rmtree(saved, ignore_errors=True)
+    for name in (*names, CHECKSUM_FILE):
+        if (repository / name).is_file():
+            copy(repository / name, saved / name)
+
+
+def _fetched(source: str, scratch: Path) -> Path:
+    """Return a folder with the handout that `source` names. Raises `BadUsage`."""
+    place = Path(source)
+    if (place / CHECKSUM_FILE).is_file():
+        return place
+    if place.is_file():
+        try:
+            shutil.unpack_archive(place, scratch)
+        except (shutil.ReadError, OSError, ValueError) as error:
+            raise BadUsage(f"cannot unpack {source}: {error}") from None
+    elif subprocess.run([*CLONE_COMMAND, "--", source, scratch], check=False).returncode:
+        raise BadUsage(f"cannot read {source}. Name a handout: a folder, an archive or a git repository")
+    lists = list(scratch.glob(f"**/{CHECKSUM_FILE}"))
+    if not lists:
+        raise BadUsage(f"there is no handout in {source}: it has no {CHECKSUM_FILE}")
+    topmost = min(lists, key=lambda file: len(file.parts))
+    return topmost.parent.parent  # the list is in the handout's folder `labs`
