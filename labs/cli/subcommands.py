@@ -17,7 +17,7 @@ from labs.support.exit_status import EXIT_BROKEN_PIPE, BadUsage, redirect_to_dev
 def course_options(hidden: bool) -> Callable[[C], C]:
     """Return a decorator that adds `--edition` and `--course`."""
     option = partial(click.option, is_eager=True, expose_value=False, callback=_choose, hidden=hidden)
-    edition = option("--edition", metavar="NAME", help="For staff: the rules and tests of eecs491 or mit2015.")
+    edition = option("--edition", metavar="NAME", help="For staff: the rules and tests of eecs491 or mit2015, or none.")
     course = option(
         "--course",
         type=FOLDER,
@@ -33,7 +33,12 @@ def _choose(context: click.Context, option: click.Parameter, value: Any) -> None
     first_option = context.meta.setdefault("course from", option.name)
     if first_option != option.name:
         raise BadUsage('choose either --course or --edition. Your course.toml can have a line edition = "NAME"')
-    activate_course(editions.file_of(value) if option.name == "edition" else value)
+    if option.name != "edition":
+        activate_course(value)
+    elif value == "none":  # for a handout or a grading folder that remembers an edition
+        os.environ.pop(ENVIRONMENT_VARIABLE, None)
+    else:
+        activate_course(editions.file_of(value))
 
 
 def chosen_course() -> Course:
