@@ -8,7 +8,8 @@ import os
 import shutil
 import tempfile
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
@@ -43,7 +44,7 @@ class GivenFiles(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     @property
     def files(self) -> FileMap:
         """The files of the skeleton."""
-        return _files(self.skeleton, follow_links=True)
+        return files_in(self.skeleton, follow_links=True)
 
     @property
     def stubs(self) -> set[Path]:
@@ -66,7 +67,7 @@ def submission_files(given: Mapping[str, GivenFiles], submission: Path) -> dict[
     Skeletons can share files, as labs 2 and 3 share Paxos. So a lab is recognised by its signs: the stubs that no other
     lab has.
     """
-    files = _files(submission) if given else {}
+    files = files_in(submission) if given else {}
     labs_with = Counter(stub for lab in given.values() for stub in lab.stubs)
     signs = {}
     for package, lab in given.items():
@@ -138,7 +139,7 @@ def combined(given: Mapping[str, GivenFiles], submission: Path, packages: Sequen
     the right files, return the submission itself.
     """
     own = submission_files(given, submission)
-    everything = _files(submission)
+    everything = files_in(submission)
 
     def files_for(package: str) -> FileMap:
         if package not in given:
@@ -185,6 +186,32 @@ def _written(files: FileMap, own: FileMap, empty_folders: list[Path]) -> Path:
     return _combined[key]
 
 
+@contextmanager
+def temporary_copies() -> Iterator[None]:
+    """Delete the folders that `combined` makes during the `with` block when it ends."""
+    earlier = set(_combined)
+    try:
+        yield
+    finally:
+        for key in _combined.keys() - earlier:
+            shutil.rmtree(_combined.pop(key).parent, ignore_errors=True)
+
+
+def fixed_files(given: Mapping[str, GivenFiles], packages: Sequence[str]) -> set[Path]:
+    """Return the files that `combined` takes from a skeleton, whatever the student has. It explains `packages`."""
+    main, *imported = packages
+    fixed = given[main].files.keys() - given[main].stubs if main in given else set()
+    for package in given.keys() & imported:
+        if main not in given or not (given[main].skeleton / package).is_dir():
+            fixed |= {name for name in given[package].files.keys() - given[package].stubs if name.parts[0] == package}
+    return fixed
+
+
+def origin(file: Path) -> Path:
+    """Return the file from which `combined` has made this copy, or else `file` itself."""
+    return _origins.get(str(file), file)
+
+
 def original_paths(text: str) -> str:
     """Replace the paths of copies in a message by those of the student's files."""
     if _COPY_PREFIX not in text:
@@ -220,7 +247,8 @@ def _differ(one: Path, other: Path) -> bool:
     return one.read_bytes().splitlines() != other.read_bytes().splitlines()
 
 
-def _files(top: Path, follow_links: bool = False) -> FileMap:
+def files_in(top: Path, follow_links: bool = False) -> FileMap:
+    """Return the files below a folder, except system files and `EXCLUDED_PATHS`."""
     files: FileMap = {}
     for parent, folders, names in os.walk(top, followlinks=follow_links):
         folders[:] = sorted(set(folders) - _ignored(parent, folders))

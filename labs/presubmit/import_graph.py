@@ -1,7 +1,6 @@
 """The modules of a solution in Python that its servers import, and their code that can run in grading."""
 
 import ast
-import warnings
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import suppress
@@ -9,24 +8,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
+from labs.course.lab_files import imported_names, parse
+
 GETENV_FUNCTIONS: Final = ("os.environ.get", "os.getenv")
 _EXPECTED_ERRORS: Final = frozenset({"ImportError", "ModuleNotFoundError", "OSError", "IOError", "PermissionError"})
-
-
-def parse(file: Path, version: tuple[int, int] | None = None) -> ast.Module:
-    """Parse a file without printing Python's warnings. Raises `SyntaxError` and `ValueError`."""
-    with warnings.catch_warnings(action="ignore"):
-        return ast.parse(file.read_bytes(), file, feature_version=version)
-
-
-def imported_names(node: ast.AST) -> list[str]:
-    """Return the full names that a statement imports, such as `os.path`. A relative name begins with its dots."""
-    if isinstance(node, ast.Import):
-        return [alias.name for alias in node.names]
-    if isinstance(node, ast.ImportFrom):
-        prefix = "." * node.level + (f"{node.module}." if node.module else "")
-        return [prefix + alias.name for alias in node.names]
-    return []
 
 
 class SourceModule:

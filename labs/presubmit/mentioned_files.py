@@ -5,14 +5,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from labs.course.lab_files import CODE_SUFFIX
 from labs.presubmit import Discrepancy
 from labs.support.files import all_files
 
-_SOURCE_SUFFIX: Final = re.compile(r"\.(py|go|[mc]?js|ts|rs|java|kt|[ch](pp)?|cc|sh|toml)")
 _QUOTED_PATH: Final = re.compile(r"""(["'`])([\w./{}-]{1,300})\1""")
 
 
-def quoted_paths(source: Path) -> Iterator[tuple[int, str]]:
+def _quoted_paths(source: Path) -> Iterator[tuple[int, str]]:
     """Yield each text in quotes that could be a path, with the number of its line."""
     for number, line in enumerate(source.read_text(errors="replace").split("\n"), 1):
         if not line.lstrip().startswith(("# ", "//")):
@@ -25,9 +25,9 @@ def case_mismatches(folder: Path) -> Iterator[Discrepancy]:
     names = {part for file in files for part in file.relative_to(folder).parts}
     by_lower_case = {name.lower(): name for name in names}
     for source in files:
-        if not _SOURCE_SUFFIX.fullmatch(source.suffix):
+        if not CODE_SUFFIX.fullmatch(source.suffix):
             continue
-        for line, path in quoted_paths(source):
+        for line, path in _quoted_paths(source):
             parts = path.split("/")
             if "." not in path or parts[-1].lower() not in by_lower_case:  # "Paxos" is a word, and not a folder
                 continue

@@ -7,8 +7,9 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
+from labs.course.lab_files import imported_names
 from labs.presubmit import SAME_PID_MESSAGE, Discrepancy, python_versions
-from labs.presubmit.import_graph import GETENV_FUNCTIONS, SourceModule, imported_names, used_modules
+from labs.presubmit.import_graph import GETENV_FUNCTIONS, SourceModule, used_modules
 from labs.sandbox.emulation import (
     CALL_DENIED_MESSAGE,
     READ_DENIED_MESSAGE,

@@ -7,7 +7,8 @@ import tokenize
 from collections.abc import Collection, Iterator
 from typing import Final
 
-from labs.presubmit.import_graph import SourceModule, imported_names, parse
+from labs.course.lab_files import imported_names, parse
+from labs.presubmit.import_graph import SourceModule
 
 MIN_PYTHON_VERSION: Final = (3, 11)
 _STDLIB_ADDITIONS: Final = {
