@@ -4,14 +4,15 @@ Each run is a separate `lab test` process. Before a run the code is parsed, so t
 with its line, and not by every test.
 """
 
-import ast
 import os
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Collection, Generator, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import product
@@ -23,18 +24,20 @@ import watchfiles
 from rich.console import Console
 from rich.text import Text
 
-from labs.course import Course
-from labs.course.submission import CONFIG_FILE, commands, module_path
+from labs.course import Course, lab_files
+from labs.course.file_imports import load_tests
+from labs.course.given_files import files_in
+from labs.course.submission import CONFIG_FILE, has_python
 from labs.processes import process_control
 from labs.processes.shutdown_signals import defer_interrupt
 from labs.runner import result_changes, run_suites
+from labs.runner.course_overrides import course_tests
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order
 from labs.scoring.results import RESULT_FILE, RunResult, failures_in_order
 from labs.support.exit_status import EXIT_INTERRUPTED, BadUsage, signal_handler
-from labs.support.files import glob_files, is_system_file
-from labs.support.paths import display_path, packages_folder, python_path, runs_folder
+from labs.support.paths import display_path, python_path
 
 POLL_INTERVAL_MS: Final = 100
 """How often to check whether the run is over, in milliseconds."""
@@ -95,24 +98,14 @@ def watch(options: TestOptions) -> int:
         if getattr(options, option) is not None:
             raise BadUsage(f"--{option} does not work with --watch, which runs the tests many times")
     items = in_learning_order(options.course, run_suites.selected(options))
-    own_packages = dict.fromkeys(item.suite.package for item in items)
-    borrowed = [package for own_package in own_packages for package in options.course.borrows(own_package)]
-    folders = watched_paths(options.course, options.submission, dict.fromkeys([*own_packages, *borrowed]))
     console = Console(highlight=False, soft_wrap=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="lab-watch-") as temporary:
-        watcher = _Watcher(options, items, folders, console, Path(temporary))
+        watcher = _Watcher(options, items, console, Path(temporary))
         try:
-            watcher.begin(f"Testing {', '.join(map(display_path, folders))}")
-            for events in watchfiles.watch(
-                *folders,
-                watch_filter=watchfiles.DefaultFilter(ignore_paths=[runs_folder()]),
-                rust_timeout=POLL_INTERVAL_MS,
-                yield_on_timeout=True,
-            ):
-                if files := {Path(file) for _, file in events if not is_system_file(Path(file).name)}:
-                    watcher.changed(sorted(files, key=lambda file: (not file.exists(), file)))  # temporary files last
-                watcher.poll()
+            watcher.begin(f"Testing {', '.join(dict.fromkeys(item.suite.package for item in items))}")
+            for events in _events(watcher.watched.folders):
+                watcher.poll(has_events=bool(events))
         except KeyboardInterrupt:
             with signal_handler(signal.SIGINT, signal.SIG_IGN):  # a second Ctrl-C must not stop the cleanup
                 watcher.stop()
@@ -120,23 +113,80 @@ def watch(options: TestOptions) -> int:
     return EXIT_INTERRUPTED
 
 
-def watched_paths(course: Course, submission: Path | None, packages: Iterable[str]) -> list[Path]:
-    """Return the paths to watch: the tested packages, and `lab.toml` if there is one.
+def _events(folders: list[Path]) -> Iterator[Collection[object]]:
+    """Yield the events in these folders, or none after each `POLL_INTERVAL_MS`."""
+    events = partial(
+        watchfiles.watch,
+        *folders,
+        rust_timeout=POLL_INTERVAL_MS,
+        yield_on_timeout=True,
+        ignore_permission_denied=True,
+    )
+    try:
+        yield from events()
+    except (OSError, RuntimeError):  # other programs have used up the user's inotify watches
+        yield from events(force_polling=True)
 
-    If a package has a command in `lab.toml`, or is in `course.given`, the whole submission is watched instead.
-    """
-    programs = commands(course, submission) if submission else {}
-    folders: list[Path] = []
-    for package in packages:
-        if submission and (package in programs or package in course.given):
-            return [submission]
-        for parent in [*module_path(course, submission, package), packages_folder()]:
-            if (parent / package).is_dir():
-                folders.append(parent / package)
-                break
-    if submission and (submission / CONFIG_FILE).is_file():
-        folders.append(submission / CONFIG_FILE)
-    return folders
+
+class WatchedFiles:
+    """The files on which some tests depend: their own files, and the sources of their labs."""
+
+    def __init__(self, course: Course, submission: Path | None, tests: Collection[GradedItem]) -> None:
+        self._course = course
+        self._submission = submission
+        self._packages = {test.suite.package for test in tests}
+        self.test_files = {test.file for test in tests}
+        self.files = self._choose()
+        self._versions = _versions(self.files)
+
+    @property
+    def folders(self) -> list[Path]:
+        """The folders in which a new source may appear."""
+        return [self._submission] if self._submission else self._references()
+
+    def changes(self, has_events: bool, is_running: bool) -> list[Path]:
+        """Return the files that were saved, added or deleted since the last call.
+
+        An event in `folders` is only a reason to choose the files again. Their times decide, because on WSL there is no
+        event for a second save within a second. During a run only code counts: a server may write any other file.
+        """
+        old = self._versions
+        if not has_events and _versions(self.files) == old:
+            return []
+        self.files = self._choose()
+        self._versions = new = _versions(self.files)
+        changed = {file for file, _ in old.items() ^ new.items()}
+        if is_running:
+            changed = {file for file in changed if lab_files.CODE_SUFFIX.fullmatch(file.suffix)}
+        return sorted(changed, key=lambda file: (file not in new, file not in old, file))
+
+    def _choose(self) -> set[Path]:
+        files = set(self.test_files)
+        for folder in self._references():
+            files.update(file for name, file in files_in(folder).items() if lab_files.may_be_source(name))
+        if self._submission:
+            files.add(self._submission / CONFIG_FILE)
+            for package in self._packages:
+                files.update(lab_files.sources(self._course, self._submission, package).values())
+        return files
+
+    def _references(self) -> list[Path]:
+        """Return the packages of the reference solution that the tests may use."""
+        folders = {lab.solution / lab.package for each in self._packages for lab in self._course.used_labs(each)}
+        if submission := self._submission:
+            borrowed = (folder for folder in folders if folder.name not in self._packages)
+            folders = {folder for folder in borrowed if not has_python(submission / folder.name)}
+        return sorted(filter(Path.is_dir, folders))
+
+
+def _versions(files: Iterable[Path]) -> dict[Path, tuple[int, int]]:
+    """Return the time and the size of those of these files that exist."""
+    versions = {}
+    for file in files:
+        with suppress(OSError):
+            status = file.stat()
+            versions[file] = (status.st_mtime_ns, status.st_size)
+    return versions
 
 
 def failed_last(options: TestOptions, tests: Iterable[GradedItem]) -> set[str]:
@@ -150,12 +200,12 @@ def failed_last(options: TestOptions, tests: Iterable[GradedItem]) -> set[str]:
     return failed
 
 
-def syntax_errors(folders: Iterable[Path]) -> Iterator[str]:
-    """Describe each syntax error in these folders. The code is not executed."""
-    for folder in folders:
-        for file in glob_files(folder, [f"**/*{PYTHON_SUFFIX}"]).values():
+def syntax_errors(files: Iterable[Path]) -> Iterator[str]:
+    """Describe each syntax error in these files. The code is not executed."""
+    for file in sorted(files):
+        if file.suffix == PYTHON_SUFFIX:
             try:
-                ast.parse(file.read_bytes(), str(file))
+                lab_files.parse(file)
             except SyntaxError as error:
                 text = error.text or ""
                 offset = error.offset or 1  # Python counts from 1
@@ -171,12 +221,11 @@ def syntax_errors(folders: Iterable[Path]) -> Iterator[str]:
 class _Watcher:
     """Runs the tests, at most one run at a time, and tells the user what happens."""
 
-    def __init__(
-        self, options: TestOptions, tests: list[GradedItem], folders: list[Path], console: Console, scratch: Path
-    ) -> None:
+    def __init__(self, options: TestOptions, tests: list[GradedItem], console: Console, scratch: Path) -> None:
         self._options = options
         self._tests = tests
-        self._folders = folders
+        self.watched = WatchedFiles(options.course, options.submission, tests)
+        self._is_selection_stale = False
         self._console = console
         self._result_file = scratch / RESULT_FILE
         self._hidden_folder = scratch / "run"
@@ -184,9 +233,14 @@ class _Watcher:
         self._run: subprocess.Popen[bytes] | None = None
         self._status = console.status("Checking the earlier tests")
 
-    def changed(self, files: list[Path]) -> None:
+    def _changed(self, files: list[Path]) -> None:
         """Stop the current run and begin again, because these files have changed."""
+        was_running = self._run is not None
         self.stop()
+        time.sleep(POLL_INTERVAL_MS / 1000)  # an editor may save in several steps, or several files
+        files = list(dict.fromkeys([*files, *self.watched.changes(has_events=True, is_running=was_running)]))
+        if self.watched.test_files.intersection(files):
+            self._is_selection_stale = True
         self._console.clear()
         more = f", and {len(files) - 1} more" if len(files) > 1 else ""
         self.begin(f"{display_path(files[0])} has changed{more}")
@@ -194,17 +248,36 @@ class _Watcher:
     def begin(self, heading: str) -> None:
         """Start the first run of a new plan, unless the code has a syntax error."""
         self._say(heading)
-        if errors := list(syntax_errors(self._folders)):
+        if errors := list(syntax_errors(self.watched.files)):
             self._say("\n\n".join(errors), "red")
             self._wait("Python cannot parse the code.")
+            return
+        try:
+            self._select_again()
+        except BadUsage as error:
+            self._say(str(error), "red")
+            self._wait("No test could run.")
             return
         self._plan = plan(self._tests, failed_last(self._options, self._tests))
         self._start(next(self._plan))
 
-    def poll(self) -> None:
-        """If the current run is over, start the next one."""
-        if self._run is None or self._run.poll() is None:
-            return
+    def _select_again(self) -> None:
+        """Find the tests again if one of their files has changed. Raises `BadUsage`."""
+        if self._is_selection_stale:
+            load_tests.cache_clear()
+            course_tests.cache_clear()
+            self._tests = in_learning_order(self._options.course, run_suites.selected(self._options))
+            self._is_selection_stale = False
+
+    def poll(self, has_events: bool) -> None:
+        """Begin again if files have changed. Otherwise, start the next run if the current one is over."""
+        is_over = self._run is not None and self._run.poll() is not None  # first, so that we see all it has written
+        if files := self.watched.changes(has_events or is_over, is_running=self._run is not None):
+            self._changed(files)
+        elif is_over:
+            self._continue()
+
+    def _continue(self) -> None:
         self.stop()
         try:
             tests = msgspec.json.decode(self._result_file.read_bytes(), type=RunResult).tests

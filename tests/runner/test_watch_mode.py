@@ -19,7 +19,7 @@ import pytest
 from labs.course import inherited_course
 from labs.runner.order import in_learning_order
 from labs.runner.selection import select
-from labs.runner.watch_mode import plan, syntax_errors, watched_paths
+from labs.runner.watch_mode import WatchedFiles, plan, syntax_errors
 from tests.commands import LIMIT, ROOT
 from tests.marked import MARK, marked
 
@@ -64,31 +64,45 @@ def test_without_stages_the_failed_tests_run_first():
 # --- what is watched -------------------------------------------------------------------------------------------------
 
 
-def test_the_tested_packages_are_watched(tmp_path: Path) -> None:
-    (tmp_path / "lab3_shardkv").mkdir()
-    assert watched_paths(inherited_course(), None, ["lab1_pbservice"]) == [ROOT / "lab1_pbservice"]
-    both = ["lab3_shardkv", "lab2_kvpaxos"]
-    assert watched_paths(inherited_course(), tmp_path, both) == [tmp_path / "lab3_shardkv", ROOT / "lab2_kvpaxos"], (
-        "lab 3 uses the Paxos of the reference solution"
-    )
-    (tmp_path / "lab2_kvpaxos").mkdir()
-    assert watched_paths(inherited_course(), tmp_path, both) == [tmp_path / "lab3_shardkv", tmp_path / "lab2_kvpaxos"]
-    (tmp_path / "lab.toml").write_text('[lab1_pbservice]\ncommand = ["sh"]\n')
-    assert watched_paths(inherited_course(), tmp_path, ["lab1_pbservice"]) == [tmp_path]
+def watched(submission: Path | None, target: str) -> WatchedFiles:
+    return WatchedFiles(inherited_course(), submission, select(inherited_course(), [target]))
+
+
+def test_the_reference_solution_is_watched_if_the_tests_use_it(tmp_path: Path) -> None:
+    assert watched(None, "viewservice").folders == [ROOT / "lab1_pbservice"]
+    assert ROOT / "lab2_kvpaxos/roles.py" in watched(tmp_path, "shardmaster").files
+
+
+def test_sources_start_a_run_and_the_output_of_a_run_does_not(mine: Path) -> None:
+    files = watched(mine, "viewservice")
+
+    def save(name: str, text: str, is_running: bool = False) -> list[str]:
+        (mine / name).write_text(text)
+        return [file.name for file in files.changes(has_events=True, is_running=is_running)]
+
+    assert save("timing.py", "TICK = 1") == []
+    assert save("lab1_pbservice/new.py", "import timing") == ["new.py", "timing.py"]
+    assert save("timing.py", "TICK = 20", is_running=True) == ["timing.py"]
+    assert save("lab1_pbservice/peers.json", "[]") == ["peers.json"]
+    assert save("lab1_pbservice/trace.txt", "ping", is_running=True) == []
+    for name in ("server.log", "README.md", "#new.py#", ".new.py.swp"):
+        assert save(f"lab1_pbservice/{name}", "text") == []
+    (mine / "timing.py").unlink()
+    assert files.changes(has_events=False, is_running=False) == [mine / "timing.py"]
 
 
 def test_syntax_errors_are_found_without_executing_the_code(tmp_path: Path) -> None:
     (tmp_path / "good.py").write_text("raise SystemExit('this must never run')\n")
     (tmp_path / "bad.py").write_text("def f():\n    if x\n        pass\n")
     (tmp_path / "worse.py").write_bytes(b"\0")
-    bad, worse = syntax_errors([tmp_path])
+    bad, worse = syntax_errors(tmp_path.iterdir())
     assert "bad.py, line 2: expected ':'\n        if x\n            ^" in bad
     assert "worse.py" in worse
 
 
 def test_the_caret_of_a_syntax_error_allows_for_tabs(tmp_path: Path) -> None:
     (tmp_path / "tabs.py").write_text("def f():\n\treturn 1 ? 2\n")
-    (error,) = syntax_errors([tmp_path])
+    (error,) = syntax_errors(tmp_path.iterdir())
     _, line, caret = error.splitlines()
     assert line[caret.index("^")] == "?"
 
@@ -209,6 +223,21 @@ def test_a_change_interrupts_the_run_and_starts_another(mine: Path) -> None:
         assert not any("left behind" in line for line in read)
         assert not before & {process.pid for process in watching.others()}
         watching.wait_for_servers()
+        watching.end()
+
+
+@pytest.mark.slow
+def test_a_test_that_is_added_to_a_watched_file_runs(mine: Path) -> None:
+    head = "from labs.testing import graded\nSUITE = 'viewservice'\n"
+    test = "@graded(part='A', points=1, within=10.0)\nasync def test_{0}(cluster):\n    'The {0} test.'\n"
+    file = mine / "test_own.py"
+    file.write_text(head + test.format("first"))
+    with Watching(file, "--world", "sim", "--seed", 1, "-n0", "--submission", mine) as watching:
+        watching.until("Watching for changes")
+        file.write_text(head + "misspelt")
+        watching.until("No test could run.")
+        file.write_text(head + test.format("first") + test.format("second"))
+        watching.until("2 passed")
         watching.end()
 
 
