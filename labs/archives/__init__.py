@@ -3,7 +3,8 @@
 * `pack`: Makes the archive for `lab pack`, and reads it back with the grader's code.
 * `build_artifacts`: Finds out for `lab pack` which files a build makes.
 * `unpacking`: Copies or unpacks an untrusted submission.
+* `whole_handout`: Tells a student's work from the rest of a handout.
 * `submission_option`: Unpacks an archive that `--submission` names.
-* `commit_time`: Reads the time of a submission's last commit.
+* `commit_time`: Reads the time of the last commit that has changed a lab.
 * `limited_process`: Runs the unpacking in a process with limits.
 """

@@ -1,4 +1,4 @@
-"""Read the time of the last commit in a submission that is, or contains, a git clone.
+"""Read the time of the last commit that has changed a lab, in a submission that is, or contains, a git clone.
 
 A repository is not trusted: its settings can make git run programs, or read other folders. So git sees only a copy of
 its references and objects.
@@ -9,16 +9,18 @@ import re
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Collection
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
 from labs.archives import unpacking
 from labs.archives.limited_process import SubmissionRefused
+from labs.archives.whole_handout import WORK_FOLDER
 from labs.course.submission import CONFIG_FILE
 
 _NEEDED_GIT_FILES: Final = re.compile(
-    r"(?P<repository>(.*/)?\.git)/(?P<file>HEAD|packed-refs|refs/heads/.+|objects/(pack|[0-9a-f]{2})/[\w.-]+)"
+    r"(?P<repository>(.*/)?\.git)/(?P<file>HEAD|shallow|packed-refs|refs/heads/.+|objects/(pack|[0-9a-f]{2})/[\w.-]+)"
 )
 """Matches the files that git needs to find the last commit."""
 _SKIPPED_PATHS: Final = re.compile(
@@ -26,22 +28,31 @@ _SKIPPED_PATHS: Final = re.compile(
 )
 
 
-def last_commit_time(source: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
-    """Return the time of a submission's last commit in ISO format, or "" if it has none. Raises `SubmissionRefused`.
+def last_commit_time(
+    source: Path, only: tuple[str, ...], trusted: Path | None, files: Collection[Path], others: Collection[Path]
+) -> str:
+    """Return the time of the last commit that has changed `files`, in ISO format, or "". Raises `SubmissionRefused`.
 
-    `unpacking.unpack_submission` explains the arguments. If the submission has several repositories, the latest time
-    counts.
+    `files` are the sources of the graded labs, and `others` the submission's other files, as paths in `source`.
+    `unpacking.unpack` explains the other arguments. If git cannot tell when the files changed, the last commit of all
+    counts. Of several repositories, the latest time counts.
     """
     trusted = trusted or source.parent
     if not only and (clone := _clone_around(source, trusted)):
+        inner = os.path.relpath(source, clone)
+        files, others = [inner / file for file in files], [inner / file for file in others]
         source = clone
     with (
         tempfile.TemporaryDirectory(prefix="lab-commit-") as folder,
         unpacking.open_safely(source, source if only else trusted) as opened,
     ):
         copies = _RepositoryCopier(Path(folder))
-        copies.add(opened, only, unpacking.MAX_ARCHIVE_DEPTH)
-        times = [_time(copy) for copy in copies.repositories.values() if (copy / "objects").is_dir()]
+        copies.add(opened, only, unpacking.MAX_ARCHIVE_DEPTH, Path())
+        times = [
+            _time(copy, _last_change(copy, _below(top, files), _below(top, others)))
+            for top, copy in copies.repositories.items()
+            if (copy / "objects").is_dir()
+        ]
     if copies.has_pointer and not times:
         raise SubmissionRefused(".git is only a file that names another folder")
     return max(times, default="")
@@ -62,16 +73,16 @@ class _RepositoryCopier:
     """Copies the references and objects of a submission's git repositories into a scratch folder."""
 
     def __init__(self, folder: Path) -> None:
-        self.repositories: dict[tuple[Path, str], Path] = {}
-        """The folder of each copy. A key is the folder or archive that has the repository, and the path of `.git`."""
+        self.repositories: dict[Path, Path] = {}
+        """The folder of each copy, by the path of its working tree in the submission."""
         self.has_pointer = False
         """Whether some `.git` is a file that points to a repository elsewhere, as in a submodule or a worktree."""
         self._folder = folder
         self._archive_count = 0
         self._bytes = 0
 
-    def add(self, source: Path, only: tuple[str, ...], depth: int) -> None:
-        """Copy the repositories in `source`, which is a folder or an archive.
+    def add(self, source: Path, only: tuple[str, ...], depth: int, place: Path) -> None:
+        """Copy the repositories in `source`, which is the folder or archive at `place` in the submission.
 
         If `source` has no code, also search the archives inside it, up to `depth` levels deep.
         """
@@ -85,7 +96,7 @@ class _RepositoryCopier:
                 self.has_pointer = True
             elif needed := _NEEDED_GIT_FILES.fullmatch(item.name):
                 new_folder = self._folder / f"repository-{len(self.repositories)}"
-                repository = self.repositories.setdefault((source, needed["repository"]), new_folder)
+                repository = self.repositories.setdefault((place / needed["repository"]).parent, new_folder)
                 self._copy(item, repository / needed["file"])
             elif depth and item.name.lower().endswith(unpacking.ARCHIVE_SUFFIXES):
                 inner_archives.append(item.name)
@@ -95,7 +106,7 @@ class _RepositoryCopier:
                     self._archive_count += 1
                     archive = self._folder / f"archive-{self._archive_count}"
                     self._copy(item, archive)
-                    self.add(archive, (), depth - 1)
+                    self.add(archive, (), depth - 1, place / item.name)
 
     def _copy(self, item: unpacking.FileEntry, target: Path) -> None:
         if content := item.open():
@@ -108,14 +119,39 @@ class _RepositoryCopier:
             target.write_bytes(data)
 
 
-def _time(repository: Path) -> str:
-    """Return the later of the author's and the committer's time of HEAD, or "" if there is no commit."""
+def _below(top: Path, files: Collection[Path]) -> set[Path]:
+    return {file.relative_to(top) for file in files if file.is_relative_to(top)}
+
+
+def _git(repository: Path, *words: str, stdin: str = "") -> bytes:
+    """Return the output of a command, which is empty if the command fails."""
     if not (git := shutil.which("git")):
         raise SubmissionRefused("git is not installed")
     (repository / "refs").mkdir(exist_ok=True)
-    command = [git, f"--git-dir={repository}", "cat-file", "commit", "HEAD"]
-    result = subprocess.run(command, capture_output=True, env={"GIT_CONFIG_NOSYSTEM": "1"}, check=False)
-    header = result.stdout.partition(b"\n\n")[0]
+    command = [git, "--bare", f"--git-dir={repository}", *words]
+    environment = {"GIT_CONFIG_NOSYSTEM": "1"}
+    result = subprocess.run(command, input=stdin.encode(), capture_output=True, env=environment, check=False)
+    return b"" if result.returncode else result.stdout
+
+
+def _last_change(repository: Path, files: set[Path], others: set[Path]) -> str:
+    """Return the last commit that has changed one of `files`, or has deleted a file of the same kind beside one.
+
+    Git skips a merge that leaves these files as they were, such as that of a release.
+    """
+    if not files:
+        return "HEAD"
+    shared = {Path(), Path(WORK_FOLDER)}  # a file that was deleted here may have belonged to any lab
+    paths = {f":(literal){file}" for file in files}
+    paths |= {f":(glob){file.parent}/*{file.suffix}" for file in files if file.suffix and file.parent not in shared}
+    paths |= {f":(exclude,literal){file}" for file in others}
+    commit = _git(repository, "rev-list", "-1", "--stdin", stdin="\n".join(["HEAD", "--", *paths, ""]))
+    return commit.decode().strip() or "HEAD"
+
+
+def _time(repository: Path, commit: str) -> str:
+    """Return the later of the author's and the committer's time of a commit, or "" if the repository has none."""
+    header = _git(repository, "cat-file", "commit", commit).partition(b"\n\n")[0]
     times = re.findall(rb"(?m)^(?:author|committer) .*> (\d{1,10}) [-+]\d+$", header)
     if len(times) == 2:
         return datetime.fromtimestamp(max(map(int, times)), UTC).isoformat(" ")

@@ -1,8 +1,6 @@
 """`lab pack`: make the archive that a student hands in, read it back with the grader's code, and check it."""
 
-import ast
 import os
-import re
 import shutil
 import stat
 import time
@@ -15,21 +13,16 @@ from typing import Final, NamedTuple
 from labs.archives import build_artifacts, unpacking
 from labs.archives.limited_process import SubmissionRefused, run_with_limits
 from labs.building import BuildFailed, NotBuilt, build_submission, diagnosis, source_copy
-from labs.course import Course
+from labs.course import Course, choices, lab_files
 from labs.course.submission import SubmissionCommand, check_runnable, code_folder, commands, packages, unused_changes
 from labs.go import go_submission
 from labs.presubmit import checks
-from labs.presubmit.import_graph import imported_names, parse
-from labs.presubmit.mentioned_files import quoted_paths
 from labs.starter import official_files
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
-from labs.support.files import EXCLUDED_PATHS
-from labs.support.paths import display_path, root
+from labs.support.paths import root
 from labs.support.text import printable_filename
 
 GUIDE: Final = "docs/students/hand-in.md"
-_PATH_EXPRESSION: Final = re.compile(r"""__file__|__import__|import_module|\bpath\.|Path\(|joinpath|/ *["']""")
-"""Matches a line in which a word in quotes may name a file. In other lines, "backup" is just a word."""
 
 
 class _Contents(NamedTuple):
@@ -79,22 +72,22 @@ def _check_has_lab(course: Course, folder: Path, package: str) -> None:
 def _make_archive(course: Course, package: str, original: Path, out: Path, unpacked: Path) -> _Contents:
     """Write the archive `out`, unpack it into the new folder `unpacked`, and print what it has. Raises `BadUsage`."""
     code = code_folder(course, original, package) or original
-    top_names = {
-        path.name for path in code.iterdir() if not EXCLUDED_PATHS.search(path.name) and path.resolve() != out.resolve()
-    }
+    top_names = {name for name in lab_files.top_names(code) if (code / name).resolve() != out.resolve()}
     command = commands(course, original).get(package)
     if command:
-        contents = _contents_for_command(command, package, top_names)
+        contents = _contents_for_command(course, command, package)
     else:
-        contents = _contents_for_python(course, code, package, top_names)
-    parts, warnings = contents.parts, contents.warnings
+        contents = _Contents(lab_files.parts(course, code, package, None), [])
+    parts = {part for part in contents.parts - {choices.CHOICES_FILE} if (code / part).resolve() != out.resolve()}
+    warnings = contents.warnings
     has_own_build = bool(command and command.build and not command.kit)  # from lab.toml, and not from our kit for Go
     if has_own_build:
         items: Iterable[unpacking.FileEntry] = (item for item in unpacking.entries(code) if item.name in parts)
     else:
         items = _files(code, parts)
     archive = unpacked.with_name(out.name)
-    warnings += _write((item for item in items if (code / item.name).resolve() != out.resolve()), archive)
+    items = (item for item in items if (code / item.name).resolve() != out.resolve())
+    warnings += _write(items, choices.record(course), archive)
     try:
         warnings += _unpack(course, archive, unpacked, package)
     except (SubmissionRefused, BadUsage) as error:
@@ -115,8 +108,8 @@ def _make_archive(course: Course, package: str, original: Path, out: Path, unpac
     return contents
 
 
-def _contents_for_command(command: SubmissionCommand, package: str, top_names: set[str]) -> _Contents:
-    """Build a submission, and choose its files. `top_names` are the entries of its folder."""
+def _contents_for_command(course: Course, command: SubmissionCommand, package: str) -> _Contents:
+    """Build a submission, and choose its files."""
     code = None
     try:
         if missing := command.missing_program(is_trusted=True):
@@ -128,13 +121,11 @@ def _contents_for_command(command: SubmissionCommand, package: str, top_names: s
         warning = f"{package} would get no points, because {error}"
     except NotBuilt as error:
         warning = f"{package} was not checked, because {error}"
-    if command.kit:
-        parts = {str(file) for file in go_submission.submission_files(command.kit, command.folder)}
-    elif command.build:
+    if command.build and not command.kit:
         copy = build_artifacts.without_artifacts(command, code) if code else source_copy.read(command)
         parts = {printable_filename(str(name)) for name in (*copy.files, *copy.empty_folders)}
-    else:  # we cannot know which files a program in another language needs
-        parts = top_names
+    else:
+        parts = lab_files.parts(course, command.folder, package, command)
     return _Contents(parts, [warning] if warning else [], can_run=not warning)
 
 
@@ -145,41 +136,8 @@ def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.FileEnt
     return (item for item in unpacking.file_entries(submission, tuple(tops)) if f"{item.name}/".startswith(wanted))
 
 
-def _contents_for_python(course: Course, submission: Path, package: str, top_names: set[str]) -> _Contents:
-    """Choose the files and folders for a Python package, with a warning for each file that has a syntax error.
-
-    Begin with the package, and add each of the `top_names` that the packed code imports or names.
-    """
-    parts: set[str] = set()
-    errors: list[str] = []
-    used = {name.lower() for name in (package, *course.borrows(package))}
-    available = top_names - {"common", "labs"}  # the grader has its own
-    while new_parts := {name for name in available - parts if name.lower().removesuffix(".py") in used}:
-        parts |= new_parts
-        for item in _files(submission, new_parts):
-            file = submission / item.name
-            if file.suffix == ".py" and file.is_file():
-                try:
-                    used.update(name.lower().removesuffix(".py") for name in _names_used_by(file))
-                except (SyntaxError, ValueError) as error:
-                    errors.append(
-                        f"Python cannot read {display_path(file)}: {error}. Files that it imports may be missing."
-                    )
-    return _Contents(parts, errors)
-
-
-def _names_used_by(file: Path) -> Iterator[str]:
-    """Yield the modules that a file imports, and the files and folders that it names in quotes."""
-    for node in ast.walk(parse(file)):
-        yield from (name.partition(".")[0] for name in imported_names(node))
-    lines = file.read_text(errors="replace").split("\n")
-    for number, path in quoted_paths(file):
-        if not path.endswith(".log") and ("." in path or _PATH_EXPRESSION.search(lines[number - 1])):
-            yield from path.split("/")
-
-
-def _write(files: Iterable[unpacking.FileEntry], archive: Path) -> list[str]:
-    """Write a zip archive. Return a warning for each file that is left out."""
+def _write(files: Iterable[unpacking.FileEntry], record: str, archive: Path) -> list[str]:
+    """Write a zip archive with the `record` of the choices, if any. Return a warning for each file that is left out."""
     warnings = []
     with zipfile.ZipFile(archive, "w") as zipped:
         for item in files:
@@ -195,6 +153,8 @@ def _write(files: Iterable[unpacking.FileEntry], archive: Path) -> list[str]:
             info.external_attr = item.mode << unpacking.ZIP_MODE_SHIFT
             with content:  # a huge file is cut off just above the limit, so `_unpack` still refuses the archive
                 zipped.writestr(info, content.read(unpacking.MAX_UNPACKED_BYTES + 1), zipfile.ZIP_DEFLATED)
+        if record:
+            zipped.writestr(choices.CHOICES_FILE, record)
     return warnings
 
 

@@ -21,14 +21,15 @@ from shutil import rmtree
 from typing import IO, Final, NamedTuple, NoReturn
 
 from common import platforms
+from labs.archives import whole_handout
 from labs.archives.limited_process import SubmissionRefused, is_machine_error
-from labs.course import Course, given_files
+from labs.course import Course, choices, given_files
 from labs.course.submission import CONFIG_FILE
 from labs.go import go_submission
-from labs.starter.update import CHECKSUM_FILE, HARNESS_PATHS
 from labs.support.exit_status import BadUsage
 from labs.support.files import EXCLUDED_PATHS
 from labs.support.text import printable_filename, shown_part
+from labs.update.release import CHECKSUM_FILE
 
 MAX_UNPACKED_BYTES: Final = 100 * 2**20
 """The greatest total size of an unpacked submission."""
@@ -73,6 +74,24 @@ class FileEntry(NamedTuple):
         return stat.S_IFMT(self.mode) in (0, stat.S_IFREG)
 
 
+class Unpacked(NamedTuple):
+    """What `unpack` has learnt about a submission."""
+
+    remark: str
+    """Names left-out files and second copies of a lab. May be ""."""
+    choices: str
+    """What it claims about the choices of its handout, or ""."""
+    origins: dict[Path, Path]
+    """For each unpacked file, the path that it had in the submission."""
+    is_handout: bool
+    unchanged: set[Path]
+    """The unpacked files that a whole handout claims to be as they were handed out."""
+
+
+class _TooLarge(SubmissionRefused):
+    """The submission has too many files or bytes."""
+
+
 def is_archive(file: Path) -> bool:
     """Whether the file has the name of an archive."""
     return file.name.lower().endswith(ARCHIVE_SUFFIXES + UNSUPPORTED_SUFFIXES) and os.path.isfile(file)
@@ -90,6 +109,11 @@ def stem(file: Path) -> str:
 def unpack_submission(
     course: Course, source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path | None = None
 ) -> str:
+    """Like `unpack`, but return only the remark."""
+    return unpack(course, source, target, only, trusted).remark
+
+
+def unpack(course: Course, source: Path, target: Path, only: tuple[str, ...], trusted: Path | None) -> Unpacked:
     """Copy or unpack `source` into the new folder `target`.
 
     If `source` is the download of a class, `only` names the parts of one student: the paths of files and folders in the
@@ -98,27 +122,60 @@ def unpack_submission(
     `trusted` is the beginning of the path `source` that the staff have made, by default the folder of `source`. The
     rest of the path must not contain a symbolic link.
 
-    Return a remark that names left-out files and second copies of a lab, or "". Raises `SubmissionRefused`.
+    Raises `SubmissionRefused`.
     """
     trusted = trusted or source.parent
     with open_safely(source, source if only else trusted) as place:
         tree = _TreeBuilder(target.with_name(f"{target.name}.tree"))
-        tree.add(entries(place, only))
+        tree.add_submission(place, only)
     for _ in range(MAX_ARCHIVE_DEPTH):
         archives = [file for file in tree.folder.rglob("*") if is_archive(file)]
-        if not archives or _labs_in(course, tree.folder):
+        if not archives or _labs_in(course, _work_folder(course, tree.folder)):
             break
         for archive in archives:
             tree.unpack(archive)
-    labs = _labs_in(course, tree.folder)
-    _check_unused(course, tree, only, [folder for folder, _ in labs])
-    about_copies = _other_copies(course, tree.folder, labs)
-    moves = labs or [(tree.folder, "")]  # if there is no lab, keep everything as it is
-    for folder, name in moves:
+    return _take_labs(course, tree, only, target)
+
+
+def _take_labs(course: Course, tree: "_TreeBuilder", only: tuple[str, ...], target: Path) -> Unpacked:
+    """Move the labs of an unpacked submission to `target`, and discard the rest."""
+    claim = _take_claim(course, tree.folder)
+    work = _work_folder(course, tree.folder)
+    labs = _labs_in(course, work)
+    used = [folder for folder, _ in labs]
+    _check_unused(course, tree, only, used)
+    is_handout = work != tree.folder
+    if is_handout:
+        copies = whole_handout.copies_with_work(course, work.parent, used)
+        handed_out = whole_handout.unchanged_files(work.parent)
+    else:
+        copies, handed_out = _other_copies(course, tree.folder, labs), set()
+    origins = _move(labs or [(tree.folder, "")], tree.folder, target)  # if there is no lab, keep everything as it is
+    discard(tree.folder)
+    about_copies = f"a second copy of a lab was not graded: {_listed(copies, tree.folder)}" if copies else ""
+    remark = "; ".join(text for text in (tree.remark(), about_copies) if text)
+    unchanged = {file for file, origin in origins.items() if tree.folder / origin in handed_out}
+    return Unpacked(remark, claim, origins, is_handout, unchanged)
+
+
+def _take_claim(course: Course, tree: Path) -> str:
+    """Return the choices that a submission claims. Delete their record, so that it changes no digest."""
+    records = sorted(file for file in tree.rglob(choices.CHOICES_FILE) if file.is_file())
+    nearest = min((file.parent for file in records), key=lambda folder: len(folder.parts), default=tree)
+    claim = choices.claimed_by(course, _handout_in(tree) or nearest)
+    for file in records:
+        file.unlink()
+    return claim
+
+
+def _move(labs: list[tuple[Path, str]], tree: Path, target: Path) -> dict[Path, Path]:
+    """Move folders to their new names in `target`. Return the path that each file had in `tree`."""
+    origins: dict[Path, Path] = {}
+    for folder, name in labs:
+        origins |= {target / name / inner: file.relative_to(tree) for inner, file in hashed_files(folder).items()}
         (target / name).parent.mkdir(parents=True, exist_ok=True)
         folder.rename(target / name)
-    discard(tree.folder)
-    return "; ".join(remark for remark in (tree.remark(), about_copies) if remark)
+    return origins
 
 
 def read_file(source: Path, name: str) -> bytes:
@@ -140,7 +197,7 @@ def extract(archive: Path, target: Path) -> None:
 
 def digest(folder: Path) -> str:
     """Return the SHA-256 of the names, contents and executable bits of all files, except those in `EXCLUDED_PATHS`."""
-    return _checksum(folder, with_modes=True)
+    return checksum(hashed_files(folder))
 
 
 def fingerprint(folder: Path) -> str:
@@ -148,21 +205,26 @@ def fingerprint(folder: Path) -> str:
 
     It ignores the executable bits, because a platform may change them when it unpacks an archive.
     """
-    return _checksum(folder, with_modes=False)[:12]
+    return checksum(hashed_files(folder), with_modes=False)[:12]
 
 
-def _checksum(folder: Path, with_modes: bool) -> str:
-    checksum = hashlib.sha256()
-    for file in sorted(path for path in folder.rglob("*") if path.is_file()):
-        if EXCLUDED_PATHS.search(str(file.relative_to(folder))):  # a file manager or Python may have added it since
-            continue
-        name = os.fsencode(file.relative_to(folder))
+def hashed_files(folder: Path) -> given_files.FileMap:
+    """Return the files that a digest covers. A file manager or Python may have added `EXCLUDED_PATHS` since."""
+    files = {path.relative_to(folder): path for path in folder.rglob("*") if path.is_file()}
+    return {name: file for name, file in files.items() if not EXCLUDED_PATHS.search(str(name))}
+
+
+def checksum(files: given_files.FileMap, with_modes: bool = True) -> str:
+    """Return the `digest` that a folder with these files would have."""
+    sha256 = hashlib.sha256()
+    for path, file in sorted(files.items()):
+        name = os.fsencode(path)
         status = file.stat()
         is_executable = with_modes and bool(status.st_mode & stat.S_IXUSR)
-        checksum.update(b"%d %d %d " % (len(name), status.st_size, is_executable) + name)
+        sha256.update(b"%d %d %d " % (len(name), status.st_size, is_executable) + name)
         with file.open("rb") as content:  # in pieces, so that large files do not make the grader grow
-            hashlib.file_digest(content, lambda: checksum)
-    return checksum.hexdigest()
+            hashlib.file_digest(content, lambda: sha256)
+    return sha256.hexdigest()
 
 
 def discard(folder: Path) -> None:
@@ -401,6 +463,22 @@ class _TreeBuilder:
         discard(folder)
         folder.mkdir(parents=True)
 
+    def add_submission(self, source: Path, only: tuple[str, ...], below: str = "") -> None:
+        """Write the files of a folder or an archive. Of a handout that is too large, skip what lies beside `mine/`."""
+        before = self._file_count, self._bytes, list(self._left_out)
+        try:
+            self.add(entries(source, only), below)
+        except _TooLarge:
+            top = whole_handout.top_of(item.name for item in file_entries(source, only))
+            if top is None:
+                raise
+            discard(self.folder / below)
+            self._folders.clear()
+            self._file_count, self._bytes, self._left_out = before
+            needed = (item for item in entries(source, only) if not whole_handout.is_beside_work(item.name, top))
+            self.add(needed, below)
+            self.leave_out("the files beside mine/", "too many or too large", first=True)
+
     def add(self, new_items: Iterable[FileEntry], below: str = "") -> None:
         """Write these files, with `below` before their names. Note the files that are left out.
 
@@ -460,7 +538,7 @@ class _TreeBuilder:
         self._bytes += len(data)
         if self._file_count > MAX_FILES or self._bytes > MAX_UNPACKED_BYTES:
             limits = f"{MAX_FILES:,} files and folders or {MAX_UNPACKED_BYTES // 2**20} MiB"
-            raise SubmissionRefused(f"it has more than {limits}", "hand in only the lab's folder")
+            raise _TooLarge(f"it has more than {limits}", "hand in only the lab's folder")
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(data)
         path.chmod(0o755 if item.mode & stat.S_IXUSR else 0o644)
@@ -472,7 +550,7 @@ class _TreeBuilder:
         """Replace an archive by a folder with the same name and the archive's files."""
         packed = archive.rename(self.folder.with_suffix(".packed"))
         self._bytes -= packed.stat().st_size
-        self.add(entries(packed), f"{archive.relative_to(self.folder)}/")
+        self.add_submission(packed, (), f"{archive.relative_to(self.folder)}/")
         packed.unlink()
 
     def remark(self) -> str:
@@ -485,6 +563,26 @@ def abbreviated_list(names: list[str]) -> str:
     shown = ", ".join(names[:MAX_NAMES_SHOWN])
     more = len(names) - MAX_NAMES_SHOWN
     return f"{shown} and {more} more" if more > 0 else shown
+
+
+def _handout_in(tree: Path) -> Path | None:
+    lists = (file for file in tree.rglob(str(CHECKSUM_FILE)) if file.is_file())
+    top = whole_handout.top_of(str(file.relative_to(tree)) for file in lists)
+    return None if top is None else tree / top
+
+
+def _work_folder(course: Course, tree: Path) -> Path:
+    """Return the folder in which to look for labs: the `mine` of a handout, as for `lab test`, or else `tree`.
+
+    `mine` gets no preference if it has no lab, or if the student has also handed in a lab outside the handout.
+    """
+    if (handout := _handout_in(tree)) is None:
+        return tree
+    mine = handout / whole_handout.WORK_FOLDER
+    stubs = {stub.name for given in course.given.values() for stub in given.stubs}
+    places = [*_candidates(course, tree), *(file for file in tree.rglob("*") if file.name in stubs)]
+    has_lab = any(place.is_relative_to(mine) for place in places)
+    return mine if has_lab and all(place.is_relative_to(handout) for place in places) else tree
 
 
 def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
@@ -551,8 +649,8 @@ def _with_given_labs(course: Course, tree: Path) -> set[Path]:
     return tops
 
 
-def _other_copies(course: Course, tree: Path, labs: list[tuple[Path, str]]) -> str:
-    """Name the folders that have a lab but are not graded, or return "". The student may have meant one of them."""
+def _other_copies(course: Course, tree: Path, labs: list[tuple[Path, str]]) -> list[Path]:
+    """Return the folders that have a lab but are not graded. The student may have meant one of them."""
     used = {folder for folder, _ in labs}
     with_roles = sorted(file.parent for file in tree.rglob("roles.py") if file.is_file())
     graded = [
@@ -567,8 +665,7 @@ def _other_copies(course: Course, tree: Path, labs: list[tuple[Path, str]]) -> s
         is_same_lab = folder.name in packages or _own_package(course, folder / "roles.py") in packages
         if is_same_lab and not any(folder.is_relative_to(top) for top in official):
             copies.append(folder)
-    names = _listed(copies, tree)
-    return f"a second copy of a lab was not graded: {names}" if names else ""
+    return copies
 
 
 def _official_folders(course: Course, tree: Path) -> list[Path]:
@@ -576,7 +673,7 @@ def _official_folders(course: Course, tree: Path) -> list[Path]:
     handouts: list[Path] = []
     for file in tree.rglob(str(CHECKSUM_FILE)):
         handouts += [folder for folder in file.parents if folder / CHECKSUM_FILE == file]
-    names = (*HARNESS_PATHS, *course.packages, "examples", "runs")
+    names = (*whole_handout.OFFICIAL_PATHS, *course.packages)
     return [handout / name for handout in handouts for name in names]
 
 

@@ -18,17 +18,18 @@ from labs.grade.output.summary import times_of
 from labs.grade.running import concurrency
 from labs.grade.running.copy_submissions import Submission, import_submission
 from labs.grade.running.grader import GradingResources
+from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.processes.available_resources import TESTS_PER_CORE, max_parallel_tests
 from labs.support.paths import display_path
 from labs.support.text import printable_filename, printable_line
 
 
-def inspect(course: Course, entries: Iterable[StudentEntry]) -> list[Submission]:
+def inspect(course: Course, entries: Iterable[StudentEntry], known: KnownHandIns) -> list[Submission]:
     """Unpack each submission to see whether it can be graded. Only one is on the disk at a time."""
     submissions = []
     with tempfile.TemporaryDirectory(prefix="lab-dry-run-") as folder:
         for entry in entries:
-            submissions.append(import_submission(course, entry, Path(folder)))
+            submissions.append(import_submission(course, entry, Path(folder), known))
             unpacking.discard(Path(folder, HAND_INS_FOLDER))
     return submissions
 

@@ -28,6 +28,7 @@ from labs.grade.output.publishing import prepare, publish, write_class
 from labs.grade.running import submission_store
 from labs.grade.running.copy_submissions import Submission, import_submission
 from labs.grade.running.grader import Grader, GradingResources, make_console
+from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.scoring.pass_rate import Policy
 from labs.scoring.results import Attempt
 from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
@@ -99,7 +100,8 @@ def grade(request: GradeOptions) -> int:
     with locked(request.out), rollback_on_bad_usage(journal := _journal(request), request.out):
         if journal.header:  # refuse wrong options before anything is unpacked
             _announce_column(journal, request, _header(journal, request, []))
-        submissions = [import_submission(request.course, entry, request.out) for entry in entries]
+        hand_ins = _known(journal, request, entries)
+        submissions = [import_submission(request.course, entry, request.out, hand_ins) for entry in entries]
         if journal.header is None:
             header = _header(journal, request, submissions)
             _announce_column(journal, request, header)
@@ -156,7 +158,7 @@ def rollback_on_bad_usage(journal: Journal, out: Path) -> Iterator[None]:
 def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: bool) -> int:
     """Show what `grade` would do, and leave the output folder alone. Return the exit status."""
     journal = _journal(request)
-    submissions = dry_run.inspect(request.course, entries)
+    submissions = dry_run.inspect(request.course, entries, _known(journal, request, entries))
     header = _header(journal, request, submissions)
     ledger = journal.ledger.after(header)
     ledger = ledger.after(*_facts(ledger, request, submissions, has_labels))
@@ -282,6 +284,15 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     entries = find_submissions.find(request.course, request.sources, None, single)
     print(printable_line(f"The folder's copy of the class list is not used: {problem}"))
     return entries, False
+
+
+def _known(journal: Journal, request: GradeOptions, entries: list[StudentEntry]) -> KnownHandIns:
+    """Return the folder's hand-ins and its graded labs. Without `--lab`, a new folder does not know its labs yet."""
+    graded: set[str] = set()
+    if journal.header or request.lab:
+        ledger = journal.ledger if journal.header else journal.ledger.after(_header(journal, request, []))
+        graded = record_hand_ins.graded_packages(request.course, ledger)
+    return KnownHandIns(journal.ledger, request.out, graded, entries)
 
 
 def _lab_of(journal: Journal, out: Path) -> str:

@@ -1,10 +1,13 @@
 """Turn the submissions of one `lab grade` into facts, and tell staff what each of them does."""
 
+import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import Final
 
 from msgspec.structs import replace
 
+from labs.archives.unpacking import abbreviated_list
 from labs.course import Course
 from labs.grade import time_hints
 from labs.grade.intake import roster
@@ -17,6 +20,8 @@ from labs.grade.running import copy_submissions
 from labs.grade.running.copy_submissions import Submission, WorkByStudent
 from labs.support.exit_status import BadUsage
 from labs.support.text import printable_line
+
+_REFUSED_FOR_OTHER_FILES: Final = re.compile("it has labs in several folders|it has more than|both .* have this lab's")
 
 
 def facts(
@@ -36,8 +41,9 @@ def facts(
     """
     attempts = _attempts(received, graded_packages(course, ledger), ledger)
     found = copy_submissions.with_platform_teams({name: _newest(works) for name, works in attempts.items()}, ledger)
+    undatable = {each.entry.id for each in received if _was_refused(each, ledger)}
     for name, work in found.items():
-        if _needs_time(work) and not ledger.number_of(work):
+        if _needs_time(work) and not ledger.number_of(work) and name not in undatable:
             found[name] = replace(work, dated=handed_in)
     dropped_before = {name for name, student in ledger.students.items() if student.dropped}
     dropped = _dropped(received, ledger, dropped_before, earlier_list) if earlier_list else dropped_before
@@ -46,6 +52,9 @@ def facts(
     works = copy_submissions.current_works(found, ledger, sources, listed_sources, has_labels)
     known, time = ledger.works, now()
     _announce(found, works, ledger, sources)
+    if moved_on := [each.entry.id for each in received if each.has_moved_on]:
+        names = abbreviated_list(moved_on)
+        print(printable_line(f"Changes that the graded tests do not use are ignored for {names}"))
 
     new: list[Fact] = []
     if dropped != dropped_before:
@@ -123,9 +132,10 @@ def students_to_redate(before: Ledger, after: Ledger, received: list[Submission]
 
     New work has got this time already, in `facts`. Recorded work gets it only if the command has found no new work,
     because a folder of mailed work may also hold the hand-ins of other days. It also does not get a time that was used
-    for it before. If all the work has a time already, `time` corrects the one that staff have named before.
+    for it before. If all the work has a time already, `time` corrects the one that staff have named before,
+    unless the work is in repositories.
     """
-    works = [submission.work() for submission in received]
+    works = [submission.work() for submission in received if not _was_refused(submission, before)]
     works = [work for work in works if _needs_time(work) and work.id in after.students]
     is_repeated = any(time in before.students[work.id].used_times for work in works if work.id in before.students)
     if not all(before.number_of(work) for work in works):
@@ -138,7 +148,23 @@ def students_to_redate(before: Ledger, after: Ledger, received: list[Submission]
     counting = [work for work in works if counted_hand_in.are_same(work, after.students[work.id].work)]
     if without_time := [work.id for work in counting if _lacks_time(after, after.students[work.id])]:
         return without_time
+    if any(each.has_moved_on or each.is_handout or each.commit for each in received):
+        # Staff collect repositories again and again, each time with the time of that day.
+        print("No work is new, so no time changes. To correct a time, use lab regrade with --student and --handed-in")
+        return []
     return _to_correct(after, counting, time)
+
+
+def _was_refused(submission: Submission, ledger: Ledger) -> bool:
+    """Whether this may be a handout that an earlier release refused because of the files beside its `mine/`.
+
+    The journal has no digest of refused work, so only staff can know whether it has changed since.
+    """
+    if not submission.is_handout:
+        return False
+    work, history = submission.work(), ledger.history(submission.entry.id)
+    number = ledger.number_of(work) or len(history) + 1
+    return number > 1 and _REFUSED_FOR_OTHER_FILES.match(history[number - 2].refused) is not None
 
 
 def _lacks_time(ledger: Ledger, student: Student) -> bool:
@@ -230,6 +256,8 @@ def _set_aside(objections: Iterator[tuple[Work, counted_hand_in.Objection]], led
         number = ledger.number_of(new) or len(student.history) + 1
         text = f"hand-in {number} ({new.label}) {objection.reason}"
         print(printable_line(f"{new.id}: {text}. Hand-in {student.number} ({student.work.label}) still counts"))
+        if new.remark and new.labs == ():  # it may say where the lab is now
+            print(printable_line(f"{new.id}: {new.remark}"))
         if new.source not in student.last_work_by_source or not counted_hand_in.are_same(
             student.last_work_by_source[new.source], new
         ):

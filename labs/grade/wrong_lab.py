@@ -24,8 +24,8 @@ def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, has_
     `deadline` is the one that the command would set. `has_lab_option` says whether the command has `--lab`.
     """
     works = _with_files(found)
-    new = [work for work in works if not ledger.number_of(work)]
     moves_due_date = bool(ledger.deadline.due) and deadline.due != ledger.deadline.due
+    new = [work for work in works if _is_new(work, ledger, moves_due_date)]
     other_labs = _common_other_labs(new)
     earlier = _with_files(list(ledger.works.values()))
     would_count = any(work.id not in ledger.students or not ledger.students[work.id].work.is_usable for work in new)
@@ -44,12 +44,22 @@ def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, has_
     # Work that has this lab may still be meant for a later one: students may hand in all their labs together, and
     # lab 3 contains lab 2.
     new_packages = [package for package in other_labs if _most_lack(earlier, package)]
-    is_whole_class = len(new) > 1 and len(new) > len(earlier) / 2
+    with_this_lab = sum(bool(work.labs) for work in new)
+    is_whole_class = with_this_lab > 1 and with_this_lab > len(earlier) / 2
     if new_packages and (moves_due_date or is_whole_class) and not has_lab_option:
         raise BadUsage(
             f"these submissions have {new_packages[0]}, which most work in {out} lacks. No grade has changed. "
             "For another lab, use a new --out. If they are meant for this folder, name its lab with --lab"
         )
+
+
+def _is_new(work: Work, ledger: Ledger, moves_due_date: bool) -> bool:
+    """Whether this is a new hand-in, or a known one with a further lab that comes with a new due date or source."""
+    if not (number := ledger.number_of(work)):
+        return True
+    known = ledger.history(work.id)[number - 1]
+    has_further_lab = not all(_may_have(known, package) for package in work.other_labs or ())
+    return has_further_lab and (moves_due_date or work.source != known.source)
 
 
 def of_column(course: Course, header: JournalHeader, table: Roster, wanted: str) -> str:

@@ -8,7 +8,7 @@ import pytest
 
 from labs import cli, starter
 from labs.archives import unpacking
-from labs.course import inherited_course
+from labs.course import choices, inherited_course
 from labs.grade.intake import find_submissions
 from labs.grade.running.copy_submissions import import_submission
 from labs.grade.running.submission_store import inactive_folder
@@ -66,6 +66,17 @@ def test_files_that_the_code_names_are_packed_and_the_printed_digest_is_the_grad
     assert f"files {unpacking.fingerprint(folder)}" in capsys.readouterr().out
 
 
+def test_the_record_of_the_choices_reaches_the_grader_and_changes_no_digest(monkeypatch):
+    works = []
+    for record in ("", '{"references":["lab2"]}'):
+        monkeypatch.setattr(choices, "record", lambda _, record=record: record)
+        assert lab("pack lab1 --submission mine") == 0
+        (entry,) = find_submissions.find(inherited_course(), [Path("lab1.zip")], None)
+        works.append(import_submission(inherited_course(), entry, Path("grades")).work())
+        assert works[-1].choices == record
+    assert works[0].digest == works[1].digest
+
+
 def test_the_archive_is_written_even_without_its_compiler(capsys):
     (LAB1 / "roles.py").unlink()
     (MINE / "lab.toml").write_text('[lab1_pbservice]\nbuild = ["no-such-compiler"]\ncommand = ["./server"]')
@@ -86,12 +97,12 @@ def test_a_command_stays_executable_and_neither_git_nor_the_last_archive_is_pack
     assert os.access(received("go/out/a.zip") / "run", os.X_OK)
 
 
-def test_a_syntax_error_and_a_link_are_warnings(capsys):
+def test_a_link_is_a_warning_and_an_unused_draft_is_not(capsys):
     (LAB1 / "draft.py").write_text("\ndef f(:")
     (LAB1 / "link.py").symlink_to("roles.py")
     assert lab("pack lab1 --submission mine") == 1
     shown = capsys.readouterr().out
-    assert "draft.py, line 2" in shown
+    assert "draft.py" not in shown
     assert "link.py is left out" in shown
     assert (received("lab1.zip") / "lab1_pbservice/draft.py").is_file()
 

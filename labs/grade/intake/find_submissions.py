@@ -25,11 +25,11 @@ from labs.grade.intake import matching
 from labs.grade.intake.downloads import Download
 from labs.grade.intake.platforms import PLATFORMS
 from labs.grade.intake.student_entry import StudentEntry
-from labs.starter.update import CHECKSUM_FILE, HARNESS_PATHS
 from labs.support.exit_status import BadUsage
 from labs.support.files import EXCLUDED_PATHS, is_system_file
 from labs.support.paths import root
 from labs.support.text import printable_filename, printable_line
+from labs.update.release import CHECKSUM_FILE, HARNESS_PATHS
 
 __all__ = ["StudentEntry", "find", "real_paths", "repositories"]
 

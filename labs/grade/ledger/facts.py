@@ -83,8 +83,6 @@ class Work(msgspec.Struct, frozen=True):
     fingerprint: str = ""
     platform_marks_late: bool | None = None
     """Whether the platform marks all late work, so that work without the mark is assumed to be on time."""
-    lab_digest: str = ""
-    """The hash of the files that the graded labs use, as they were handed in. "" in journals of earlier releases."""
     choices: str = ""
     """What the submission claims about the choices of its handout (`labs.course.choices`), or ""."""
 

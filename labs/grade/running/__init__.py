@@ -1,6 +1,7 @@
 """Run the tests whose results are missing.
 
 * `copy_submissions`: Unpacks the work, and decides whose it is. `submission_store` keeps the files of all hand-ins.
+* `known_hand_ins`: Recognises a hand-in that has changed only outside the graded labs.
 * `grader`: Starts the jobs, and shows their `progress`.
 * `job`: Grades one submission: it starts `lab test` as a process, watches it, and reads its results.
 * `replay_commands`: The commands with which a student repeats a failed test.

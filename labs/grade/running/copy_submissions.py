@@ -1,5 +1,6 @@
 """Copy submissions into an output folder, and decide which work each student has from now on."""
 
+import shutil
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -12,7 +13,7 @@ from msgspec.structs import replace
 from labs import starter
 from labs.archives import commit_time, unpacking
 from labs.archives.limited_process import SubmissionRefused, run_with_limits
-from labs.course import Course
+from labs.course import Course, lab_files
 from labs.course.submission import packages
 from labs.grade.intake import platforms
 from labs.grade.intake.platforms.download_format import LatenessSource
@@ -23,7 +24,8 @@ from labs.grade.ledger.facts import Work, by_team
 from labs.grade.ledger.grades import join_notes
 from labs.grade.ledger.student import Student
 from labs.grade.output import result_files
-from labs.grade.running import submission_store
+from labs.grade.running import known_hand_ins, submission_store
+from labs.grade.running.known_hand_ins import KnownHandIns, StoredHandIn
 from labs.support.exit_status import BadUsage
 from labs.support.text import printable_filename, shown_part
 
@@ -49,13 +51,18 @@ class Submission:
     begun: tuple[str, ...] = ()
     """The `packages` in which the student has gone beyond the skeleton."""
     commit: str = ""
-    """The time of its last commit, or "". It is only looked for if the download has no time."""
+    """The time of the last commit to the graded labs, or "". It is only looked for if the download has no time."""
     commit_error: str = ""
     """Why the last commit cannot be read, or ""."""
     others: list["Submission"] = field(default_factory=list)
     """The other attempts in the same download."""
     fingerprint: str = ""
     """The digest of its files that students see."""
+    choices: str = ""
+    """What it claims about the choices of its handout, or ""."""
+    is_handout: bool = False
+    has_moved_on: bool = False
+    """Whether it differs from a known hand-in only outside the graded labs. Then `digest` is that of the known one."""
 
     def work(self, graded: Collection[str] = ()) -> Work:
         """Return what the journal records about it, if these packages are graded."""
@@ -83,34 +90,62 @@ class Submission:
             has_other_lab=bool(other_labs),
             other_labs=other_labs,
             fingerprint="" if self.digest.startswith(self.fingerprint) else self.fingerprint,
+            choices=self.choices,
         )
 
 
-def import_submission(course: Course, entry: StudentEntry, out: Path) -> Submission:
+def import_submission(course: Course, entry: StudentEntry, out: Path, known: KnownHandIns | None = None) -> Submission:
     """Copy or unpack a submission into `hand-ins` in the output folder. Files that are there already stay."""
     if entry.source is None or entry.refused:
         return Submission(entry, refused=entry.refused)
+    graded, stored = (known.graded, known.of(entry)) if known else ((), [])
+    others = []
+    for upload in entry.others:
+        other_entry = replace_fields(entry, only=upload.only, upload=upload, others=(), remark="")
+        others.append(_import_attempt(course, other_entry, out, graded, stored))
+        if (work := others[-1].work()).digest:
+            stored.append(StoredHandIn(work, submission_store.inactive_folder(work, out)))
+    return replace_fields(_import_attempt(course, entry, out, graded, stored), others=others)
+
+
+def _import_attempt(
+    course: Course, entry: StudentEntry, out: Path, graded: Collection[str], stored: list[StoredHandIn]
+) -> Submission:
     scratch = out.absolute() / result_files.SUBMISSIONS_FOLDER / f".{entry.folder}.new"
     unpacking.discard(scratch)
     try:
-        submission = _unpack(course, entry, scratch / "files")
+        submission = _unpack(course, entry, scratch / "files", graded)
         if submission.digest:
+            _recognise(course, submission, scratch / "files", graded or submission.packages, stored)
             place = submission_store.inactive_folder(submission.work(), out)
             if not place.exists():
                 submission_store.move(scratch / "files", place)
     finally:
         unpacking.discard(scratch)
-    for upload in entry.others:
-        other_entry = replace_fields(entry, only=upload.only, upload=upload, others=(), remark="")
-        submission.others.append(import_submission(course, other_entry, out))
     return submission
 
 
-def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
+def _recognise(
+    course: Course, submission: Submission, folder: Path, graded: Collection[str], stored: list[StoredHandIn]
+) -> None:
+    """If a `stored` hand-in has the same sources, give the submission in `folder` that hand-in's digest and files."""
+    if not stored or any(each.work.digest == submission.digest for each in stored):
+        return
+    with suppress(SubmissionRefused):  # in doubt, the hand-in is new
+        if same := run_with_limits(known_hand_ins.with_same_sources, course, folder, graded, stored):
+            submission.digest, submission.has_moved_on = same.work.digest, True
+            if submission.is_handout or submission.commit:  # an archive keeps the fingerprint that `lab pack` printed
+                submission.fingerprint = same.work.fingerprint
+            unpacking.discard(folder)
+            shutil.copytree(same.folder, folder, symlinks=True)
+
+
+def _unpack(course: Course, entry: StudentEntry, folder: Path, graded: Collection[str]) -> Submission:
     assert entry.source
     try:
-        remark = run_with_limits(unpacking.unpack_submission, course, entry.source, folder, entry.only, entry.trusted)
-        submission = Submission(entry, unpacking.digest(folder), remark=remark)
+        unpacked = run_with_limits(unpacking.unpack, course, entry.source, folder, entry.only, entry.trusted)
+        submission = Submission(entry, unpacking.digest(folder), remark=unpacked.remark, choices=unpacked.choices)
+        submission.is_handout = unpacked.is_handout
         submission.fingerprint = unpacking.fingerprint(folder)
     except SubmissionRefused as error:
         files = ", ".join(shown_part(part.rstrip("/")) for part in entry.only[: unpacking.MAX_NAMES_SHOWN])
@@ -121,12 +156,37 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
     with suppress(BadUsage):  # its grade will show this error
         submission.packages = tuple(packages(course, folder))
         submission.begun = tuple(each for each in submission.packages if not starter.is_skeleton(course, each, folder))
+    if unpacked.unchanged:
+        with suppress(SubmissionRefused):
+            submission.begun = run_with_limits(_changed_labs, course, folder, submission.begun, unpacked.unchanged)
     if not entry.upload.time:
+        labs = graded or submission.packages
         try:
-            submission.commit = run_with_limits(commit_time.last_commit_time, entry.source, entry.only, entry.trusted)
+            submission.commit = run_with_limits(_commit_time, course, entry, folder, labs, unpacked.origins)
         except SubmissionRefused as error:
             submission.commit_error = error.reason
     return submission
+
+
+def _changed_labs(course: Course, folder: Path, labs: Sequence[str], unchanged: set[Path]) -> tuple[str, ...]:
+    """Return the packages in `labs` that differ from the handout's skeleton, which may be older than ours."""
+    present = packages(course, folder)
+    changed = []
+    for package in labs:
+        bases = [base for base in course.borrows(package) if base in present]
+        files = set(lab_files.sources(course, folder, package).values())
+        own = files - set(known_hand_ins.graded_sources(course, folder, bases).values())
+        if not (own or files) <= unchanged:
+            changed.append(package)
+    return tuple(changed)
+
+
+def _commit_time(
+    course: Course, entry: StudentEntry, folder: Path, graded: Collection[str], origins: Mapping[Path, Path]
+) -> str:
+    assert entry.source
+    files = {origins[file] for file in known_hand_ins.graded_sources(course, folder, graded).values()}
+    return commit_time.last_commit_time(entry.source, entry.only, entry.trusted, files, set(origins.values()) - files)
 
 
 # --- which work counts -----------------------------------------------------------------------------------------------
