@@ -1,4 +1,4 @@
-"""The checks of `lab pack`: what works on a student's machine, but would not in grading?
+"""The checks of `lab pack`: can the grader import the code, and what works only on the student's machine?
 
 `docs/students/hand-in.md` lists the differences. Two kinds of check complement each other. A run finds any cause, but
 only in code that runs in the first seconds. Reading the source also covers code that rarely runs, but finds only the
@@ -8,6 +8,9 @@ usual causes.
 * `grader_libraries`: The modules that the grader has installed.
 * `local_vs_grader`: Runs the start of a few tests as the grader would, and repeats their failures as `lab test` would.
 * `worker`, `worker_protocol`: The process that runs these tests, and its messages.
+* `trial_import`, `import_worker`: Import a solution in Python as the grader would, in another process.
+* `eager_annotations`: Makes that import evaluate annotations, as the oldest Python does.
+* `ruff_check`: Lets ruff check the syntax and names for the oldest Python.
 * `import_graph`: Finds the Python code that can run in grading.
 * `python_sandbox_lint`, `python_versions`, `go_sandbox_lint`, `mentioned_files`: Look for the usual causes in the
   source.
@@ -20,8 +23,12 @@ SAME_PID_MESSAGE: Final = (
 )
 
 
+class CheckFailed(Exception):
+    """This machine could not run a check. That says nothing about the solution."""
+
+
 class Discrepancy(NamedTuple):
-    """Something that behaves differently in grading."""
+    """Something that fails or behaves differently in grading."""
 
     place: str
     """The line of the archive that causes it, as `file:line`, or "" if that is not known."""
@@ -29,3 +36,8 @@ class Discrepancy(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.place}: {self.text}" if self.place else self.text
+
+
+def last_line(text: str) -> str:
+    """Return the last line of a process's output, which usually names its error."""
+    return text.strip().rpartition("\n")[2].strip()

@@ -1,28 +1,35 @@
 """Run all checks of an unpacked archive, and say what they have covered."""
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from labs.course import Course
+from labs.course.given_files import GivenFiles
 from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand, code_folder, commands
 from labs.go import installation
 from labs.presubmit import (
+    CheckFailed,
     Discrepancy,
     go_sandbox_lint,
     grader_libraries,
     local_vs_grader,
     mentioned_files,
     python_sandbox_lint,
+    ruff_check,
+    trial_import,
 )
+from labs.presubmit.import_graph import used_modules
+from labs.presubmit.worker_protocol import ImportReport
 from labs.starter import official_files
 from labs.support import paths
 
 
 def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Path) -> list[Discrepancy]:
-    """Return the differences between a student's `original` folder and its `unpacked` archive in grading."""
+    """Return the problems that the `unpacked` archive of a student's `original` folder would have in grading."""
     package = suites[0].package
     command = commands(course, original).get(package)
     seconds = local_vs_grader.PROGRAM_TEST_TIMEOUT if command else local_vs_grader.PYTHON_TEST_TIMEOUT
@@ -30,12 +37,12 @@ def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Pat
     with TemporaryDirectory() as scratch, ThreadPoolExecutor(1) as thread:
         harness = official_files.pristine_folder(paths.packages_folder(), Path(scratch))
         modules = grader_libraries.grader_modules(course, package, harness)
-        reading = thread.submit(_in_source, course, package, command, unpacked, modules)
+        reading = thread.submit(check_code, course, package, command, unpacked, harness, modules)
         try:
             rehearsal = local_vs_grader.rehearse(
                 course, suites, original, unpacked, harness, modules, seconds, _own_go(command)
             )
-        except local_vs_grader.RehearsalFailed as error:
+        except CheckFailed as error:
             print(f"Not checked: whether your servers start in grading. This machine could not try it: {error}")
             return reading.result()
     for line in _coverage(rehearsal, is_python=command is None):
@@ -46,9 +53,17 @@ def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Pat
                 print(
                     f"Not checked: whether the grader provides {borrowed}. Your archive lacks it, and relies on ours."
                 )
-    found = reading.result()
-    places = {difference.place for difference in found} - {""}
-    return found + [difference for difference in rehearsal.differences if difference.place not in places]
+    # A failed import is usually known by now, unless the code uses `importlib`, or is started by a command.
+    return _merged(reading.result(), rehearsal.differences) or rehearsal.failed_imports[:1]
+
+
+def _merged(first: list[Discrepancy], others: Iterable[Discrepancy]) -> list[Discrepancy]:
+    """Add those of the `others` whose line has no warning yet."""
+    found = list(dict.fromkeys(first))
+    for each in others:
+        if not each.place or all(each.place != known.place for known in found):
+            found.append(each)
+    return found
 
 
 def _own_go(command: SubmissionCommand | None) -> dict[str, str]:
@@ -58,19 +73,50 @@ def _own_go(command: SubmissionCommand | None) -> dict[str, str]:
     return installation.find(command.go_chosen_in(is_trusted=True)).environment()
 
 
-def _in_source(
-    course: Course, package: str, command: SubmissionCommand | None, unpacked: Path, modules: Collection[str]
+def check_code(
+    course: Course,
+    package: str,
+    command: SubmissionCommand | None,
+    unpacked: Path,
+    harness: Path,
+    modules: Collection[str],
 ) -> list[Discrepancy]:
-    """Return the differences that the source shows. Skip the files that students may not change."""
+    """Return the problems that show without a test: in the source, or when it is imported."""
     code = code_folder(course, unpacked, package) or unpacked
     found = list(mentioned_files.case_mismatches(code))
+    imports = ImportReport()
     if command is None:
         found += python_sandbox_lint.differences(code, package, modules)
+        with _if_possible("whether the grader can import your code"):
+            imports = trial_import.run(course, package, code, harness, modules)
+        with _if_possible("the syntax and names for Python 3.11"):
+            found = _merged(found, ruff_check.problems(code, _imported_files(code, package, imports), imports.names))
     elif command.kit:
         found += go_sandbox_lint.differences(code, installation.find(command.go_chosen_in(is_trusted=True)))
-    if given := course.given.get(package):
-        found = [each for each in found if given.is_editable(Path(each.place.rpartition(":")[0]))]
-    return list(dict.fromkeys(found))
+    if givens := [course.given[name] for name in (package, *course.borrows(package)) if name in course.given]:
+        found = [each for each in found if not _is_fixed(Path(each.place.rpartition(":")[0]), givens)]
+    # An import can fail in a given file, too: for example, if the student has renamed a class that this file needs.
+    return _merged(found, imports.errors)
+
+
+def _is_fixed(file: Path, givens: Sequence[GivenFiles]) -> bool:
+    """Whether a file comes from the staff's skeletons, and students may not change it."""
+    return any(file in given.files for given in givens) and not any(given.is_editable(file) for given in givens)
+
+
+@contextmanager
+def _if_possible(subject: str) -> Iterator[None]:
+    try:
+        yield
+    except CheckFailed as error:
+        print(f"Not checked: {subject}. This machine could not try it: {error}")
+
+
+def _imported_files(code: Path, package: str, imports: ImportReport) -> set[str]:
+    """Return the files that servers import. If the trial has not reached them all, follow the source's imports."""
+    if imports.names and not imports.errors:
+        return set(imports.names)
+    return {str(module.file.relative_to(code)) for module in used_modules(code, package)}
 
 
 def _coverage(rehearsal: local_vs_grader.RehearsalResult, is_python: bool) -> Iterator[str]:

@@ -8,6 +8,8 @@ from typing import Final
 from labs.course import Course
 
 _DISTRIBUTION_NAME: Final = "distributed-systems-labs"
+_TOOLS: Final = frozenset({"ruff"})
+"""Requirements that the harness runs as programs. They are no libraries for servers."""
 
 
 def grader_modules(course: Course, package: str, official: Path) -> set[str]:
@@ -19,7 +21,7 @@ def grader_modules(course: Course, package: str, official: Path) -> set[str]:
     requirements = (
         file.read_text(encoding="utf-8-sig").splitlines() if file.is_file() else metadata.requires(_DISTRIBUTION_NAME)
     )
-    modules = {"common", *_modules_of(requirements or [])}
+    modules = {"common", *_modules_of(requirements or [])} - _TOOLS
     for lab in course.used_labs(package):
         messages = lab.file(lab.messages)
         modules |= {lab.package, messages.stem if messages else lab.messages.partition(".")[0]}

@@ -2,10 +2,11 @@
 
 An unfinished solution fails in both ways, and a flaky one fails now and then. Neither is a difference. So a failure
 counts only if its message names one of the grader's restrictions, or if it comes `CONFIRMATION_ROUNDS` times in a row
-as graded, and never at home.
+as graded, and never at home. Failed imports are listed apart, because they matter even if they also happen at home.
 """
 
 import os
+import re
 import subprocess
 import sys
 import textwrap
@@ -22,7 +23,7 @@ import msgspec
 from labs.course import Course
 from labs.course.manifest import Suite
 from labs.course.tracebacks import location_in_log
-from labs.presubmit import Discrepancy
+from labs.presubmit import CheckFailed, Discrepancy, last_line
 from labs.presubmit.worker_protocol import RehearsedTest, RoundRequest, WorkerReady, WorkerSetup
 from labs.sandbox.emulation import ERROR_PREFIX
 from labs.sandbox.limits import Limits
@@ -43,10 +44,11 @@ RERUN_MARGIN_SECONDS: Final = 0.5
 """A failed test is repeated for this many seconds longer than it had run."""
 _BETTER_STATUSES: Final = {"failed": ("passed", "stopped"), "hung": ("passed",)}
 """For each status in grading, the statuses at home that show a difference."""
-
-
-class RehearsalFailed(Exception):
-    """This machine could not run the tests. That says nothing about the solution."""
+_FAILED_IMPORT: Final = re.compile(
+    r"^(?:ModuleNotFound|Import|Syntax|Indentation)Error: .*\Z"
+    r"|, in \w+\n(?:    .*\n)*  File .*, in <module>$",  # a function has imported a module, which raised any error
+    re.MULTILINE,
+)
 
 
 @dataclass
@@ -61,6 +63,8 @@ class RehearsalResult:
     """The roles whose start has not ended in time."""
     failing: list[str] = field(default_factory=list)
     """The tests that have failed for another reason than a difference."""
+    failed_imports: list[Discrepancy] = field(default_factory=list)
+    """The failures in which a server could not import a module."""
 
 
 class _Worker:
@@ -98,7 +102,7 @@ class _Worker:
         assert self._process.stdout
         if line := self._process.stdout.readline():
             return msgspec.json.decode(line, type=kind)
-        raise RehearsalFailed(_last_line(self._log.read_text(errors="replace")) or "its process has ended")
+        raise CheckFailed(last_line(self._log.read_text(errors="replace")) or "its process has ended")
 
     def close(self) -> None:
         self._process.communicate()
@@ -114,7 +118,7 @@ def rehearse(
     seconds: float,
     environment: Mapping[str, str],
 ) -> RehearsalResult:
-    """Compare the `unpacked` archive with the student's `original` folder. Raises `RehearsalFailed`.
+    """Compare the `unpacked` archive with the student's `original` folder. Raises `CheckFailed`.
 
     `harness` is the folder with the official `labs` and `common`. Both sides get the variables in `environment`.
     """
@@ -125,7 +129,7 @@ def rehearse(
             as_graded = WorkerSetup(package, names, str(unpacked), f"{scratch}/grader")
             at_home = WorkerSetup(package, names, str(original), f"{scratch}/home")
             with closing(_Worker(as_graded, str(harness), environment)) as grader:
-                sandbox = _sandbox(course, Path(as_graded.scratch), libraries, tries_sandbox)
+                sandbox = rehearsal_sandbox(course, Path(as_graded.scratch), libraries, tries_sandbox)
                 grader.send(sandbox)
                 ready = grader.ready
                 with closing(_Worker(at_home, python_path(), environment)) as home:
@@ -134,11 +138,11 @@ def rehearse(
 
     try:
         return attempt(tries_sandbox=True)
-    except RehearsalFailed:  # for example, the sandbox cannot use the student's compiler
+    except CheckFailed:  # for example, the sandbox cannot use the student's compiler
         return attempt(tries_sandbox=False)
 
 
-def _sandbox(course: Course, scratch: Path, libraries: Collection[str], probes: bool) -> Sandbox:
+def rehearsal_sandbox(course: Course, scratch: Path, libraries: Collection[str], probes: bool) -> Sandbox:
     """Return this machine's sandbox, or else one without layers. It lends all solutions that the student has."""
     sandbox = Sandbox([], Limits())
     if probes:
@@ -149,13 +153,13 @@ def _sandbox(course: Course, scratch: Path, libraries: Collection[str], probes: 
 
 def _compare(ready: WorkerReady, grader: _Worker, home: _Worker, seconds: float, has_sandbox: bool) -> RehearsalResult:
     if ready.build_error and not ready.has_verdict:
-        raise RehearsalFailed(ready.build_error)
+        raise CheckFailed(ready.build_error)
     if ready.build_error:
         text = f"your code builds here, but not in grading: {ready.build_error}"
         return RehearsalResult(has_sandbox, [Discrepancy("", text)])
     results = grader.run_round(dict.fromkeys(ready.tests, seconds))
     if results and all(result.status == "inconclusive" for result in results):
-        raise RehearsalFailed(_last_line(results[0].message))
+        raise CheckFailed(last_line(results[0].message))
     failures = [result for result in results if result.status in ("failed", "hung")]
     confirmed = grading_only_failures(failures, grader.run_round, home.run_round)
     by_place = {location_in_log(result.message): result for result in reversed(confirmed)}
@@ -165,6 +169,7 @@ def _compare(ready: WorkerReady, grader: _Worker, home: _Worker, seconds: float,
         roles={role for result in results for role in result.roles},
         hanging={role for result in results for role in result.starting},
         failing=[result.test for result in failures if result.status == "failed" and result not in confirmed],
+        failed_imports=[_describe(result) for result in failures if _FAILED_IMPORT.search(result.message.strip())],
     )
 
 
@@ -174,7 +179,7 @@ def grading_only_failures(
     at_home: Callable[[RoundRequest], list[RehearsedTest]],
 ) -> list[RehearsedTest]:
     """Return those of the failures in grading that do not happen at home."""
-    if explained := [result for result in failures if ERROR_PREFIX in _last_line(result.message)]:
+    if explained := [result for result in failures if ERROR_PREFIX in last_line(result.message)]:
         return explained
     suspects = [result for result in failures if "NotImplementedError" not in result.message]
     for number in range(CONFIRMATION_ROUNDS):
@@ -202,7 +207,3 @@ def _statuses(
 def _describe(result: RehearsedTest) -> Discrepancy:
     details = textwrap.indent(printable(result.message), "    ")
     return Discrepancy(location_in_log(result.message), f"{result.test} would fail in grading:\n{details}")
-
-
-def _last_line(text: str) -> str:
-    return text.strip().rpartition("\n")[2].strip()

@@ -1,8 +1,18 @@
-"""The messages between `lab pack` and the processes that run its tests (`worker.py`)."""
+"""The messages between `lab pack` and its processes (`worker.py` and `import_worker.py`)."""
 
 from typing import Literal
 
 import msgspec
+
+from labs.presubmit import Discrepancy
+
+
+class ImportReport(msgspec.Struct):
+    """The result of importing a solution in Python."""
+
+    errors: list[Discrepancy] = []
+    names: dict[str, set[str]] = {}
+    """For each file of the solution that was imported without an error, the global names that it has afterwards."""
 
 
 class WorkerSetup(msgspec.Struct):

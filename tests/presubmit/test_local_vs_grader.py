@@ -107,7 +107,22 @@ def test_habits_that_work_in_grading_get_no_warning(pack_with, tmp_path, machine
 
 @pytest.mark.slow
 def test_a_mistake_that_lab_test_shows_is_no_warning(pack_with):
-    assert "Checked only up to a failure" in pack_with("import server  # it is counter.server", 0)
+    assert "Checked only up to a failure" in pack_with("async def wrong(host, **_): 1 / 0\nROLES['server'] = wrong", 0)
+
+
+@pytest.mark.slow
+def test_a_failed_import_is_a_warning_although_lab_test_shows_it(pack_with):
+    output = pack_with("import server  # it is counter.server", 1)
+    assert output.count("Warning: ") == output.count("Warning: counter/roles.py:") == 1
+    assert "No module named 'server'" in output
+
+
+@pytest.mark.slow
+def test_a_run_finds_an_error_in_a_module_that_a_role_imports_by_its_name(pack_with, tmp_path):
+    (tmp_path / "mine").mkdir()
+    (tmp_path / "mine/plugin.py").write_text("\nRATE = 1 / 0")
+    code = "async def late(host, **_): __import__('plugin')\nROLES['server'] = late"
+    assert "Warning: plugin.py:2: " in pack_with(code, 1)
 
 
 @pytest.mark.parametrize(

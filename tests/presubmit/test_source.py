@@ -1,17 +1,13 @@
 """The source of a solution shows what it needs and the grader lacks, even in code that rarely runs."""
 
-import sys
 from pathlib import Path
 
 import pytest
 
 from labs.course import inherited_course
 from labs.go.installation import GoInstallation
-from labs.presubmit import go_sandbox_lint, grader_libraries, mentioned_files, python_sandbox_lint, python_versions
-from labs.presubmit.import_graph import SourceModule
+from labs.presubmit import go_sandbox_lint, grader_libraries, mentioned_files, python_sandbox_lint
 from tests.commands import ROOT
-
-NEW_PYTHON = pytest.mark.skipif(sys.version_info < (3, 12), reason="this Python cannot read the code at all")
 
 
 @pytest.fixture(autouse=True)
@@ -60,8 +56,6 @@ def in_python(code):
         ("import copy\ncopy.replace(view)", "needs Python 3.13"),
         ("\nfrom turtle import done", "optional part"),
         ("\nfrom cgi import test", "removed in Python 3.13"),
-        pytest.param("\ntype Key = str", "Python 3.12", marks=NEW_PYTHON),
-        pytest.param('\nf"{view["primary"]}"', "f-string needs Python 3.12", marks=NEW_PYTHON),
     ],
 )
 def test_a_line_that_fails_in_grading_is_named(code, words):
@@ -83,27 +77,18 @@ def test_a_line_that_fails_in_grading_is_named(code, words):
         "open(Path(__file__).with_name('settings.json'), 'rb'); open(Path(__file__).stem + '.log', 'w')",
         "path = path.joinpath(path)\nopen(path, 'w')",
         "os.environ['PATH']; os.environ['HOME']",
-        """f"{view['primary']!r:>{width}}\\n\\"" """,
     ],
 )
 def test_code_that_works_in_grading_gets_no_warning(code):
     assert in_python(code) == []
 
 
-@pytest.mark.parametrize(("first", "lines"), [("", [3, 5]), ("from __future__ import annotations", [])])
-def test_only_the_newest_pythons_allow_an_annotation_before_its_class(first, lines):
-    written(
-        {"a.py": f"{first}\nclass A:\n def f(self) -> A: ...\n def g(self, a: 'A'): ...\ndef h(a: A, b: B): ...\nB=int"}
-    )
-    assert [line for line, _ in python_versions.forward_references(SourceModule(Path("a.py")))] == lines
-
-
 def test_the_grader_has_the_requirements_of_the_course_and_no_other_installed_library():
     usual = grader_libraries.grader_modules(inherited_course(), "lab3_shardkv", ROOT)
     assert {"msgspec", "rich", "typing_extensions", "common", "lab2_kvpaxos"} <= usual
-    assert usual.isdisjoint({"hypothesis", "yaml", "labs", "tests", "lab1_pbservice"})
+    assert usual.isdisjoint({"hypothesis", "ruff", "yaml", "labs", "tests", "lab1_pbservice"})
     installed = grader_libraries.grader_modules(inherited_course(), "lab1_pbservice", Path())
-    assert installed & {"pygments", "yaml"} == {"pygments"}
+    assert installed & {"pygments", "ruff", "yaml"} == {"pygments"}
     added = written({"requirements.txt": "# ours\nPyYAML>=6"})
     assert "yaml" in grader_libraries.grader_modules(inherited_course(), "lab1_pbservice", added)
 

@@ -1,0 +1,153 @@
+"""A process that imports a solution in Python as a server does in grading, and prints an `ImportReport`.
+
+    python -m labs.presubmit.import_worker SETTINGS PACKAGE FOLDER SECONDS
+
+SETTINGS is `SandboxSettings` as JSON, and SECONDS is the time limit for one import. The process also runs the import
+statements inside of functions, because the rehearsal's short tests may not reach them.
+"""
+
+import ast
+import builtins
+import os
+import signal
+import sys
+import traceback
+import typing
+from collections.abc import Iterator
+from contextlib import contextmanager
+from importlib import machinery
+from pathlib import Path
+from types import CodeType, ModuleType
+from typing import ClassVar, Final, NoReturn
+
+import msgspec
+
+from common import main as common_main
+from labs.presubmit import Discrepancy
+from labs.presubmit.eager_annotations import Function, compile_eagerly, nodes_inside
+from labs.presubmit.import_graph import SourceModule
+from labs.presubmit.worker_protocol import ImportReport
+from labs.sandbox.confine import SandboxSettings
+from labs.sandbox.jail import Jail
+from labs.sandbox.policy import original_paths
+from labs.support.text import printable
+
+_BUILTINS: Final = frozenset(vars(builtins))
+_ANNOTATION_ADVICE: Final = "If an annotation causes this, put all of it in quotes. The grader may have Python 3.11."
+
+
+class TooSlow(BaseException):
+    """An import has reached its time limit. A solution's `except Exception` must not catch this."""
+
+
+class _Loader(machinery.SourceFileLoader):
+    """Loads the solution's own modules, and lists those whose import has succeeded."""
+
+    imported: ClassVar[list[tuple[Path, ModuleType]]] = []
+
+    def get_code(self, fullname: str) -> CodeType:
+        return compile_eagerly(ast.parse(self.get_data(self.path), self.path), self.path)
+
+    def exec_module(self, module: ModuleType) -> None:
+        super().exec_module(module)
+        self.imported.append((Path(self.path), module))
+
+
+class _Trial:
+    """Imports the solution in one folder, and collects the errors."""
+
+    def __init__(self, folder: Path, package: str, seconds: float) -> None:
+        self._folder = folder
+        self._package = package
+        self._seconds = seconds
+        self._errors: list[Discrepancy] = []
+
+    def run(self) -> ImportReport:
+        sys.path_hooks.insert(0, self._finder)
+        with self._attempt():
+            common_main.prepare(self._package)
+        for file, module in _Loader.imported:  # the list grows
+            for statement in _imports_in_functions(SourceModule(file)):
+                with self._attempt():
+                    exec(compile(ast.Module([statement], []), file, "exec"), dict(vars(module)))
+        added = vars(builtins).keys() - _BUILTINS
+        names = {os.path.relpath(file, self._folder): {*vars(module), *added} for file, module in _Loader.imported}
+        return ImportReport(self._errors, names)
+
+    def _finder(self, path: str) -> machinery.FileFinder:
+        if not (Path(path).resolve().is_relative_to(self._folder) and os.path.isdir(path)):
+            raise ImportError  # Python then asks its usual hooks
+        return machinery.FileFinder(
+            path,
+            (machinery.ExtensionFileLoader, machinery.EXTENSION_SUFFIXES),
+            (_Loader, machinery.SOURCE_SUFFIXES),
+            (machinery.SourcelessFileLoader, machinery.BYTECODE_SUFFIXES),
+        )
+
+    @contextmanager
+    def _attempt(self) -> Iterator[None]:
+        signal.signal(signal.SIGALRM, self._give_up)
+        signal.setitimer(signal.ITIMER_REAL, self._seconds)
+        try:
+            yield
+        except BaseException as error:  # an import may even call sys.exit
+            self._errors.append(Discrepancy(self._place(error), _describe(error)))
+        finally:
+            signal.setitimer(signal.ITIMER_REAL, 0)
+
+    def _give_up(self, *_: object) -> NoReturn:
+        raise TooSlow(f"the import has not ended after {self._seconds:g} seconds. Move this work into a function.")
+
+    def _place(self, error: BaseException) -> str:
+        """Return the innermost line of the solution that has led to an error."""
+        places = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]
+        if isinstance(error, SyntaxError) and error.filename:
+            places.append((error.filename, error.lineno or 1))
+        for file, line in reversed(places):
+            if Path(file).is_relative_to(self._folder):
+                return f"{os.path.relpath(file, self._folder)}:{line}"
+        return f"{self._package}/roles.py:1"
+
+
+def _imports_in_functions(module: SourceModule) -> list[ast.stmt]:
+    """Leave out the imports that depend on the code before them: fallbacks, and all if a function uses `sys.path`."""
+    inside = nodes_inside(module.tree, Function) - nodes_inside(module.tree, ast.ExceptHandler)
+    if any(module.full_name(node) == "sys.path" for node in inside):
+        return []
+    return [node for node in module.nodes if node in inside and isinstance(node, ast.Import | ast.ImportFrom)]
+
+
+def _describe(error: BaseException) -> str:
+    reason = error.msg if isinstance(error, SyntaxError) else str(error)
+    if isinstance(error, ImportError):
+        reason = reason.removesuffix(f" ({error.path})")  # the path of a temporary copy
+    text = f"the grader cannot import this code. {type(error).__name__}: {printable(original_paths(reason))}"
+    if sys.version_info >= (3, 13) and isinstance(error, NameError | TypeError | AttributeError):
+        return f"{text}\n    {_ANNOTATION_ADVICE}"
+    return text
+
+
+def _require_all_type_arguments() -> None:
+    """Refuse `typing.Generator[int]`, as Python does before 3.13. This has no effect if `_defaults` is renamed."""
+    for alias in (typing.Generator, typing.AsyncGenerator):
+        object.__setattr__(alias, "_defaults", ())
+
+
+def main() -> None:
+    """Run the command."""
+    settings, package, folder, seconds = sys.argv[1:]
+    answers = os.fdopen(os.dup(1), "wb", buffering=0)
+    jail = Jail(msgspec.json.decode(settings, type=SandboxSettings), [folder])
+    discarded = os.open(os.devnull, os.O_WRONLY)  # a solution may print without end
+    os.dup2(discarded, 1)
+    os.dup2(discarded, 2)
+    os.environ.update(HOME=os.getcwd(), TMPDIR=os.getcwd())
+    jail.enter()
+    _require_all_type_arguments()
+    report = _Trial(Path(jail.copy_of(folder)), package, float(seconds)).run()
+    answers.write(msgspec.json.encode(report))
+    os._exit(0)  # do not wait for the solution's threads
+
+
+if __name__ == "__main__":
+    main()

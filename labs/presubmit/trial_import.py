@@ -1,0 +1,45 @@
+"""Find out whether the grader can import a solution in Python, by running `import_worker.py`."""
+
+import subprocess
+import sys
+from collections.abc import Collection
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+import msgspec
+
+from labs.course import Course
+from labs.presubmit import CheckFailed, last_line
+from labs.presubmit.local_vs_grader import rehearsal_sandbox
+from labs.presubmit.worker_protocol import ImportReport
+from labs.sandbox.policy import allowed_environment
+
+IMPORT_TIMEOUT: Final = 10.0
+"""Seconds for one import. In grading, a server has this long for its whole start."""
+WORKER_TIMEOUT: Final = 60.0
+
+
+def run(course: Course, package: str, code: Path, harness: Path, libraries: Collection[str]) -> ImportReport:
+    """Import a lab from the folder `code`. `harness` has the official `labs` and `common`. Raises `CheckFailed`."""
+    with TemporaryDirectory() as name:
+        scratch = Path(name).resolve()
+        home = scratch / "home"
+        home.mkdir()
+        settings = rehearsal_sandbox(course, scratch, libraries, probes=False).plan(course, package, [code], None)
+        arguments = [msgspec.json.encode(settings).decode(), package, str(code), str(IMPORT_TIMEOUT)]
+        variables = {"PYTHONPATH": str(harness), "TMPDIR": str(scratch), "LAB_RUN": "import"}
+        return _run_worker(arguments, home, allowed_environment() | variables)
+
+
+def _run_worker(arguments: list[str], folder: Path, environment: dict[str, str]) -> ImportReport:
+    command = [sys.executable, "-P", "-m", "labs.presubmit.import_worker", *arguments]
+    try:
+        done = subprocess.run(
+            command, cwd=folder, env=environment, input=b"", capture_output=True, timeout=WORKER_TIMEOUT, check=False
+        )
+    except subprocess.TimeoutExpired:
+        raise CheckFailed(f"it took more than {WORKER_TIMEOUT:g} seconds") from None
+    if not done.stdout:
+        raise CheckFailed(last_line(done.stderr.decode(errors="replace")) or "its process has ended")
+    return msgspec.json.decode(done.stdout, type=ImportReport)
