@@ -7,6 +7,7 @@ import click
 
 from labs.cli.root_command import lab
 from labs.cli.shared_options import EXISTING_FILE, EXISTING_FOLDER, language_option, open_option
+from labs.cli.subcommands import names_course
 from labs.course import Course, activate_course
 from labs.runner.options import FOLDER, NEW_FILE, with_options
 from labs.support.exit_status import EXIT_PASSED, BadUsage
@@ -55,7 +56,7 @@ def handout_(course: Course, folder: Path, gradescope: bool, tests: Path | None,
         return handout_command.for_gradescope(course, folder, tests, options)
     if tests:
         raise BadUsage("--tests is for --gradescope. Students can read all that is in their repository")
-    return handout_command.for_students(course, folder, options)
+    return handout_command.for_students(course, folder, options, names_course())
 
 
 @lab.command("new-lab", has_course=False)

@@ -41,6 +41,11 @@ def _choose(context: click.Context, option: click.Parameter, value: Any) -> None
         activate_course(editions.file_of(value))
 
 
+def names_course() -> bool:
+    """Whether the running command has `--edition` or `--course`."""
+    return "course from" in click.get_current_context().meta
+
+
 def chosen_course() -> Course:
     """Return the course that the options or the environment name, or else the default one. Raises `BadUsage`."""
     path = os.environ.get(ENVIRONMENT_VARIABLE)

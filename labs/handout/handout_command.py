@@ -7,7 +7,7 @@ import msgspec
 
 from labs.course import Course
 from labs.handout import autograders, given_code, handout, saved_options
-from labs.handout.publishing import work_in
+from labs.handout.publishing import check_folder, work_in
 from labs.handout.saved_options import HandoutOptions
 from labs.starter import Language, default_language
 from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
@@ -29,9 +29,10 @@ def for_gradescope(course: Course, folder: Path, hidden: Path | None, typed: dic
     return EXIT_PASSED
 
 
-def for_students(course: Course, folder: Path, typed: dict[str, Any]) -> int:
+def for_students(course: Course, folder: Path, typed: dict[str, Any], names_course: bool) -> int:
     """Make or update a repository, with its saved options and the `typed` ones. Raises `BadUsage`."""
-    course, saved = saved_options.choose_course(course, saved_options.read(folder), folder)
+    check_folder(folder)
+    course, saved = saved_options.choose_course(course, saved_options.read(folder), folder, names_course)
     options = saved.changed_by(typed)
     language = _language(course, folder, options)
     if options.compiled and not options.reference:

@@ -57,7 +57,8 @@ class HandoutOptions(msgspec.Struct, frozen=True, omit_defaults=True):
         for name, value in msgspec.to_builtins(self).items():
             if name == "course":
                 value = paths.display_path((folder / value).resolve())
-            for each in value if isinstance(value, tuple) else [value]:
+            values = value if isinstance(value, tuple) else [value]
+            for each in values:
                 words += [f"--{name}"] if each is True else [f"--{name}", str(each)]
         return shlex.join(words)
 
@@ -65,9 +66,7 @@ class HandoutOptions(msgspec.Struct, frozen=True, omit_defaults=True):
 def read(folder: Path) -> HandoutOptions:
     """Return the options of the handout in a folder, or the defaults if there is none."""
     release = Release.read(folder)
-    if release.options or not release.digests:
-        return msgspec.convert(release.options, HandoutOptions)
-    return _from_files(folder, release) if release.number == 0 else HandoutOptions()
+    return msgspec.convert(release.options, HandoutOptions) if release.number else _from_files(folder, release)
 
 
 def _from_files(folder: Path, release: Release) -> HandoutOptions:
@@ -96,12 +95,17 @@ def _plain_edition(folder: Path) -> str:
     return settings.edition if settings == CourseSettings(labs=labs, edition=settings.edition) else ""
 
 
-def choose_course(course: Course, saved: HandoutOptions, folder: Path) -> tuple[Course, HandoutOptions]:
+def choose_course(
+    course: Course, saved: HandoutOptions, folder: Path, has_option: bool
+) -> tuple[Course, HandoutOptions]:
     """Return the course for a handout, and the options that record it. Raises `BadUsage` rather than guess.
 
-    `course` is the one that the command names, or else that of the checkout.
+    `course` is the one that the command names, or else that of the checkout. `has_option` says whether the command has
+    `--course` or `--edition`.
     """
     is_named = bool(os.environ.get(ENVIRONMENT_VARIABLE))
+    if has_option and not is_named and not saved.course:  # --edition none
+        return course, replace(saved, edition="")
     if saved.course and not is_named:
         file = (folder / saved.course).resolve()
         if not file.is_file():
@@ -112,7 +116,7 @@ def choose_course(course: Course, saved: HandoutOptions, folder: Path) -> tuple[
             return activate_course(editions.file_of(saved.edition)), saved
         if COURSE_FILE in Release.read(folder).digests:
             raise BadUsage(
-                f"{folder} was made with a {COURSE_FILE}. Name yours with --course; an empty one gives the defaults"
+                f"{folder} was made with a {COURSE_FILE}. Name yours with --course, or add --edition none to drop it"
             )
         return course, saved
     if edition := paths.editions().get(course.file):

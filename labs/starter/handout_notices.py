@@ -1,6 +1,7 @@
 """What `lab test` tells a student about the state of the repository."""
 
 import shlex
+import shutil
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -12,13 +13,14 @@ from labs.course.manifest import Lab
 from labs.course.submission import has_python
 from labs.starter.official_files import describe_changes
 from labs.support.exit_status import BadUsage
+from labs.support.files import all_files
 from labs.support.paths import command, root
 from labs.update.conflicts import conflicted_files
 from labs.update.update_command import warn_of_outdated_assignments
 
 
 def show(course: Course, targets: Sequence[str], submission: Path | None) -> None:
-    """Print the notices for a run of these tests in a handout."""
+    """Print the notices for a run of these tests in a handout. Raises `BadUsage`."""
     warn_of_outdated_assignments(root())
     for notice in _notices(course, targets, submission):
         print(notice, file=sys.stderr)
@@ -35,6 +37,8 @@ def _notices(course: Course, targets: Sequence[str], mine: Path | None) -> Itera
         if starter.outdated_skeleton(course, lab, mine):
             renew = f"{command()} new {lab.name} {shlex.quote(str(mine))}"
             yield f"{lab.name} has a newer skeleton. Unless your partner has begun it, run: {renew}"
+        if targets and has_python(_aside(lab, mine)) and not has_python(mine / lab.package):
+            yield f"You have set your {lab.name} aside. To test it: {_rename(_aside(lab, mine), mine / lab.package)}"
         for lower in course.used_labs(lab.package)[1:]:
             if has_python(root() / lower.package) and has_python(mine / lab.package):
                 yield from _choice_of_solution(lab, lower, mine)
@@ -51,15 +55,27 @@ def _labs(course: Course, targets: Sequence[str]) -> list[Lab]:
 
 def _choice_of_solution(lab: Lab, lower: Lab, mine: Path) -> Iterator[str]:
     """Say whether a lab runs on the student's `lower` lab or on the course's, and how to switch."""
-    own, aside = mine / lower.package, mine / f"my_{lower.name}"
+    own, aside = mine / lower.package, _aside(lower, mine)
     if has_python(own):
         yield f"{lab.name} uses your {lower.name}. To use the given one: {_rename(own, aside)}"
-    elif has_python(aside):
+        return
+    # Python would import a folder without code as an empty package. After a partner has switched, git leaves one with
+    # only `__pycache__` behind.
+    if all_files(own):
+        rename = _rename(own, mine / f"{lower.name}_notes")
+        raise BadUsage(f"{own} has no code, but hides the given {lower.name}. Rename it: {rename}")
+    shutil.rmtree(own, ignore_errors=True)
+    if has_python(aside):
         yield f"{lab.name} uses the given {lower.name}. To use yours: {_rename(aside, own)}"
 
 
+def _aside(lab: Lab, mine: Path) -> Path:
+    """Return the folder in which a student keeps a lab while the given solution is in use."""
+    return mine / f"my_{lab.name}"
+
+
 def _rename(source: Path, target: Path) -> str:
-    """Return a command that renames a folder. A plain `mv` would move it into a `target` that git has left behind."""
+    """Return a command that renames a folder. A plain `mv` would move it into a `target` that exists."""
     move = shlex.join(["mv", str(source), str(target)])
     if not target.exists():
         return move

@@ -24,6 +24,7 @@ from tests.commands import lab, lab_of
 from tests.grade.classes import results
 from tests.releases.names import accepts, problem
 from tests.releases.record import CHECK, HERE, RELEASES, SINCE_0_5, SINCE_0_6, SINCE_0_7, SWEEP, run_on_data, unpack
+from tests.update.repositories import append, commit, sh
 
 CONTRADICTED = {
     "common.wire:Methods(requests)": "common.wire:Methods(handlers)",
@@ -343,3 +344,22 @@ def test_the_recorded_files_have_no_paths_of_a_machine(files_since_0_6):
     for file in files_since_0_6.rglob("*"):
         if file.is_file():
             assert not re.findall(rb"/(?:tmp/tmp|home/|root/|opt/|Users/)\S*", file.read_bytes()), file
+
+
+@pytest.mark.parametrize("newer_files", ["0950a89cd"], indirect=True)
+@pytest.mark.slow
+def test_a_handout_under_git_reaches_this_release_both_ways(newer_files):
+    course = newer_files / "editions/eecs491/handout"
+    commit(course)
+    for name in ("pulls", "updates"):
+        sh(newer_files, f"git clone -q {course} {name}")
+        append(newer_files / name / "mine/lab2_kvpaxos/paxos/paxos.py", "# begun\n")
+        commit(newer_files / name)
+    assert "--edition eecs491 --reference lab2" in lab("handout", course, "--reference", "lab2", status=0).stdout
+    commit(course)
+    sh(newer_files / "pulls", "git tag before && git pull --no-rebase")
+    sh(newer_files / "updates", "git tag before")
+    update.apply(course, newer_files / "updates")
+    for name in ("pulls", "updates"):
+        assert update.version_of(newer_files / name) == update.version_of(course)
+        assert not sh(newer_files / name, "git diff before -- 'mine/*.py'")

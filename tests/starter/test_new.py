@@ -3,7 +3,8 @@
 import pytest
 
 from labs.course import read_course
-from labs.starter import new
+from labs.course.submission import check_runnable
+from labs.starter import new, restore_given
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
 
@@ -81,3 +82,23 @@ def test_a_skeleton_stays_in_the_language_of_the_students_code_on_which_it_build
     (tmp_path / "paxos/paxos.go").write_text("package paxos // mine")
     new(COURSE, "transactions", tmp_path)
     assert (tmp_path / "shardkv/server.go").is_file()
+
+
+@pytest.mark.parametrize(
+    ("language", "own", "lost"),
+    [
+        ("python", "lab3_shardkv/shardkv/moves.py", "lab3_shardkv/roles.py"),
+        ("python", "lab3_shardkv/shardkv/moves.py", "lab3_shardkv/__init__.py"),
+        ("go", "shardkv/server.go", "go.mod"),
+    ],
+)
+def test_a_lost_given_file_is_named_and_restored(tmp_path, language, own, lost):
+    new(COURSE, "lab1", tmp_path)
+    new(COURSE, "lab3", tmp_path, language)
+    (tmp_path / own).write_text("mine")
+    before = contents(tmp_path)
+    (tmp_path / lost).unlink()
+    with pytest.raises(BadUsage, match=f"{lost} is missing.* new lab3"):
+        check_runnable(COURSE, tmp_path, "lab3_shardkv", "sim")
+    assert restore_given(COURSE, "lab3", tmp_path) == [tmp_path / lost]
+    assert contents(tmp_path) == before

@@ -12,6 +12,7 @@ from labs.course import inherited_course
 from labs.course.version_hash import version
 from labs.grade.intake import find_submissions
 from labs.handout import handout
+from labs.support.exit_status import BadUsage
 from labs.update.install import apply
 from labs.update.release import write_checksums
 from labs.update.update_command import BACKUP_FOLDER
@@ -175,3 +176,41 @@ def test_an_update_keeps_the_language_that_the_student_has_chosen(repository: Pa
     apply(corrected, repository)
     assert not [*repository.glob("mine/lab[23]_*/**/*.py")]
     assert (repository / "mine/shardkv/server.go").is_file()
+
+
+@pytest.mark.parametrize(
+    ("lost", "written", "comes_back"),
+    [
+        ("roles.py", {}, True),
+        ("paxos/server.py", {}, True),
+        ("paxos/server.py", {"lab2_kvpaxos/roles.py": "from lab2_kvpaxos.paxos import paxos, server"}, True),
+        ("paxos/messages.py", {}, False),
+        ("paxosrsm/server.py", {"lab2_kvpaxos/roles.py": "", "lab2_kvpaxos/durable/replica.py": ""}, False),
+        ("roles.py", {"lab.toml": 'lab2_kvpaxos.command = ["node", "main.mjs"]'}, False),
+    ],
+)
+def test_a_given_file_comes_back_if_the_code_needs_it(repository, first, lost, written, comes_back):
+    for name, text in {"lab2_kvpaxos/paxos/paxos.py": "my Paxos", **written}.items():
+        (repository / "mine" / name).write_text(text)
+    (repository / "mine/lab2_kvpaxos" / lost).unlink()
+    apply(first, repository)
+    assert (repository / "mine/lab2_kvpaxos" / lost).exists() == comes_back
+    assert (repository / "mine/lab2_kvpaxos/paxos/paxos.py").read_text() == "my Paxos"
+
+
+def test_each_edit_of_an_official_file_is_saved(repository, first):
+    for text in ("my test", "my second test"):
+        (repository / TEST).write_text(text)
+        apply(first, repository)
+    assert {file.read_text() for file in repository.glob(f"runs/replaced/*/{TEST}*")} == {"my test", "my second test"}
+
+
+def test_a_given_solution_does_not_replace_work_beside_mine(repository, corrected):
+    for folder, text in ((repository, "mine"), (corrected, "official")):
+        (folder / "lab2_kvpaxos").mkdir()
+        (folder / "lab2_kvpaxos/__init__.py").write_text(text)
+    write_checksums(corrected)
+    before = contents(repository)
+    with pytest.raises(BadUsage, match="mv lab2_kvpaxos my_lab2_kvpaxos"):
+        apply(corrected, repository)
+    assert contents(repository) == before
