@@ -100,19 +100,24 @@ def _code_before_pull(repository: Path, new: Release, unmerged: set[str]) -> dic
     Git can change code without a conflict. If a release of 0.7.0 replaces a skeleton by a solution, git moves files out
     of `mine/`. In a repository from a template, it brings deleted files back.
     """
-    if not _is_release(repository, "MERGE_HEAD"):
+    incoming = git.incoming(repository)
+    if incoming and _is_release(repository, incoming):
+        course, student = incoming, "HEAD"
+    elif incoming and _is_release(repository, "HEAD"):
+        course, student = "HEAD", incoming
+    else:
         return {}
-    own = git.names(repository, "ls-tree", "-r", "--name-only", "HEAD", "mine")
-    packages = {package_of(name) for name in (*own, *release_in(repository, "HEAD").digests)}
+    own = git.names(repository, "ls-tree", "-r", "--name-only", student, "mine")
+    packages = {package_of(name) for name in (*own, *release_in(repository, student).digests)}
     offered = {package_of(name) for name in new.digests}
     before = {}
-    for name in git.names(repository, "diff-index", "--cached", "--relative", "--name-only", "HEAD", "--", "mine"):
+    for name in git.names(repository, "diff-index", "--cached", "--relative", "--name-only", student, "--", "mine"):
         package = package_of(name)
         if package in packages and (new.is_student_code(name) or package not in offered):
-            before[name] = git.content(repository, "HEAD", name)
+            before[name] = git.content(repository, student, name)
     for name in unmerged:
         if f"mine/{name}" in before:  # git has moved it
-            before[name] = git.content(repository, "MERGE_HEAD", name)
+            before[name] = git.content(repository, course, name)
     return before
 
 

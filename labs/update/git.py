@@ -59,11 +59,19 @@ def stage(folder: Path, files: Collection[str]) -> None:
         raise BadUsage("the files are repaired, but git cannot record this. Run git add -A to see why")
 
 
+def incoming(folder: Path) -> str:
+    """Return the commit that git is combining with HEAD: "MERGE_HEAD", "REBASE_HEAD", or "" if there is none."""
+    git_folder = folder / os.fsdecode(output(folder, "rev-parse", "--git-dir") or b".git").rstrip("\n")
+    if any(git_folder.glob("rebase-*/")):  # the file REBASE_HEAD can outlive its rebase
+        return "REBASE_HEAD"
+    return "MERGE_HEAD" if (git_folder / "MERGE_HEAD").exists() else ""
+
+
 def next_command(folder: Path) -> str:
     """Return the command that commits the working tree, and so ends a merge or continues a rebase."""
-    git_folder = folder / os.fsdecode(output(folder, "rev-parse", "--git-dir") or b".git").rstrip("\n")
-    if any(git_folder.glob("rebase-*/")):
-        return "git add -A && git rebase --continue"
-    if (git_folder / "MERGE_HEAD").exists():
-        return "git add -A && git commit --no-edit"
-    return 'git add -A && git commit -m "Update the handout"'
+    endings = {
+        "REBASE_HEAD": "rebase --continue",
+        "MERGE_HEAD": "commit --no-edit",
+        "": 'commit -m "Update the handout"',
+    }
+    return f"git add -A && git {endings[incoming(folder)]}"

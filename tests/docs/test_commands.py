@@ -29,8 +29,8 @@ PAGES = {"checkout": (*GUIDES, "lab?_*/*.md"), "python": (*GUIDES, "mine/*/*.md"
 CODE = re.compile(r"(?ms)^ *```(\w*)[^\n]*\n(.*?)^ *```$|`([^`]+)`")
 COMMAND = re.compile(r"(\w+=\S+ )*(\./lab|\.venv/bin/(?!python$)|(lab|cd|git|go|mypy|node|pip|pytest|python3?)\s)")
 SAVED_FILE = re.compile(r"(?s)Save this[^`]* as `(\S+)`.*?```python\n(.*?)```")
-SKIPPED = re.compile(r"lab check( --full)?$|lab manual$|pip install |pip wheel |^go (test|env -w|1\.\d+)$")
-"""Commands that take too long, and words of Go that a page only mentions."""
+SKIPPED = re.compile(r"lab check( --full)?$|lab manual$|pip install |pip wheel |^git pull |^go (test|env -w|1\.\d+)$")
+"""Commands that take too long, those that `tests/update` runs, and words of Go that a page only mentions."""
 
 FAILURE = "example/pbservice/test_old_primary_serves_no_gets/1"
 BLANKS = {
@@ -43,7 +43,7 @@ BLANKS = {
     r"(?<=--out grades --lab )lab1": "viewservice::test_first_primary",
     r"(?<=lab )handout$": "handout course",
     r"(?<=lab )new-lab$": "new-lab lock",
-    r"(?<=lab )update$": "update ../published",
+    r"ADDRESS": "../published",
 }
 """The words that readers replace or add, and their values here."""
 LONG = re.compile(r"lab test(?!.* --(out|help))|pytest| --web| --follow")
@@ -147,6 +147,8 @@ def test_every_documented_command_runs(place, tmp_path):
     create(place, project := tmp_path / "project")
     files = [file for pattern in PAGES[place] for file in sorted(project.glob(pattern))]
     pages = {file.relative_to(project): file.read_text() for file in files}
+    if place == "checkout":
+        del pages[Path("docs/students/updates.md")]  # only a handout can be updated
     readme = pages[Path("README.md")]
     assert list(commands_in(readme))
     if place == "go":
