@@ -314,7 +314,7 @@ def test_a_program_in_python_finds_the_official_common(start: Callable[..., None
 def test_a_package_without_init_file_is_refused(write: Callable[[str, str], None], tmp_path: Path) -> None:
     """Without `__init__.py`, Python would import the reference solution, and the submission would get all points."""
     write("mine/lab1_pbservice/roles.py", "raise ZeroDivisionError")
-    with pytest.raises(BadUsage, match=r"mine/lab1_pbservice/__init__\.py is missing\. Without it"):
+    with pytest.raises(BadUsage, match=r"mine/lab1_pbservice/__init__\.py is missing\. To get this"):
         packages(inherited_course(), tmp_path / "mine")
     lab("test", "viewservice", "--submission", "mine", folder=tmp_path, status=2)
     write("mine/lab1_pbservice/__init__.py", "")
