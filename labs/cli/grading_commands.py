@@ -59,6 +59,7 @@ def _bundled(options: dict[str, Any]) -> dict[str, Any]:
 
     options["deadline"] = DeadlineOptions(options.pop("due"), options.pop("late_penalty"), options.pop("late_days"))
     options["plan"] = GradingResources.taken_from(options)
+    options["names_course"] = "course from" in click.get_current_context().meta
     return options
 
 
@@ -115,8 +116,8 @@ def grade(**options: Any) -> int:
 @lab.command(
     headings={
         "Which students and tests": "--student --team -k --only --dry-run",
-        "After a change of tests or points": "--points --best --tests",
-        "Manual corrections": "--add --reason --corrections --gradebook",
+        "After a change of tests or points": "--points --best --tests --reference",
+        "Manual corrections": "--add --reason --corrections --gradebook --accept",
         "Late work": "--hand-ins --choose --extension --extensions --due --late-penalty --late-days --handed-in",
         "Machines and limits": "-n --workers --cluster --seconds --limits --no-sandbox",
     }
@@ -130,7 +131,7 @@ def grade(**options: Any) -> int:
     help="Only this student: an id, login or name.  [default: all]",
 )
 @click.option("--team", "teams", multiple=True, metavar="NAME", help="Only the members of this team.")
-@with_options("keyword")
+@with_options("keyword", "reference")
 @click.option(
     "--only", multiple=True, type=click.Choice(["failed", "inconclusive", "not-run"]), help="Only with this result."
 )
@@ -151,6 +152,12 @@ def grade(**options: Any) -> int:
     "--gradebook",
     type=click.Choice(["keep", "replace"]),
     help="What the export does with a number that was typed into the gradebook.",
+)
+@click.option(
+    "--accept",
+    type=click.Choice(["choices", "missing-labs", "zero"]),
+    metavar="WHAT",
+    help="Answer a question: grade despite a handout's other `choices` or `missing-labs`, or export a `zero`.",
 )
 @click.option("--hand-ins", is_flag=True, help="Only list the hand-ins and the extension of each student.")
 @click.option("--choose", type=click.IntRange(min=1), metavar="NUMBER", help="Let this hand-in of the student count.")

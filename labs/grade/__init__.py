@@ -4,6 +4,8 @@
   else is known about their times, and `wrong_lab` refuses those of another lab. `dry_run` only shows them.
 * `regrade`: The command `lab regrade`. `student_lookup` finds its students, `corrections` reads its manual
   corrections, `deadline_options` its times, and `choose_hand_in` lists hand-ins and lets another one count.
+* `compare_choices`, `missing_labs`: For both commands, find the work that was written for other settings, or that needs
+  `--reference`.
 
 Each folder imports only those above it in this list:
 

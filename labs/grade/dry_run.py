@@ -1,37 +1,63 @@
 """`lab grade --dry-run`: show who was matched to which work, and how long the grading will take."""
 
 import math
+import shlex
 import statistics
+import sys
 import tempfile
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from labs.archives import unpacking
 from labs.course import Course
+from labs.grade import missing_labs
 from labs.grade.intake.student_entry import StudentEntry
 from labs.grade.ledger import points_scale
 from labs.grade.ledger.compute_grades import GradingStage, Ledger, pending_runs
 from labs.grade.ledger.facts import JournalHeader, Work
 from labs.grade.ledger.grades import Grade, join_notes
+from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output.result_files import HAND_INS_FOLDER
 from labs.grade.output.summary import times_of
 from labs.grade.running import concurrency
 from labs.grade.running.copy_submissions import Submission, import_submission
 from labs.grade.running.grader import GradingResources
 from labs.grade.running.known_hand_ins import KnownHandIns
+from labs.grade.running.submission_store import inactive_folder
 from labs.processes.available_resources import TESTS_PER_CORE, max_parallel_tests
+from labs.support import paths
 from labs.support.paths import display_path
 from labs.support.text import printable_filename, printable_line
 
 
-def inspect(course: Course, entries: Iterable[StudentEntry], known: KnownHandIns) -> list[Submission]:
-    """Unpack each submission to see whether it can be graded. Only one is on the disk at a time."""
+def inspect(
+    course: Course, entries: Iterable[StudentEntry], known: KnownHandIns
+) -> tuple[list[Submission], dict[str, missing_labs.LabsByPackage]]:
+    """Unpack each submission to see whether it can be graded. Only one is on the disk at a time.
+
+    Also return the labs that each one lacks, by its digest.
+    """
     submissions = []
+    missing = {}
     with tempfile.TemporaryDirectory(prefix="lab-dry-run-") as folder:
         for entry in entries:
             submissions.append(import_submission(course, entry, Path(folder), known))
+            for each in (submissions[-1], *submissions[-1].others):
+                files = inactive_folder(each.work(), Path(folder))
+                missing[each.digest] = missing_labs.of_submission(course, each.packages, files)
             unpacking.discard(Path(folder, HAND_INS_FOLDER))
-    return submissions
+    return submissions, missing
+
+
+def answer_command(saved: Ledger, commands: CommandBuilder, options: str) -> str:
+    """Return the command for the options of an answer, or "" if the answer needs the facts of a real run."""
+    changes_course = not options or options.startswith("--edition")
+    if changes_course and saved.has_results:
+        return commands.regrade(options)
+    if "grade" not in sys.argv or not options.startswith(("--edition", "--reference")):
+        return ""
+    arguments = shlex.join(sys.argv[sys.argv.index("grade") :])
+    return f"{paths.command()} {arguments} {options}"
 
 
 def show(submissions: list[Submission], works: Iterable[Work], ledger: Ledger) -> int:
@@ -48,20 +74,21 @@ def show(submissions: list[Submission], works: Iterable[Work], ledger: Ledger) -
             team = tuple(work.id for work in run.team)
             teams.add(team)
             todo.update(team)
-    groups: dict[str, list[str]] = {
-        title: [] for title in ("Graded already", "To grade", "Nothing handed in", "Cannot be graded", "Not matched")
-    }
+    titles = ("Graded already", "To grade", "Nothing handed in", "Cannot be graded", "Held", "Not matched")
+    groups: dict[str, list[str]] = {title: [] for title in titles}
     for work in works:
-        groups[_state(work, todo, without_lab)].append(_line(work, by_id[work.id], ledger))
+        groups[_state(work, ledger, todo, without_lab)].append(_line(work, by_id[work.id], ledger))
     for title, lines in groups.items():
         if lines:
             print(f"{title}: {len(lines)}", *lines, sep="\n  ")
     return sum(team[0] not in without_lab for team in teams)
 
 
-def _state(work: Work, todo: Collection[str], without_lab: Collection[str]) -> str:
+def _state(work: Work, ledger: Ledger, todo: Collection[str], without_lab: Collection[str]) -> str:
     if work.unmatched or work.doubt:
         return "Not matched"
+    if ledger.why_held(work):
+        return "Held"
     if work.refused or work.id in without_lab:
         return "Cannot be graded"
     if work.is_missing:
@@ -77,6 +104,7 @@ def _line(work: Work, submission: Submission, ledger: Ledger) -> str:
         "marked as late" if work.late else "",
         times_of(ledger, ledger.students[work.id]),
         "it has no lab that can be used" if submission.digest and not submission.packages else work.refused,
+        "it has at most the unchanged skeleton of this lab" if submission.packages and work.labs == () else "",
         work.doubt,
         work.remark,
     )

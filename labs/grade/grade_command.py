@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -13,7 +14,7 @@ from rich.text import Text
 
 from labs.course import ENVIRONMENT_VARIABLE, Course
 from labs.course.version_hash import version
-from labs.grade import deadline_options, dry_run, record_hand_ins, wrong_lab
+from labs.grade import compare_choices, deadline_options, dry_run, missing_labs, record_hand_ins, wrong_lab
 from labs.grade.deadline_options import DeadlineOptions
 from labs.grade.intake import find_submissions, gradebook_export, roster
 from labs.grade.intake.points_column import is_blank
@@ -69,6 +70,13 @@ class GradeOptions:
     deadline: DeadlineOptions = field(default_factory=DeadlineOptions)
     handed_in: str | None = None
     """The time at which the work in `sources` was handed in. It applies only to work that has no time of its own."""
+    names_course: bool = False
+    """Whether the command has `--course` or `--edition`. Otherwise the folder's course counts."""
+
+    @property
+    def is_autograder(self) -> bool:
+        """Whether a student waits for the result, so that no staff can be asked."""
+        return self.gradescope is not None or self.github
 
     @property
     def class_list(self) -> Path:
@@ -88,7 +96,8 @@ def grade(request: GradeOptions) -> int:
             raise BadUsage(f"{word} is both an option and a file. Name the folder of the submissions, not each of them")
     if request.github:
         github_actions.check()
-    request = replace(request, course=resume_course(request.out) or request.course)
+    if not request.names_course:
+        request = replace(request, course=resume_course(request.out) or request.course)
     entries, has_labels = _entries(request)
     source_paths = list(find_submissions.real_paths(request.sources, entries))
     entries = [_with_place(entry, request.sources) for entry in entries]
@@ -98,6 +107,8 @@ def grade(request: GradeOptions) -> int:
     _make_folder(request.out, source_paths)
     # Read the journal under the lock.
     with locked(request.out), rollback_on_bad_usage(journal := _journal(request), request.out):
+        for fact in _fresh_start(journal.ledger, request):
+            journal.add(fact)
         if journal.header:  # refuse wrong options before anything is unpacked
             _announce_column(journal, request, _header(journal, request, []))
         hand_ins = _known(journal, request, entries)
@@ -117,6 +128,9 @@ def grade(request: GradeOptions) -> int:
         for name in known.keys() - works.keys():
             result_files.remove_student(request.out, known[name].folder)
         without_files = [name for name, work in works.items() if not work.digest and work != known.get(name)]
+        has_claims = any(work.choices for work in works.values())
+        if submissions or request.reference or journal.ledger.compared or has_claims:  # old folders stay as they are
+            _compare(journal, request)
         status = run_missing(journal, request, without_files)
     if doubt and status != EXIT_INTERRUPTED:
         print(doubt)
@@ -124,6 +138,39 @@ def grade(request: GradeOptions) -> int:
     if request.github and (only_grade := compute_grades.grade(journal.ledger, entries[0].id)):
         github_actions.write(only_grade.for_student(), lab=provenance.lab_of(journal))
     return status
+
+
+def choice_facts(
+    course: Course, ledger: compute_grades.Ledger, missing: dict[str, list[str]], reference: str | None
+) -> list[Fact]:
+    """Return the facts that compare the work with the folder's choices, and that add `--reference` to these."""
+    compared = compare_choices.compare(course, ledger, missing)
+    added = missing_labs.add_reference(ledger, missing, reference)
+    return added if compared == ledger.compared else [compared, *added]
+
+
+def _compare(journal: Journal, request: GradeOptions) -> None:
+    """Hold the work that was written for other choices. An autograder only names it."""
+    missing = missing_labs.of_class(request.course, journal.ledger, request.out)
+    facts = choice_facts(request.course, journal.ledger, missing, request.reference)
+    if request.is_autograder:
+        summary.show_held(journal.ledger.after(*facts), "Graded all the same")
+        facts = missing_labs.add_reference(journal.ledger, missing, request.reference)
+    for fact in facts:
+        journal.add(fact)
+    if compute_grades.pending_runs(journal.ledger, compute_grades.GradingStage.PUBLIC):  # or the questions follow now
+        summary.show_held(journal.ledger, "No grade yet", request.commands.regrade)
+
+
+def _fresh_start(ledger: compute_grades.Ledger, request: GradeOptions) -> list[Fact]:
+    """Return the facts that give a folder today's choices if it has no results yet, as when all its work is held."""
+    if not (ledger.header and ledger.compared):
+        return []
+    today = compare_choices.of_course(request.course, ledger.header)
+    if ledger.has_results or today == ledger.compared.settings:
+        return []
+    header = points_scale.current_header(request.course, ledger.header)
+    return [header, compare_choices.compare(request.course, ledger, ledger.compared.missing_labs, today)]
 
 
 def _journal(request: GradeOptions) -> Journal:
@@ -158,10 +205,14 @@ def rollback_on_bad_usage(journal: Journal, out: Path) -> Iterator[None]:
 def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: bool) -> int:
     """Show what `grade` would do, and leave the output folder alone. Return the exit status."""
     journal = _journal(request)
-    submissions = dry_run.inspect(request.course, entries, _known(journal, request, entries))
+    saved = journal.ledger
+    journal.ledger = saved.after(*_fresh_start(saved, request))
+    submissions, unsaved = dry_run.inspect(request.course, entries, _known(journal, request, entries))
     header = _header(journal, request, submissions)
     ledger = journal.ledger.after(header)
     ledger = ledger.after(*_facts(ledger, request, submissions, has_labels))
+    missing = missing_labs.of_class(request.course, ledger, request.out, unsaved)
+    ledger = ledger.after(*choice_facts(request.course, ledger, missing, request.reference))
     students = (ledger.students.get(entry.id) for entry in entries)
     works = [student.work for student in students if student and not student.dropped]
     runs = dry_run.show(submissions, works, ledger)
@@ -174,7 +225,8 @@ def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: boo
     has_unknown_student = not has_labels and any(work.id not in known for work in works)
     is_unclear = has_unknown_student or any(work.unmatched or work.doubt for work in works)
     grades = prepare(journal, ledger, request.class_list, request.column).grades
-    has_doubts = summary.show_decisions(make_console(), None, journal.ledger, ledger, grades)
+    answer_command = partial(dry_run.answer_command, saved, request.commands)
+    has_doubts = summary.show_decisions(make_console(), None, saved, ledger, grades, answer_command)
     print("This was a dry run: no test has run, and nothing was written")
     return EXIT_INCONCLUSIVE if is_unclear or has_doubts or doubt or not has_column else EXIT_PASSED
 
@@ -257,7 +309,7 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     Also return `has_labels`: whether the entries have the names and teams of the students. They lack these if the
     folder's copy cannot be used.
     """
-    single = request.gradescope is not None or request.github
+    single = request.is_autograder
     journal = Journal(request.course, request.out)
     if journal.header and not (request.sources or request.roster or single):
         return [], False  # only go on with the work that the folder has
@@ -411,7 +463,7 @@ def _header(journal: Journal, request: GradeOptions, submissions: list[Submissio
         request.until_confident or old.until_confident,
         request.policy or old.policy,
         request.patience or old.patience,
-        request.reference or old.reference,
+        old.reference if stored else request.reference,  # `choice_facts` adds further labs
     )
     header = JournalHeader(settings, tests, now(), selection, os.environ.get(ENVIRONMENT_VARIABLE, ""))
     if stored:

@@ -10,18 +10,28 @@ from rich.text import Text
 
 from labs.archives import unpacking
 from labs.course import Course
-from labs.grade import choose_hand_in, corrections, deadline_options, grade_command
+from labs.grade import choose_hand_in, compare_choices, corrections, deadline_options, grade_command, missing_labs
 from labs.grade.deadline_options import DeadlineOptions
 from labs.grade.intake import adjustment_table
-from labs.grade.ledger import compute_grades, decisions, points_scale
+from labs.grade.ledger import compute_grades, decisions, held_grades, points_scale
 from labs.grade.ledger.decisions import with_teammates
-from labs.grade.ledger.facts import DatesChanged, Fact, JournalHeader, Regraded, Tested, Work, WorkResults, by_team
+from labs.grade.ledger.facts import (
+    Accepted,
+    DatesChanged,
+    Fact,
+    JournalHeader,
+    Regraded,
+    Tested,
+    Work,
+    WorkResults,
+    by_team,
+)
 from labs.grade.ledger.grades import Grade, GradingStats, TestGrade, is_hidden
 from labs.grade.ledger.journal import JOURNAL_FILE, Journal, RunsDiscarded, locked, now, resume_course
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output.publishing import prepare, publish
 from labs.grade.output.result_files import ROSTER_FILE, SUBMISSIONS_FOLDER
-from labs.grade.output.summary import show_decisions, times_of
+from labs.grade.output.summary import show_decisions, show_held, times_of
 from labs.grade.running.grader import Grader, GradingResources, make_console
 from labs.grade.running.submission_store import active_folder, swap_files
 from labs.grade.student_lookup import NameResolver
@@ -62,6 +72,11 @@ class RegradeOptions:
     extensions: Path | None = None
     gradebook: str | None = None
     """Whether to "keep" or to "replace" the numbers that were typed into the gradebook."""
+    accept: str | None = None
+    """The kind of question that staff answer: "choices", "missing-labs" or "zero"."""
+    reference: str | None = None
+    names_course: bool = False
+    """Whether the command has `--course` or `--edition`. Otherwise the folder's course counts."""
 
     @property
     def commands(self) -> CommandBuilder:
@@ -84,7 +99,8 @@ def regrade(request: RegradeOptions) -> int:
     if not (request.out / JOURNAL_FILE).is_file():
         raise BadUsage(f"expected the output folder of a lab grade, but {request.out} is none")
     with locked(request.out):
-        request = replace(request, course=resume_course(request.out) or request.course)
+        if not request.names_course:
+            request = replace(request, course=resume_course(request.out) or request.course)
         journal = Journal(request.course, request.out, request.tests)
         if journal.header is None:
             raise BadUsage(f"nothing has been graded in {request.out} yet: use lab grade")
@@ -92,9 +108,13 @@ def regrade(request: RegradeOptions) -> int:
         names = NameResolver(old, request.out)
         is_about_time = request.dates or request.deadline != DeadlineOptions()
         exclusive_tasks = [request.hand_ins, request.choose, is_about_time, request.gradebook]
+        exclusive_tasks += [request.accept, request.reference]
         tasks = [*exclusive_tasks, request.corrects, request.points, request.keyword or request.only]
         if any(exclusive_tasks) and sum(bool(task) for task in tasks) > 1:
-            raise BadUsage("--gradebook, hand-ins, times, corrections and tests each need a lab regrade of their own")
+            raise BadUsage(
+                "--gradebook, --accept, --reference, hand-ins, times, corrections and tests "
+                "each need a lab regrade of their own"
+            )
         if is_about_time:
             return _date(journal, request, names)
         if request.corrects and not request.points:
@@ -105,6 +125,10 @@ def regrade(request: RegradeOptions) -> int:
             return _unchanged(journal, request)
         if request.gradebook:
             return _decide_typed_grades(journal, request)
+        if request.accept:
+            return _accept(journal, request, request.accept)
+        if request.reference:
+            return _add_reference(journal, request)
         if request.choose:
             return _choose(journal, request, request.choose)
         if request.points:
@@ -145,14 +169,54 @@ def _choose(journal: Journal, request: RegradeOptions, number: int) -> int:
     """Let another hand-in count. Its tests run, unless it still has its results."""
     team = with_teammates(request.students, journal.grades)
     fact = choose_hand_in.choice(journal.ledger, request.students, team, number, request.out)
-    after = journal.ledger.after(fact)
     verb = "would count" if request.dry_run else "counts"
     print(printable(f"{fact.works[0].label} {verb} for {', '.join(team)}"))
+    return _apply_and_run(journal, [fact], request)
+
+
+def _accept(journal: Journal, request: RegradeOptions, what: str) -> int:
+    """Answer the open questions of one kind for the chosen students, or else for all."""
+    grades = journal.grades
+    students = with_teammates(request.students or grades, grades)
+    fact = held_grades.acceptance(journal.ledger, what, (grades[name] for name in students))
+    if fact == Accepted():
+        print(f"No open question is answered by --accept {what}")
+    return _apply_and_run(journal, [fact] if fact != Accepted() else [], request)
+
+
+def _add_reference(journal: Journal, request: RegradeOptions) -> int:
+    """Let the class use more reference solutions. Only the work that needs them runs again."""
+    if request.students or request.tests or request.best:
+        raise BadUsage("--reference is for the whole class. Use it alone, or with --dry-run")
+    ledger = journal.ledger
+    missing = missing_labs.of_class(request.course, ledger, request.out)
+    return _apply_and_run(
+        journal, grade_command.choice_facts(request.course, ledger, missing, request.reference), request
+    )
+
+
+def _compared(journal: Journal, request: RegradeOptions, settings: compare_choices.Settings | None) -> list[Fact]:
+    """Compare the work with the folder's choices again. `settings` are its new ones, if the regrade changes them."""
+    ledger = journal.ledger
+    if ledger.compared is None:
+        return []
+    missing = missing_labs.of_class(request.course, ledger, request.out)
+    compared = compare_choices.compare(request.course, ledger, missing, settings)
+    return compare_choices.after_regrade(ledger, compared) if compared != ledger.compared else []
+
+
+def _apply_and_run(journal: Journal, facts: list[Fact], request: RegradeOptions) -> int:
+    """Like `_apply`, but also run the tests whose results are missing afterwards."""
+    after = journal.ledger.after(*facts)
     if request.dry_run:
-        return _apply(journal, [fact], request)
+        if waiting := sorted(after.students.keys() - compute_grades.grades(after).keys()):
+            print(printable_line(f"Tests would run for {', '.join(waiting)}"))
+        return _apply(journal, facts, request)
     with grade_command.rollback_on_bad_usage(journal, request.out):
         with swap_files(journal.ledger.works, after.works, request.out):
-            journal.add(fact)
+            for fact in facts:
+                journal.add(fact)
+        journal.add_places()
         options = grade_command.GradeOptions(request.course, sources=(), out=request.out, plan=request.plan)
         return grade_command.run_missing(journal, options, without_files=[])
 
@@ -233,7 +297,7 @@ def _reweight(journal: Journal, stored: JournalHeader, request: RegradeOptions) 
     allowed = RegradeOptions(
         request.course, request.out, request.plan, dry_run=request.dry_run, points=True, tests=request.tests
     )
-    if request != allowed:
+    if replace(request, names_course=False) != allowed:
         raise BadUsage("--points is for the whole class and all tests. Use it alone, or with --dry-run")
     header = points_scale.current_header(request.course, stored, request.tests)
     if added := set(header.settings.tests) - set(stored.settings.tests):
@@ -244,7 +308,9 @@ def _reweight(journal: Journal, stored: JournalHeader, request: RegradeOptions) 
     print(
         f"The current scale has {points_scale.describe_scale(header)} (before: {points_scale.describe_scale(stored)})"
     )
-    return _apply(journal, [Regraded({}, now(), header)], request)
+    own = compare_choices.of_folder(request.course, journal.ledger)
+    settings = compare_choices.with_scale(own, compare_choices.of_course(request.course, header))
+    return _apply(journal, [Regraded({}, now(), header), *_compared(journal, request, settings)], request)
 
 
 def _correct(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade], names: NameResolver) -> int:
@@ -276,12 +342,18 @@ class _RegradeResults:
     """Collects the results of a regrade. No grade changes until all tests have finished."""
 
     def __init__(
-        self, saved: compute_grades.Ledger, header: JournalHeader, wanted: Mapping[str, set[str]], best: bool
+        self,
+        saved: compute_grades.Ledger,
+        header: JournalHeader,
+        wanted: Mapping[str, set[str]],
+        best: bool,
+        compared: list[Fact],
     ) -> None:
         self.ledger = saved.for_regrade(header, wanted)
         self._saved = saved
         self._header = None if header is saved.header else header
         self._best = best
+        self._compared = compared
 
     def progress(self, run: compute_grades.PlannedRun, attempts: list[Attempt]) -> None:
         pass
@@ -290,7 +362,7 @@ class _RegradeResults:
         self.ledger.note(tested)
         if compute_grades.pending_tests(self.ledger, self.ledger.students[tested.students[0]]):
             return []
-        regraded = self._saved.of(tested.students).after(self.fact(tested.students))
+        regraded = self._saved.of(tested.students).after(self.fact(tested.students), *self._compared)
         return list(compute_grades.grades(regraded).values())
 
     def fact(self, students: Collection[str]) -> Regraded:
@@ -308,15 +380,24 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
         if points_scale.differ(stored, today):
             header = today
     wanted = _wanted(journal, header, request, old)
-    if request.tests and not any(is_hidden(test) for test in stored.settings.tests):
+    adds_hidden_tests = request.tests and not any(is_hidden(test) for test in stored.settings.tests)
+    settings = compare_choices.of_course(request.course, header) if is_full and not adds_hidden_tests else None
+    compared = _compared(journal, request, settings)
+    saved = journal.ledger.after(*compared)
+    wanted = _without_held(wanted, saved, runs_all_tests=settings is not None)
+    if adds_hidden_tests:
         if not is_full:
             raise BadUsage("hidden tests are added for the whole class. Leave out --student, --team, -k and --only")
         new_tests = {name: tests - set(stored.settings.tests) for name, tests in wanted.items()}
         wanted = {name: tests for name, tests in new_tests.items() if tests}
     if not wanted and header is stored:
+        if compared:
+            return _apply_and_run(journal, compared, request)
         print("nothing to grade again")
         return _unchanged(journal, request)
-    results = _RegradeResults(journal.ledger, header, wanted, request.best)
+    if wanted:
+        show_held(saved, "No grade yet")
+    results = _RegradeResults(journal.ledger, header, wanted, request.best, compared)
     console = make_console()
     with interruptible():
         try:
@@ -354,8 +435,21 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
             if points_scale.differ(stored, points_scale.current_header(request.course, stored)):
                 print(points_scale.outdated_scale_message(stored, request.commands))
     title = "These would change" if request.dry_run else "These have changed"
-    _show_results(old, compute_grades.grades(journal.ledger.after(fact)), wanted, title)
-    return _apply(journal, [fact], request, grading_stats)
+    tested_before = [name for name in wanted if saved.students[name].results]
+    _show_results(old, compute_grades.grades(journal.ledger.after(fact)), tested_before, title)
+    return _apply(journal, [fact, *compared], request, grading_stats)
+
+
+def _without_held(
+    wanted: dict[str, set[str]], ledger: compute_grades.Ledger, runs_all_tests: bool
+) -> dict[str, set[str]]:
+    """Leave out the work that was held before its first test, unless it can now run all its tests."""
+
+    def can_run(name: str) -> bool:
+        student = ledger.students[name]
+        return bool(student.results) or (runs_all_tests and not ledger.why_held(student.work))
+
+    return {name: tests for name, tests in wanted.items() if can_run(name)}
 
 
 def _load_error(old: Grade, new: WorkResults) -> str:

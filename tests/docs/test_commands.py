@@ -91,6 +91,8 @@ def run(project, line):
         words += ["-n", "1"]  # to start a dozen workers takes much longer than the first test
     done = forked(project, words, project, environment, until=AT_WORK if is_long else "")
     has_worked = done.returncode == 0 or (re.search(AT_WORK, done.stdout) and done.returncode != -SIGKILL)
+    if done.returncode == 3 and re.findall(r"Please decide: (\w+)", done.stdout) == ["skeleton"]:
+        has_worked = True  # the README grades an unchanged skeleton
     # Our Ctrl-C may hit the cleanup of a command that is ending by itself. That is no fault of the page.
     if re.search(r"(?m)^(Traceback|lab: )", done.stderr) and not INTERRUPTED.search(done.stderr):
         has_worked = False

@@ -30,6 +30,8 @@ class Seen(NamedTuple):
 
     @property
     def grade(self):
+        if self.points is None:
+            return None
         return self.points, self.maximum if self.points else None, self.days_late
 
 
@@ -37,7 +39,7 @@ def seen():
     file = OUT / "results.json"
     return {
         each["id"]: Seen(
-            None if each["is_awaited"] else each["points"],
+            None if each["is_awaited"] or each["outcome"] == "held" else each["points"],
             each["max_points"],
             each["days_late"] or 0,
             each["digest"],
@@ -123,12 +125,12 @@ def _check_undo(run, before, after, said):
 
 def _check_answers(run, after, said):
     """Each answer must settle its question. It must give nobody the work of a team that they were never in."""
-    for name, question, answers in re.findall(r"(?m)^Please decide: (.+?): (.*)\n((?:    (?!to undo).*\n)*)", said):
+    for names, question, answers in re.findall(r"(?m)^Please decide: (.+?): (.*)\n((?:    (?!to undo).*\n)*)", said):
         commands = re.findall("lab (regrade .*)", answers)
         assert commands, f"a question has no answer:\n{said}"
         for command in commands:
             with _on_a_copy():
                 _, answered = run(command)
                 _check_list(after, seen(), answered)
-                if question in seen()[name].questions:
+                if any(question in seen()[name].questions for name in names.split(", ")):
                     pytest.fail(f"{command} does not settle {question!r}:\n{answered}")

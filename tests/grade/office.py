@@ -3,6 +3,7 @@
 import csv
 import io
 import json
+import os
 import re
 import shlex
 import tempfile
@@ -14,6 +15,7 @@ from unittest.mock import Mock, patch
 from msgspec.structs import replace
 
 from labs import cli
+from labs.course.choices import CHOICES_FILE
 from labs.grade import regrade
 from labs.grade.intake import downloads, find_submissions
 from labs.grade.ledger import grades, points_scale
@@ -47,6 +49,11 @@ def write(folder, code, author="", package="lab1_pbservice"):
     (folder / package).mkdir(parents=True, exist_ok=True)
     (folder / package / "__init__.py").touch()
     (folder / package / "roles.py").write_text(json.dumps([code, author or folder.name]))
+
+
+def claim(folder, **chosen):
+    """Give a submission the record of a handout with these choices."""
+    Path(folder, CHOICES_FILE).write_text(json.dumps(chosen))
 
 
 def read(folder):
@@ -121,7 +128,7 @@ class Office:
     def run(self, line):
         """Run a command as it is typed. Return its exit status and its output."""
         words = shlex.split(line)
-        with redirect_stdout(io.StringIO()) as said:
+        with redirect_stdout(io.StringIO()) as said, patch.dict(os.environ), patch("sys.argv", ["lab", *words]):
             status = cli.lab.main([*words, "--no-sandbox"], standalone_mode=False)
         return status, said.getvalue()
 

@@ -47,7 +47,7 @@ def graded(tmp_path_factory: pytest.TempPathFactory) -> Path:
         f'dave,"{EVIL.replace(chr(34), chr(34) * 2)}",dave,\nerin,Erin,erin.tar.gz,\nfrank,Frank,,\n'
     )
     words = "--roster", folder / "class.csv", "--out", folder / "out", *QUICK
-    done = lab("grade", *words, status=0)
+    done = lab("grade", *words, status=3)
     assert "6 submissions, 3 tests: 0 to 6 of 6 points" in done.stdout
     return folder / "out"
 
@@ -160,7 +160,7 @@ def test_a_students_page_explains_failures(graded: Path) -> None:
 @pytest.mark.slow
 def test_a_graded_submission_is_not_graded_again(graded: Path) -> None:
     before = {file: file.stat().st_mtime_ns for file in graded.rglob("*.*") if "runs" not in file.parts}
-    done = lab("grade", "--roster", graded.parent / "class.csv", "--out", graded, *QUICK, status=0)
+    done = lab("grade", "--roster", graded.parent / "class.csv", "--out", graded, *QUICK, status=3)
     assert "6 of 6 submissions have their grade already" in done.stdout
     assert events(graded, "began").count("alice") == 1
     after = {file: file.stat().st_mtime_ns for file in before}

@@ -72,7 +72,8 @@ def odd(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (folder / "class").mkdir()
     for name, (make, *_) in ODD.items():
         make(folder / "class" / name)
-    lab("grade", folder / "class", "--out", folder / "out", *ONE_TEST, status=0)
+    lab("grade", folder / "class", "--out", folder / "out", *ONE_TEST, status=3)
+    lab("regrade", folder / "out", "--accept", "zero", status=0)
     return folder
 
 

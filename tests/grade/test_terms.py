@@ -24,7 +24,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 
 from labs.support.exit_status import BadUsage
 from tests.grade import platforms
-from tests.grade.office import DUE, LONG, NAMES, OUT, Code, Office, read, write
+from tests.grade.office import DUE, LONG, NAMES, OUT, Code, Office, claim, read, write
 
 STUDENTS = ("ann", "bob", "cem", "dan")
 TERMS = 36
@@ -35,12 +35,13 @@ GRADEBOOK = "Student,ID,Section,team,viewservice (1),Lab 1 (2)\nPoints Possible,
 codes = st.builds(Code, st.lists(st.integers(0, 3), max_size=2), st.sampled_from([4, 4, 3, 1]), st.booleans())
 quick_codes = st.builds(Code, st.lists(st.integers(0, 2), max_size=2), st.just(4), st.just(False))
 students = st.sampled_from(STUDENTS)
+handouts = st.sampled_from([{}, {}, {"points": {"lab1": 50}}, {"edition": "mit2015"}])
 decisions = st.sampled_from(
     [
         *(f"--extension {each}" for each in ("0", "2", "2026-03-06", "2025-03-06", "2099-01-15")),
         *(f"--handed-in {each}" for each in ("2026-03-01", "2026-03-05", "none")),
         *(f"--add {each}" for each in ("-1 --reason late", "15% --reason report", "0 --reason Report")),
-        *("--choose 1", "--choose 2", "--hand-ins", ""),
+        *("--choose 1", "--choose 2", "--hand-ins", "--accept choices", "--accept zero", ""),
     ]
 )
 leftovers = st.sampled_from(
@@ -381,11 +382,12 @@ class TiredTerm(Office, RuleBasedStateMachine):
         self.teams[student] = team
         self.grade_download()
 
-    @rule(student=students, code=quick_codes, has_time=st.booleans())
-    def mailed_work(self, student, code, has_time):
-        """All of it goes into one folder."""
+    @rule(student=students, code=quick_codes, has_time=st.booleans(), chosen=handouts)
+    def mailed_work(self, student, code, has_time, chosen):
+        """All of it goes into one folder. It may be from a handout with other choices."""
         self.time += timedelta(hours=31)
         write(Path("mailed", platforms.id_of(student)), code, str(self.time))
+        claim(Path("mailed", platforms.id_of(student)), **chosen)
         self.type(f"grade mailed --out out {f'--handed-in {self.time.date()}' if has_time else ''}")
 
     @rule(

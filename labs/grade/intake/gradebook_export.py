@@ -53,6 +53,7 @@ class SkipReason(Enum):
     ONLY_CORRECTED = "there is no work to grade, only a correction. Change the grade in the gradebook itself"
     AMBIGUOUS = "it is unclear which work is theirs"
     NOT_GRADED = "the grading gave no reliable result. Grade them again"
+    UNDECIDED = "please decide below"
     MAYBE_THEIRS = "the work without a row may be theirs"
     NOT_DOWNLOADED = "no work was found, but the list does not say that none was handed in. Check the download"
     MAYBE_TOO_HIGH = "an essential test was inconclusive, so the points may be too high. Grade them again"
@@ -131,7 +132,7 @@ def _doubts(grades: list[Grade]) -> Iterator[str]:
     low = [_named(grade) for grade in grades if _lacks_verdicts(grade) and not _unreliable(grade)]
     if low:
         yield f"May be too low, as some tests were inconclusive or have no result: {'; '.join(low)}"
-    if len(grades) > 1 and not any(grade.points for grade in grades):
+    if len(grades) > 1 and not any(grade.points or grade.outcome == "held" for grade in grades):
         yield "Nobody has any points. Check that you have graded the right submissions and the right lab"
 
 
@@ -151,6 +152,8 @@ def _lacks_verdicts(grade: Grade) -> bool:
 
 def _unreliable(grade: Grade) -> SkipReason | None:
     """Return why the results of the tests must not be exported, or None."""
+    if grade.outcome == "held":
+        return SkipReason.UNDECIDED
     never_began = grade.outcome == "not built" or (grade.outcome == "timed out" and not _has_results(grade))
     is_doubtful_zero = _lacks_verdicts(grade) and not grade.points
     if grade.harness_failed or never_began or not grade.max_points or is_doubtful_zero:
@@ -249,6 +252,8 @@ def _why_kept(
         return SkipReason.NO_WORK
     if has_grade_to_keep and grade.outcome == "refused" and listed not in (None, 0, new):
         return SkipReason.ONLY_CORRECTED
+    if grade.is_unconfirmed:
+        return SkipReason.UNDECIDED
     if is_missing and has_strays:
         return SkipReason.MAYBE_THEIRS
     if old and listed is None:

@@ -10,6 +10,7 @@ A `Ledger` is the sum of the facts so far. Commands only add facts, and run what
 * Results belong to the files that were handed in. If the files change, the tests run again. Otherwise the results stay.
 * A result that is missing never adds points. A test that did not run gives none, and if it is essential, it limits its
   suite. A student whose tests are still to run has no grade.
+* What a submission claims about its handout can hold its grade back (`held_grades`), but changes no points.
 * If the maximum changes, corrections are scaled with it: 5 points out of 50 become 10 out of 100.
 """
 
@@ -23,8 +24,10 @@ from msgspec.structs import replace
 
 from labs.grade.ledger import arrival_times, counted_hand_in, deadlines
 from labs.grade.ledger.facts import (
+    Accepted,
     Adjustment,
     Collected,
+    Compared,
     Corrected,
     DatesChanged,
     Deadline,
@@ -34,6 +37,7 @@ from labs.grade.ledger.facts import (
     Graded,
     HandedIn,
     JournalHeader,
+    ReferenceAdded,
     Regraded,
     Rescaled,
     SetAside,
@@ -78,6 +82,20 @@ class Ledger:
         """When the folder's first work was found, in seconds since 1970."""
         self.last_collected = 0.0
         """When we last saw the work of the whole class, in seconds since 1970. 0 if we never have."""
+        self.compared: Compared | None = None
+        self.accepted_differences: frozenset[str] = frozenset()
+        self.accepted_missing_labs: frozenset[str] = frozenset()
+
+    @property
+    def has_results(self) -> bool:
+        """Whether any hand-in has been tested."""
+        return any(student.results or student.inactive_results for student in self.students.values())
+
+    @property
+    def references(self) -> set[str]:
+        """The labs whose reference solutions the submissions may use."""
+        reference = self.header.settings.reference if self.header else None
+        return set(reference.split(",")) if reference else set()
 
     @property
     def maximum(self) -> Points:
@@ -141,6 +159,12 @@ class Ledger:
                 self._regrade(fact)
             case Corrected():
                 self._correct(fact.adjustments, fact.confirms)
+            case Compared():
+                self.compared = fact
+            case Accepted():
+                self._accept(fact)
+            case ReferenceAdded():
+                self._add_reference(set(fact.labs), set(fact.digests))
             case Graded():
                 self._take_apart(fact.grade)
             case Rescaled():
@@ -161,6 +185,42 @@ class Ledger:
         if not team:
             return ()
         return tuple(name for name, each in self.students.items() if each.work.team == team and not each.dropped)
+
+    def other_settings(self, work: Work) -> list[str]:
+        """Return the differences between the folder and this work's handout that staff have not accepted."""
+        mismatch = self.compared.mismatches.get(work.choices) if self.compared and work.digest else None
+        return [each for each in mismatch.differences if each not in self.accepted_differences] if mismatch else []
+
+    def missing_labs(self, work: Work) -> list[str]:
+        """Return the labs that this work needs and lacks, unless staff have decided about them."""
+        labs = self.compared.missing_labs.get(work.digest, []) if self.compared else []
+        return [lab for lab in labs if lab not in self.references | self.accepted_missing_labs]
+
+    def why_held(self, work: Work) -> str:
+        """Return why this work is neither tested nor graded until staff decide, or ""."""
+        if self.other_settings(work):
+            return "its handout has other choices than this grading"
+        if labs := self.missing_labs(work):
+            return f"it builds on {' and '.join(labs)}, which it does not contain"
+        return ""
+
+    def _accept(self, fact: Accepted) -> None:
+        self.accepted_differences |= set(fact.differences)
+        self.accepted_missing_labs |= set(fact.missing_labs)
+        for name in fact.zeros:
+            self.students[name].accepted_zeros |= {self.students[name].work.content}
+
+    def _add_reference(self, labs: set[str], affected: set[str]) -> None:
+        assert self.header
+        for name, student in self.students.items():
+            student.inactive_results = {
+                digest: results for digest, results in student.inactive_results.items() if digest not in affected
+            }
+            if student.work.digest in affected:
+                student.last_grade = grade(self, name) or student.last_grade
+                student.results = student.legacy_grade = None
+        settings = replace(self.header.settings, reference=",".join(sorted(self.references | labs)))
+        self.header = replace(self.header, settings=settings)
 
     def _set_deadline(self, deadline: Deadline) -> None:
         affected = self.students if deadline != self.deadline else ()
@@ -277,14 +337,14 @@ class Ledger:
             student = self.students[name]
             if name in fact.results:
                 student.inactive_results = {}
-                assert student.results, "only files can be graded again, and these have a grade"
-                old, new = student.results, fact.results[name]
+                new = fact.results[name]
+                old = student.results or new  # held work may have no results yet
                 old = replace(old, tests=rescale(old.tests, catalogue, policy))
                 new = replace(new, tests=rescale(new.tests, catalogue, policy, fill=False))
                 student.results = _regraded(old, new, fact.best, old_grade)
             if name in fact.results or fact.header:
                 student.remember_share(old_grade)
-                student.before = old_grade.points
+                student.before = None if old_grade.outcome == "held" else old_grade.points
                 student.legacy_grade = None
 
     def _correct(self, adjustments: Collection[Adjustment], confirms: bool) -> None:
@@ -408,7 +468,7 @@ def pending_runs(ledger: Ledger, stage: GradingStage) -> list[PlannedRun]:
             # Leave out the results.
             student = Student(student.work, wanted=student.wanted, needs_repeated_passes=student.needs_repeated_passes)
         tests = _tests_to_run(ledger, student, stage)
-        if tests and student.work.digest:
+        if tests and student.work.digest and not ledger.why_held(student.work):
             spent = student.results.seconds if student.results else 0.0
             needs_repeated_passes = student.needs_repeated_passes or stage is GradingStage.UNCLEAR
             runs.append(PlannedRun([member.work for member in team], tests, spent, needs_repeated_passes))
@@ -460,9 +520,9 @@ def grades(ledger: Ledger) -> dict[str, Grade]:
 def grade(ledger: Ledger, name: str) -> Grade | None:
     """Return the grade of one student, or None if tests are still to run."""
     student, header = ledger.students[name], ledger.header
-    if header is None or pending_tests(ledger, student):
-        return None
     work = student.work
+    if header is None or (pending_tests(ledger, student) and not ledger.why_held(work)):
+        return None
     results = final_results(ledger, student)
     tests = rescale(results.tests, header.catalogue, header.settings.policy)
     maximum = max_points(tests)
@@ -473,6 +533,8 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
     before = student.before
     if student.legacy_grade and (student.legacy_grade.points, student.legacy_grade.max_points) != (total, maximum):
         before = student.legacy_grade.points
+    unchanged = _unchanged_note(work, results) if ledger.compared else ""
+    is_doubtful = bool(unchanged) or results.outcome == "refused"
     return Grade(
         id=work.id,
         name=work.name,
@@ -482,7 +544,7 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
         fingerprint=work.fingerprint,
         tested_digest=results.digest,
         outcome=results.outcome,
-        note=join_notes(results.note.removesuffix(work.remark).removesuffix("; "), work.doubt, work.remark),
+        note=join_notes(unchanged, results.note.removesuffix(work.remark).removesuffix("; "), work.doubt, work.remark),
         remark=work.remark,
         late=work.late,
         team=work.team,
@@ -500,10 +562,28 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
         penalty=penalty,
         timing=timing(ledger, student),
         is_awaited=is_awaited(ledger, student),
+        is_unconfirmed=is_doubtful and _needs_confirmation(ledger, student),
         dropped=student.dropped,
         hand_ins=[_described(ledger, student, number + 1, tests) for number in range(len(student.history))],
         tests=tests,
     )
+
+
+def _unchanged_note(work: Work, results: WorkResults) -> str:
+    """Return a note if the student has written nothing of the graded labs, or else ""."""
+    is_mended_by_staff = results.digest != work.digest and points(results.tests) > 0
+    if work.labs != () or results.outcome not in ("graded", "timed out") or is_mended_by_staff:
+        return ""
+    if any(test.ran for test in results.tests):
+        return "the graded files are the unchanged skeleton"
+    return "the submission has nothing of this lab"
+
+
+def _needs_confirmation(ledger: Ledger, student: Student) -> bool:
+    """Whether staff must confirm the grade for refused or unchanged work. Other doubts about the work come first."""
+    work = student.work
+    has_other_doubt = work.unmatched or work.doubt or not work.source or is_awaited(ledger, student)
+    return bool(ledger.compared) and not has_other_doubt and work.content not in student.accepted_zeros
 
 
 def _scaled(adjustment: Adjustment, maximum: Points) -> Correction:
@@ -566,7 +646,7 @@ def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGr
         label=work.label,
         time=arrived.time,
         days_late=arrived.days_late,
-        points=points(tests) if tests else None,
+        points=points(tests) if tests and not ledger.why_held(work) else None,
         counts=number == student.number,
         note=_note_about(work),
         source=arrived.source,
@@ -586,7 +666,9 @@ def final_results(ledger: Ledger, student: Student) -> WorkResults:
 
     Call this only when no test is left to run.
     """
-    if student.results:
+    if reason := ledger.why_held(student.work):
+        results = replace(student.results or WorkResults("held", "", []), outcome="held", note=reason)
+    elif student.results:
         results = student.results
     elif student.work.refused:
         results = WorkResults("refused", student.work.refused, [])

@@ -334,6 +334,47 @@ class Corrected(msgspec.Struct, tag="corrected", tag_field="event"):
     """
 
 
+class Mismatch(msgspec.Struct, frozen=True, omit_defaults=True):
+    """How the choices that a submission claims differ from those of the folder."""
+
+    differences: list[str]
+    """Each setting with its two values, in words."""
+    remedy: str | None = None
+    """The options of the `lab regrade` that gives the class the claimed choices, or None if we suggest none."""
+    advice: str = ""
+
+
+class Compared(msgspec.Struct, tag="compared", tag_field="event"):
+    """All hand-ins were compared with the choices of staff. This replaces the previous comparison.
+
+    Autograders and earlier releases do not record this fact. Without it, no grade waits for staff (`held_grades`).
+    """
+
+    settings: dict[str, str]
+    """The settings of the course with which the folder has got its tests."""
+    mismatches: dict[str, Mismatch]
+    """By `Work.choices`."""
+    missing_labs: dict[str, list[str]]
+    """The labs that a hand-in builds on and does not contain, by its digest."""
+
+
+class Accepted(msgspec.Struct, tag="accepted", tag_field="event", omit_defaults=True):
+    """Staff have answered questions of `held_grades`. Differences and missing labs are accepted for later work, too."""
+
+    differences: list[str] = []
+    missing_labs: list[str] = []
+    zeros: list[str] = []
+    """The students who get their grade although their current work is refused or unchanged."""
+
+
+class ReferenceAdded(msgspec.Struct, tag="reference", tag_field="event"):
+    """Submissions may use the reference solutions of these labs, too."""
+
+    labs: list[str]
+    digests: list[str]
+    """The hand-ins that need one of them. They lose their results, and so are tested again."""
+
+
 class Graded(msgspec.Struct, tag="graded", tag_field="event"):
     """A whole grade, as earlier releases stored it. `compute_grades` splits it into work, results and corrections."""
 
@@ -360,6 +401,9 @@ Fact = (
     | Tested
     | Regraded
     | Corrected
+    | Compared
+    | Accepted
+    | ReferenceAdded
     | Graded
     | Rescaled
 )

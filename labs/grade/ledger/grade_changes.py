@@ -85,7 +85,12 @@ def is_same(old: Grade, new: Grade) -> bool:
 
 
 def _about_work(old: Grade, new: Grade) -> Iterator[str]:
-    if (old.digest, old.number) == (new.digest, new.number):
+    is_same_work = (old.digest, old.number) == (new.digest, new.number)
+    if new.outcome == "held":
+        yield new.note
+    elif is_same_work and old.outcome == "held":
+        yield "it is no longer held"
+    elif is_same_work:
         yield from _about_tests(old, new)
     elif new.number:
         yield f"hand-in {new.number} ({new.hand_ins[new.number - 1].label}) counts now"

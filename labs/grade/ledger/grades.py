@@ -23,7 +23,7 @@ from labs.support.text import pluralize, printable, truncate_middle
 FORMAT_VERSION: Final = 1
 """The version of the format of `ClassResult`. Increase it when a field changes its meaning or is removed."""
 
-Outcome = Literal["graded", "timed out", "refused", "missing", "broken", "not built"]
+Outcome = Literal["graded", "timed out", "refused", "missing", "broken", "not built", "held"]
 """How grading one submission ended.
 
 - graded: all tests have run.
@@ -33,6 +33,7 @@ Outcome = Literal["graded", "timed out", "refused", "missing", "broken", "not bu
 - missing: the student is in the roster, but has not handed in anything.
 - broken: the harness itself failed twice. This does not judge the submission. Grade it again.
 - not built: the machine lacks something that the submission needs, such as its compiler. This does not judge it either.
+- held: it was written for other choices than those of the grading, such as another edition. Staff have to decide.
 """
 RETRY_OUTCOMES: Final = ("broken", "not built")
 """After these outcomes, the next `lab grade` grades the submission again from the start."""
@@ -232,6 +233,8 @@ class Grade(msgspec.Struct, kw_only=True):
     timing: LatenessDetails = LatenessDetails()
     is_awaited: bool = False
     """Whether there is no work, and we have seen no download of the class since the student's due date."""
+    is_unconfirmed: bool = False
+    """Whether the work is refused or an unchanged skeleton, and staff have not confirmed its grade yet."""
     dropped: bool = False
     """Whether the student has left the class list."""
     hand_ins: list[HandIn] = []
@@ -245,8 +248,8 @@ class Grade(msgspec.Struct, kw_only=True):
 
     @property
     def is_pending(self) -> bool:
-        """Whether the student has no grade yet, because the work may still come or could not be built."""
-        return self.is_awaited or self.outcome == "not built"
+        """Whether the student has no grade yet, because the work may still come, could not be built, or is held."""
+        return self.is_awaited or self.outcome in ("not built", "held")
 
     @property
     def has_work(self) -> bool:
@@ -275,7 +278,7 @@ class Grade(msgspec.Struct, kw_only=True):
             self.note,
             self.lateness,
             f"no grade yet, as it is due {self.timing.own_due}" if self.is_awaited else "",
-            *cap_explanations(self.tests),
+            *(cap_explanations(self.tests) if self.outcome != "held" else ()),
             *map(str, self.corrections),
         )
         return "; ".join(remark for remark in remarks if remark)

@@ -17,7 +17,7 @@ import msgspec
 from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course
 from labs.grade.ledger import compute_grades
 from labs.grade.ledger.export_history import CellHistory, ExportedGrade
-from labs.grade.ledger.facts import Fact, Graded, JournalHeader, Regraded, Rescaled, Tested
+from labs.grade.ledger.facts import Fact, Graded, JournalHeader, ReferenceAdded, Regraded, Rescaled, Tested
 from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade, GradingStats, TestGrade, is_hidden
 from labs.grade.ledger.grading_paths import GradingPaths
 from labs.runner.discovery import current_id
@@ -212,7 +212,7 @@ class Journal:
         places = GradingPaths(
             str(self._file.parent.resolve()), os.environ.get(ENVIRONMENT_VARIABLE, ""), _hidden_of(self.header)
         )
-        if (places.course or places.hidden) and places != self._places:
+        if (places.course or places.hidden or self._places.course) and places != self._places:
             self.add(places)
 
     def add(self, event: JournalEvent) -> None:
@@ -254,7 +254,8 @@ class Journal:
             case _:
                 self._is_listed = False
                 self.ledger.note(event)
-                self._end_runs(_results_in(event))
+                # An interrupted run may have failed for lack of a reference solution.
+                self._end_runs(list(self.begun) if isinstance(event, ReferenceAdded) else _results_in(event))
 
     def _end_runs(self, students: Iterable[str]) -> None:
         for name in students:

@@ -10,7 +10,7 @@ from datetime import time, timedelta
 
 from msgspec.structs import replace
 
-from labs.grade.ledger import compute_grades, counted_hand_in, deadlines, decisions
+from labs.grade.ledger import compute_grades, counted_hand_in, deadlines, decisions, held_grades
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.double_counting import justified_part, overlap
@@ -31,6 +31,7 @@ def grades_with_questions(ledger: Ledger) -> dict[str, Grade]:
     for name, grade in present.items():
         student = ledger.students[name]
         grade.questions = [*hand_in_questions(ledger, student), *_about_reasons(student, grade)]
+        grade.questions += held_grades.about_zero(grade)
         grade.questions += _about_corrections(student, grade)
         grade.questions += _about_team(student, teams, grade.max_points)
     for name, question in _about_identical_work(ledger, present):
@@ -51,6 +52,7 @@ def _answer(label: str, student: Student, options: str) -> Answer:
 
 def hand_in_questions(ledger: Ledger, student: Student) -> Iterator[Question]:
     """Yield the questions that need no results, so a dry run can ask them, too."""
+    yield from held_grades.about_choices(ledger, student.work.id)
     if student.question:
         text = f"{student.question}. Hand-in {student.number} counts for now"
         yield _choice(text, student, _alternatives(ledger, student))
@@ -324,7 +326,7 @@ def _about_identical_work(ledger: Ledger, grades: Mapping[str, Grade]) -> Iterat
     groups: dict[str, list[Grade]] = {}
     for name, grade in grades.items():
         results = ledger.students[name].results
-        if results and grade.digest and grade.outcome not in RETRY_OUTCOMES:
+        if results and grade.digest and grade.outcome not in (*RETRY_OUTCOMES, "held"):
             groups.setdefault(results.digest or grade.digest, []).append(grade)
     for group in groups.values():
         best = max(group, key=lambda grade: points(grade.tests))

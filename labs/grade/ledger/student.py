@@ -53,6 +53,8 @@ class Student:
     """Whether staff have set an extension, perhaps of 0 days, since `listed_extension` was read from the class list."""
     reasons_given_while_late: frozenset[str] = frozenset()
     """The reasons of the corrections that staff made while the work had a penalty for days late."""
+    accepted_zeros: frozenset[tuple[str, str]] = frozenset()
+    """The `Work.content` of the refused or unchanged hand-ins whose grade staff have confirmed."""
     dropped: bool = False
     wanted: Collection[str] | None = None
     """In a regrade, the ids of the chosen tests. None means all tests."""

@@ -32,7 +32,7 @@ def results(grade: Grade, lab: str = "") -> dict[str, Any]:
 
 
 def _headline(grade: Grade) -> str:
-    if grade.outcome == "not built":
+    if grade.outcome in ("not built", "held"):
         return (
             f"This is not a grade: {grade.remarks}\nIf that is a mistake of yours, submit again. Otherwise tell staff."
         )

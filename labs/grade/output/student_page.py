@@ -71,6 +71,8 @@ def _sentence(grade: Grade) -> str:
     """Say how the points come about."""
     if grade.outcome == "not built":
         return "You have no grade yet, because the grading machine could not build your work."
+    if grade.outcome == "held":
+        return "You have no grade yet, because staff have to decide how your work is graded."
     if grade.is_awaited:
         return f"You have no grade yet. Your work is due {grade.timing.own_due}."
     parts = [f"{each.points:+g} ({each.reason})" for each in (*grade.corrections, grade.penalty) if each]

@@ -2,6 +2,7 @@
 
 import statistics
 from collections.abc import Callable, Iterator
+from typing import Final
 
 from rich.console import Console
 from rich.text import Text
@@ -9,10 +10,10 @@ from rich.text import Text
 from labs.course import Course
 from labs.course.version_hash import version
 from labs.grade.intake.gradebook_export import ExportPlan
-from labs.grade.ledger import compute_grades, deadlines, grade_changes, sanity_checks, staff_questions
+from labs.grade.ledger import compute_grades, deadlines, grade_changes, held_grades, sanity_checks, staff_questions
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import by_team
-from labs.grade.ledger.grades import ClassResult, Grade, GradingStats
+from labs.grade.ledger.grades import ClassResult, Grade, GradingStats, Question
 from labs.grade.ledger.student import Student
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.ledger.undo import undo
@@ -22,6 +23,10 @@ from labs.scoring.points import percent
 from labs.scoring.results import Points
 from labs.support.paths import display_path
 from labs.support.text import pluralize, printable, printable_line, truncate_middle
+
+MAX_NAMES_SHOWN: Final = 10
+AnswerCommand = Callable[[str], str]
+"""Returns the command for the options of an answer, or "" if there is none."""
 
 
 def show(
@@ -46,10 +51,13 @@ def show(
         explanation = layers.explain_missing_layers(missing)
         message = f"the sandbox of this machine lacks {named}: {explanation}. See docs/staff/sandbox.md"
         console.print(message, style="yellow", soft_wrap=True)
-    older = sum(bool(grade.digest) and not grade.version.endswith(version(course)) for grade in result.submissions)
+    tested = [grade for grade in result.submissions if grade.digest and grade.outcome != "held"]
+    older = sum(grade.version != version(course) for grade in tested)  # a partial regrade leaves several versions
     if older:
         again = commands.regrade("--dry-run")
-        message = f"{older} of {count} grades are from an older version. To see whose would change: {again}"
+        message = (
+            f"{older} of {count} grades are from an older version, at least in part. To see whose would change: {again}"
+        )
         console.print(Text(message), soft_wrap=True)
     unclear = sum(bool(grade.unclear) for grade in result.submissions)
     if unclear:
@@ -111,13 +119,18 @@ def times_of(ledger: Ledger, student: Student) -> str:
 
 
 def show_decisions(
-    console: Console, commands: CommandBuilder | None, before: Ledger, after: Ledger, new: dict[str, Grade]
+    console: Console,
+    commands: CommandBuilder | None,
+    before: Ledger,
+    after: Ledger,
+    new: dict[str, Grade],
+    dry_answer: AnswerCommand | None = None,
 ) -> bool:
     """Print what staff have to decide, and then the grades that change. Return whether anything needs attention.
 
     Every command ends with these lines. `before` and `after` are the ledgers before and after the command. `new` has
     the grades of `after`, with their questions. In a dry run, `commands` is None: its facts are not saved, so the
-    suggested commands would not work.
+    suggested commands would not work. It may offer others, with `dry_answer`.
     """
 
     def say(text: str, style: str = "") -> None:
@@ -132,7 +145,8 @@ def show_decisions(
         say(f"Please check: {doubt.text}", "yellow")
         if commands and doubt.answer:
             say(f"    if all is right: {commands.regrade(doubt.answer)}")
-    has_questions = _show_questions(say, commands, after, new)
+    questions = _open_questions(after, new, is_dry_run=commands is None)
+    _show_questions(say, "Please decide", questions, commands.regrade if commands else dry_answer)
     if changed:
         verb = "has changed" if len(changed) == 1 else "have changed"
         if commands is None:
@@ -152,7 +166,7 @@ def show_decisions(
             say(f"No command brings back the earlier grade of {truncate_middle(', '.join(way_back.left))}.{rest}")
         for options in way_back.commands:
             say(f"    to undo: {commands.regrade(options)}")
-    return bool(doubts) or has_questions
+    return bool(doubts) or any(questions.values())
 
 
 def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
@@ -173,25 +187,44 @@ def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
         yield f"{hand_ins} {verb} no time. Nothing points to lateness, so {subject} assumed to be on time."
 
 
-def _show_questions(
-    say: Callable[[str, str], None], commands: CommandBuilder | None, ledger: Ledger, grades: dict[str, Grade]
-) -> bool:
-    """Print the open questions, and return whether there are any. In a dry run, new work has no grade yet."""
-    has_questions = False
+def _open_questions(ledger: Ledger, grades: dict[str, Grade], is_dry_run: bool) -> dict[str, list[Question]]:
+    """Return the open questions by student. In a dry run, new work has no grade yet."""
+    questions = {}
     for name, student in sorted(ledger.students.items()):
         if name in grades:
-            open_questions = grades[name].questions
-        elif commands or student.dropped:
-            open_questions = []
-        else:
-            open_questions = list(staff_questions.hand_in_questions(ledger, student))
-        for question in open_questions:
-            has_questions = True
-            say(f"Please decide: {name}: {question.text}", "yellow")
-            if commands:
-                for answer in question.answers:
-                    say(f"    {answer.label}: {commands.regrade(answer.options)}", "")
-    return has_questions
+            questions[name] = grades[name].questions
+        elif is_dry_run and not student.dropped:
+            questions[name] = list(staff_questions.hand_in_questions(ledger, student))
+    return questions
+
+
+def show_held(ledger: Ledger, heading: str, command: AnswerCommand | None = None) -> None:
+    """Name the held work before any test runs."""
+    present = sorted(name for name, student in ledger.students.items() if not student.dropped)
+    questions = {name: list(held_grades.about_choices(ledger, name)) for name in present}
+    _show_questions(lambda text, _: print(printable_line(text), flush=True), heading, questions, command)
+
+
+def _show_questions(
+    say: Callable[[str, str], None], heading: str, questions: dict[str, list[Question]], command: AnswerCommand | None
+) -> None:
+    for names, question in _shared(questions):
+        say(f"{heading}: {names}: {question.text}", "yellow")
+        for answer in question.answers:
+            if command and (line := command(answer.options)):
+                say(f"    {answer.label}: {line}", "")
+
+
+def _shared(questions: dict[str, list[Question]]) -> Iterator[tuple[str, Question]]:
+    """Yield each question once, with the names of the students whom it is about."""
+    groups: dict[tuple[str, str], tuple[list[str], Question]] = {}
+    for name, own in questions.items():
+        for question in own:
+            names, _ = groups.setdefault((question.text, question.answer), ([], question))
+            names.append(name)
+    for names, question in groups.values():
+        shown, rest = ", ".join(names[:MAX_NAMES_SHOWN]), names[MAX_NAMES_SHOWN:]
+        yield f"{shown} and {len(rest)} more" if rest else shown, question
 
 
 def _from_to(change: grade_changes.GradeChange) -> str:

@@ -30,6 +30,7 @@ OUTCOME_COLOURS: Final = {
     "missing": "dim",
     "broken": "red",
     "not built": "yellow",
+    "held": "yellow",
 }
 
 
@@ -145,7 +146,7 @@ def _line(grade: Grade) -> Text:
     """Describe the result of a submission in one line."""
     failed = grade.count("failed", "error")
     return Text.assemble(
-        ("     ?" if grade.outcome == "not built" else f"{grade.points:>6g}", "bold"),
+        ("     ?" if grade.outcome in ("not built", "held") else f"{grade.points:>6g}", "bold"),
         f" of {grade.max_points}  {_plain(grade.id)}",
         f" ({_plain(grade.name)})" if grade.name != grade.id else "",
         (f"  {failed} of {len(grade.tests)} tests failed" if failed else "", "red"),
