@@ -113,6 +113,20 @@ def test_a_lab_that_is_moved_away_and_back_keeps_its_grade(office):
     assert (column(), journal().runs) == (["10"], {"ann": 1})
 
 
+def test_late_work_can_be_collected_after_everybody_has_switched_to_a_given_lab(office):
+    clones = [ANN, Path("class/bo")]
+    for top in clones:
+        solve(top)
+    office.lab(GRADE)
+    for top in clones:
+        write(top, GOOD, package="lab2_kvpaxos")
+        write_checksums(top)
+        move_on(top)
+        (top / "mine/lab1_pbservice").rename(top / "mine/my_lab1")
+    office.lab(COLLECT)
+    assert column() == ["10", "10"]
+
+
 @pytest.mark.slow
 def test_only_a_commit_to_the_labs_sources_can_be_late(office):
     for name in ("ann", "bo", "cy", "di"):
