@@ -133,10 +133,10 @@ def _words(text: str) -> set[str]:
 # --- Python ----------------------------------------------------------------------------------------------------------
 
 
-def parse(file: Path, version: tuple[int, int] | None = None) -> ast.Module:
+def parse(file: Path) -> ast.Module:
     """Parse a file without printing Python's warnings. Raises `SyntaxError` and `ValueError`."""
     with warnings.catch_warnings(action="ignore"):
-        return ast.parse(file.read_bytes(), file, feature_version=version)
+        return ast.parse(file.read_bytes(), file)
 
 
 def imported_names(node: ast.AST) -> list[str]:
