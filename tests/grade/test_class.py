@@ -250,7 +250,7 @@ def test_a_full_disk_stops_the_grading_and_costs_no_points(monkeypatch):
 
 def late_work(name, roster=None):
     shutil.rmtree("late", ignore_errors=True)
-    (right(Path("late", name)) / "notes.txt").write_text(name)
+    (right(Path("late", name)) / "lab1_pbservice/late.py").write_text(f"# {name}")
     if roster:
         Path("class.csv").write_text(roster)
     return grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, roster and Path("class.csv")))
@@ -369,7 +369,7 @@ def test_after_a_team_is_split_each_gets_their_own_work_or_needs_attention(late_
         "ann": ("class", "ann"),
         "bob": ("late", "bob"),
     }
-    assert [file.parent.name for file in OUT.glob("submissions/*/notes.txt")] == ["bob"]
+    assert [file.parts[2] for file in OUT.glob("submissions/*/*/late.py")] == ["bob"]
 
 
 def test_a_team_with_two_works_from_different_calls_needs_attention():

@@ -182,7 +182,7 @@ class Term(Office, RuleBasedStateMachine):
         folder = Path("late" if reuses else f"late-{self.late_folders}")
         shutil.rmtree(folder, ignore_errors=True)
         write(folder / student, code)
-        (folder / student / "attempt.txt").write_text(str(self.late_folders))
+        (folder / student / "lab1_pbservice/attempt.py").write_text(str(self.late_folders))
         self.work[self.owner(student)] = code
         self.grade(folder, f"--handed-in '2026-03-{1 + self.day:02} 12:00'", has_list, interrupt)
 
