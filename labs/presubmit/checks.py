@@ -96,7 +96,8 @@ def check_code(
     if givens := [course.given[name] for name in (package, *course.borrows(package)) if name in course.given]:
         found = [each for each in found if not _is_fixed(Path(each.place.rpartition(":")[0]), givens)]
     # An import can fail in a given file, too: for example, if the student has renamed a class that this file needs.
-    return _merged(found, imports.errors)
+    failing = {error.place for error in imports.errors}
+    return sorted(_merged(found, imports.errors), key=lambda each: each.place not in failing)  # the cause comes first
 
 
 def _is_fixed(file: Path, givens: Sequence[GivenFiles]) -> bool:

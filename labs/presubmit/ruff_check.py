@@ -25,6 +25,7 @@ _OPTIONS: Final = (
     f"--select={_UNDEFINED},{_UNDEFINED_OR_FROM_STAR},{_ONLY_FOR_TYPE_CHECKING}",
 )
 _NAME_ADVICE: Final = "Import or define it first. If it is in an annotation, you can put that in quotes instead."
+_IN_OLD_PYTHON: Final = " in Python 3.11, which the grader may have" if sys.version_info >= (3, 12) else ""
 
 
 class _Location(msgspec.Struct):
@@ -77,7 +78,7 @@ def _in_file(file: Path, diagnostics: list[_Diagnostic], defined: Collection[str
             yield min(uses[name]), f"{name} is imported only for type checking. {_NAME_ADVICE}"
         elif is_undefined and line in uses[name]:
             skipped.add(name)  # one missing import gets one warning
-            yield line, f"{name} is not defined here in Python 3.11, which the grader may have. {_NAME_ADVICE}"
+            yield line, f"{name} is not defined here{_IN_OLD_PYTHON}. {_NAME_ADVICE}"
 
 
 def _evaluated_names(module: SourceModule) -> dict[str, list[int]]:
