@@ -25,6 +25,7 @@ class Ownership:
         """The packages in which the student has changed, added or deleted code."""
         self._protected = self.begun | {package_of(name) for name in self._code & git.tracked(repository)}
         self._deleted = self.begun - {package_of(name) for name in files}
+        self._known = {package_of(name) for name in handed_out.names}
         self._withdrawn = self._protected - {package_of(name) for name in new.digests}
 
     def is_code(self, name: str) -> bool:
@@ -40,10 +41,12 @@ class Ownership:
         """Whether a file stays as it is. If it is missing, it then stays missing."""
         if self._old.is_official(name) or self._new.is_official(name):
             return False
-        is_lost = name in self._old.digests and not (self._repository / name).exists()
-        if is_lost and (name in self._new.given or name in self._new.read_only):
-            return not self._is_needed(name)
         package = package_of(name)
+        if not (self._repository / name).exists():
+            if package not in self._known:  # the student may have begun it early, but cannot have deleted this file
+                return False
+            if name in self._old.digests and (name in self._new.given or name in self._new.read_only):
+                return not self._is_needed(name)
         if self.is_code(name):
             return package in self._protected
         return package in self._deleted or package in self._withdrawn or self.is_changed(name)

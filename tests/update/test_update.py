@@ -198,6 +198,16 @@ def test_a_given_file_comes_back_if_the_code_needs_it(repository, first, lost, w
     assert (repository / "mine/lab2_kvpaxos/paxos/paxos.py").read_text() == "my Paxos"
 
 
+def test_a_lab_that_was_begun_before_its_release_gets_the_rest_of_its_skeleton(repository, first):
+    shutil.rmtree(repository / "mine/lab3_shardkv")
+    write_checksums(repository)
+    (repository / LATER).parent.mkdir(parents=True)
+    (repository / LATER).write_text("an early start")
+    apply(first, repository)
+    expected = contents(first / "mine/lab3_shardkv") | {"shardkv/server.py": b"an early start"}
+    assert contents(repository / "mine/lab3_shardkv") == expected
+
+
 def test_each_edit_of_an_official_file_is_saved(repository, first):
     for text in ("my test", "my second test"):
         (repository / TEST).write_text(text)
