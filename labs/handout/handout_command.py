@@ -6,6 +6,7 @@ from typing import Any
 import msgspec
 
 from labs.course import Course
+from labs.course.manifest import MANIFEST_FILE
 from labs.handout import autograders, given_code, handout, saved_options
 from labs.handout.publishing import check_folder, work_in
 from labs.handout.saved_options import HandoutOptions
@@ -43,18 +44,25 @@ def for_students(course: Course, folder: Path, typed: dict[str, Any], names_cour
     elif options.lab or options.seconds:
         raise BadUsage("--lab and --seconds need --gradescope or --github")
     record = msgspec.to_builtins(options)
+    labs_before = _labs_in(folder)
     changes = handout(course, folder, options.reference, options.compiled, workflow, language, record)
     changes.show()
     if changes.committed:
         print("Committed code in mine/ stays, so that git pull cannot harm work. See docs/staff/term.md.")
+    if dropped := sorted(labs_before - _labs_in(folder)):
+        print(f"Students can no longer test {', '.join(dropped)}. To keep a lab, name it under `labs` in course.toml.")
     warn_of_outdated_assignments(folder)
     for line in given_code(course):
-        print(line)
+        print(line if language == "python" else f"{line} (for students who choose Python)")
     if record:
         print(f"This handout keeps these options: {options.as_typed(folder)}")
     tutorials = [f"{lab.name} (a tutorial)" for lab in course.labs if lab.tutorial]
     print(f"Solutions in this handout: {', '.join([*tutorials, *options.reference])}")
     return _report_readiness(folder)
+
+
+def _labs_in(folder: Path) -> set[str]:
+    return {file.parent.name for file in folder.glob(f"tests/graded/*/{MANIFEST_FILE}")}
 
 
 def _language(course: Course, folder: Path, options: HandoutOptions) -> Language:

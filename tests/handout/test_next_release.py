@@ -28,7 +28,7 @@ def test_a_handout_keeps_its_course_and_never_drops_its_edition_unasked(tmp_path
     settings.write_text('labs = ["lab1"]\n')
     assert 'edition = "mit2015"' in refused("handout", folder, "--course", settings)
     append(settings, 'edition = "mit2015"\n')
-    lab("handout", folder, "--course", settings, status=0)
+    assert "no longer test lab2, lab3" in lab("handout", folder, "--course", settings, status=0).stdout
     append(settings, "essential = false\n")
     assert "changed: course.toml" in lab("handout", folder, status=0).stdout
     assert not (folder / "mine/lab2_kvpaxos").exists()
