@@ -1,6 +1,7 @@
 """Work for other choices, work with a missing lab, and doubtful zeros. `Office` checks the three laws throughout."""
 
 import json
+import os
 import re
 import shutil
 from pathlib import Path
@@ -10,10 +11,11 @@ import pytest
 from msgspec.structs import replace
 
 from labs import starter
-from labs.course import read_course
+from labs.course import editions, read_course
 from labs.grade import missing_labs
 from labs.grade.ledger import points_scale
 from labs.grade.ledger.grades import test_grades as results_of
+from labs.grade.ledger.journal import resume_course
 from labs.grade.output import summary
 from labs.grade.running import grader
 from labs.grade.running.job import GradingResult
@@ -66,6 +68,18 @@ def test_the_first_command_can_be_repeated_with_the_forgotten_course(office):
     office.points_today = [8, 6, 4, 2]
     office.lab(f"{GRADE} --course course.toml")
     assert exported() == ["20"]
+
+
+def test_a_folder_from_another_checkout_gets_the_edition_of_this_one(office):
+    make_class(ann={"edition": "mit2015"})
+    office.lab(f"{GRADE} --edition mit2015")
+    ours = editions.file_of("mit2015")
+    theirs = Path("colleague", *ours.parts[-4:]).absolute()
+    copy_all({Path(ours.name): ours}, theirs.parent)
+    file = Path("out/journal.jsonl")
+    file.write_text(file.read_text().replace(str(ours), str(theirs)))
+    with patch.dict(os.environ):
+        assert resume_course(Path("out")).file == ours
 
 
 def test_one_odd_claim_neither_stops_the_class_nor_chooses_rules(office):

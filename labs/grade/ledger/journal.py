@@ -312,8 +312,7 @@ def resume_course(folder: Path) -> Course | None:
     if os.environ.get(ENVIRONMENT_VARIABLE):
         return None
     file = _places(_events(folder / JOURNAL_FILE)).seen_from(folder).course
-    if file and not os.path.isfile(file):
-        file = _todays_edition(Path(file)) or file
+    file = _todays_edition(Path(file)) or file  # a colleague may have graded it from another checkout
     if file and not os.path.isfile(file):
         raise BadUsage(f"{folder} was graded with {file}, which is gone. Name its new location with --course")
     return activate_course(Path(file)) if file else None
