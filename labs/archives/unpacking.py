@@ -13,7 +13,7 @@ import stat
 import tarfile
 import zipfile
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -54,7 +54,6 @@ _ZIP_ENCRYPTED: Final = 0x1
 _ZIP_SIGNATURE: Final = b"PK\3\4"
 _LAST_CHARACTER: Final = "\U0010ffff"
 """The character that sorts after all others."""
-_IMPORT: Final = re.compile(r"^[ \t]*(?:from|import) (\w+)", re.MULTILINE)
 
 
 class FileEntry(NamedTuple):
@@ -85,7 +84,7 @@ class Unpacked(NamedTuple):
     """For each unpacked file, the path that it had in the submission."""
     is_handout: bool
     unchanged: set[Path]
-    """The unpacked files that a whole handout claims to be as they were handed out."""
+    """The unpacked files whose content was handed out, as a whole handout claims."""
 
 
 class _TooLarge(SubmissionRefused):
@@ -113,14 +112,21 @@ def unpack_submission(
     return unpack(course, source, target, only, trusted).remark
 
 
-def unpack(course: Course, source: Path, target: Path, only: tuple[str, ...], trusted: Path | None) -> Unpacked:
+def unpack(
+    course: Course,
+    source: Path,
+    target: Path,
+    only: tuple[str, ...],
+    trusted: Path | None,
+    graded: Collection[str] = (),
+) -> Unpacked:
     """Copy or unpack `source` into the new folder `target`.
 
     If `source` is the download of a class, `only` names the parts of one student: the paths of files and folders in the
     download, each with a slash at its end. If `only` is empty, take everything.
 
     `trusted` is the beginning of the path `source` that the staff have made, by default the folder of `source`. The
-    rest of the path must not contain a symbolic link.
+    rest of the path must not contain a symbolic link. `graded` has the graded packages, if they are known.
 
     Raises `SubmissionRefused`.
     """
@@ -134,28 +140,51 @@ def unpack(course: Course, source: Path, target: Path, only: tuple[str, ...], tr
             break
         for archive in archives:
             tree.unpack(archive)
-    return _take_labs(course, tree, only, target)
+    return _take_labs(course, tree, only, target, graded)
 
 
-def _take_labs(course: Course, tree: "_TreeBuilder", only: tuple[str, ...], target: Path) -> Unpacked:
+def _take_labs(
+    course: Course, tree: "_TreeBuilder", only: tuple[str, ...], target: Path, graded: Collection[str]
+) -> Unpacked:
     """Move the labs of an unpacked submission to `target`, and discard the rest."""
     claim = _take_claim(course, tree.folder)
+    handout = _handout_in(tree.folder)
+    handed_out = whole_handout.unchanged_files(handout) if handout else set()
     work = _work_folder(course, tree.folder)
+    is_handout = work != tree.folder
+    renamed = _restore_labs_set_aside(course, work, graded) if is_handout else {}
     labs = _labs_in(course, work)
     used = [folder for folder, _ in labs]
     _check_unused(course, tree, only, used)
-    is_handout = work != tree.folder
     if is_handout:
-        copies = whole_handout.copies_with_work(course, work.parent, used)
-        handed_out = whole_handout.unchanged_files(work.parent)
+        copies = whole_handout.copies_with_work(course, work.parent, used or [work], graded)
+        edited = whole_handout.changed_given_files(course, work.parent)
     else:
-        copies, handed_out = _other_copies(course, tree.folder, labs), set()
-    origins = _move(labs or [(tree.folder, "")], tree.folder, target)  # if there is no lab, keep everything as it is
+        copies, edited = _other_copies(course, tree.folder, labs), []
+    remarks = [tree.remark()]
+    if copies:
+        remarks.append(f"a second copy of a lab was not graded: {_listed(copies, tree.folder)}")
+    if edited:
+        remarks.append(f"changes to given files were ignored: {_listed(edited, tree.folder)}")
+    moved = _move(labs or [(work, "")], target)  # if there is no lab, keep everything as it is
+    origins = {file: renamed.get(origin, origin) for file, origin in moved.items()}
     discard(tree.folder)
-    about_copies = f"a second copy of a lab was not graded: {_listed(copies, tree.folder)}" if copies else ""
-    remark = "; ".join(text for text in (tree.remark(), about_copies) if text)
-    unchanged = {file for file, origin in origins.items() if tree.folder / origin in handed_out}
-    return Unpacked(remark, claim, origins, is_handout, unchanged)
+    return Unpacked(
+        remark="; ".join(filter(None, remarks)),
+        choices=claim,
+        origins={file: origin.relative_to(tree.folder) for file, origin in origins.items()},
+        is_handout=is_handout,
+        unchanged={file for file, origin in origins.items() if origin in handed_out},
+    )
+
+
+def _restore_labs_set_aside(course: Course, mine: Path, graded: Collection[str]) -> dict[Path, Path]:
+    """Give `whole_handout.labs_set_aside` their names back. Return the former path of each file."""
+    former: dict[Path, Path] = {}
+    for package, name in whole_handout.labs_set_aside(course, mine, graded).items():
+        discard(mine / package)  # it has no code
+        former |= _move([(mine / name, package)], mine)
+    return former
 
 
 def _take_claim(course: Course, tree: Path) -> str:
@@ -168,14 +197,14 @@ def _take_claim(course: Course, tree: Path) -> str:
     return claim
 
 
-def _move(labs: list[tuple[Path, str]], tree: Path, target: Path) -> dict[Path, Path]:
-    """Move folders to their new names in `target`. Return the path that each file had in `tree`."""
-    origins: dict[Path, Path] = {}
+def _move(labs: list[tuple[Path, str]], target: Path) -> dict[Path, Path]:
+    """Move folders to their new names in `target`. Return the former path of each file."""
+    former: dict[Path, Path] = {}
     for folder, name in labs:
-        origins |= {target / name / inner: file.relative_to(tree) for inner, file in hashed_files(folder).items()}
+        former |= {target / name / inner: file for inner, file in hashed_files(folder).items()}
         (target / name).parent.mkdir(parents=True, exist_ok=True)
         folder.rename(target / name)
-    return origins
+    return former
 
 
 def read_file(source: Path, name: str) -> bytes:
@@ -574,15 +603,16 @@ def _handout_in(tree: Path) -> Path | None:
 def _work_folder(course: Course, tree: Path) -> Path:
     """Return the folder in which to look for labs: the `mine` of a handout, as for `lab test`, or else `tree`.
 
-    `mine` gets no preference if it has no lab, or if the student has also handed in a lab outside the handout.
+    `mine` gets no preference if it has no code, or if the student has also handed in a lab outside the handout.
     """
     if (handout := _handout_in(tree)) is None:
         return tree
     mine = handout / whole_handout.WORK_FOLDER
     stubs = {stub.name for given in course.given.values() for stub in given.stubs}
     places = [*_candidates(course, tree), *(file for file in tree.rglob("*") if file.name in stubs)]
-    has_lab = any(place.is_relative_to(mine) for place in places)
-    return mine if has_lab and all(place.is_relative_to(handout) for place in places) else tree
+    # Code that has lost its go.mod is no lab. It must still be refused, and not be replaced by an old backup.
+    has_work = whole_handout.has_code(mine) or any(place.is_relative_to(mine) for place in places)
+    return mine if has_work and all(place.is_relative_to(handout) for place in places) else tree
 
 
 def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
@@ -615,7 +645,7 @@ def _candidates(course: Course, tree: Path) -> dict[Path, str]:
     roles = [file for file in tree.rglob("roles.py") if file.is_file()]
     candidates = {}
     for file in roles:
-        if package := _own_package(course, file):
+        if package := whole_handout.own_package(course, file):
             candidates[file.parent] = package
     candidates |= {file.parent.parent: "" for file in roles if file.parent.name in course.packages}
     candidates |= {file.parent: "" for file in tree.rglob(CONFIG_FILE) if file.is_file()}
@@ -662,7 +692,7 @@ def _other_copies(course: Course, tree: Path, labs: list[tuple[Path, str]]) -> l
     for folder in with_roles:
         if folder in graded:
             continue
-        is_same_lab = folder.name in packages or _own_package(course, folder / "roles.py") in packages
+        is_same_lab = folder.name in packages or whole_handout.own_package(course, folder / "roles.py") in packages
         if is_same_lab and not any(folder.is_relative_to(top) for top in official):
             copies.append(folder)
     return copies
@@ -695,11 +725,3 @@ def _check_unused(course: Course, tree: _TreeBuilder, parts: Iterable[str], used
             raise SubmissionRefused(f"it has labs in several files ({names})", "hand in one of them")
         if any(is_archive(path) for path in (part, *part.rglob("*"))):
             tree.leave_out(name, "another file of this student has a lab", first=True)
-
-
-def _own_package(course: Course, roles: Path) -> str:
-    """Return the package that a `roles.py` belongs to, judging by its imports, or "" if they do not show it."""
-    imported = _IMPORT.findall(roles.read_text(errors="replace"))
-    packages = set(imported).intersection(course.packages)
-    borrowed = {other for package in packages for other in course.borrows(package)}
-    return max(packages - borrowed, default="")

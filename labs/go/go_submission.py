@@ -101,6 +101,11 @@ def is_root(folder: Path) -> bool:
     return _is_file(folder, _GO_MOD) or any(_go_files(folder, each) for each in _entries(folder, Path("src")))
 
 
+def package_names(lab: GoLab) -> list[str]:
+    """Return the packages of a lab's skeleton."""
+    return sorted(folder.name for folder in lab.folder.glob("go/start/*"))
+
+
 def has_lab(lab: GoLab, folder: Path) -> bool:
     """Whether the submission has this lab in Go."""
     if _base(lab, folder) is None:

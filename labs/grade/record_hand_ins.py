@@ -55,6 +55,9 @@ def facts(
     if moved_on := [each.entry.id for each in received if each.has_moved_on]:
         names = abbreviated_list(moved_on)
         print(printable_line(f"Changes that the graded tests do not use are ignored for {names}"))
+    for each in received:
+        if each.changed and found[each.entry.id].is_usable:
+            print(printable_line(f"{each.entry.id}: the new hand-in changes {abbreviated_list(list(each.changed))}"))
 
     new: list[Fact] = []
     if dropped != dropped_before:

@@ -10,7 +10,7 @@ from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 
-from labs.course import Course, choices
+from labs.course import Course
 from labs.grade.intake import points_column
 from labs.grade.intake.roster import Roster
 from labs.grade.ledger.compute_grades import Ledger
@@ -56,18 +56,10 @@ def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, has_
 def _is_evidence(work: Work, ledger: Ledger, moves_due_date: bool) -> bool:
     """Whether this work is evidence. A known hand-in is, if it has a further lab and a new due date or source."""
     if not (number := ledger.number_of(work)):
-        return moves_due_date or not _has_switched(work, ledger)
+        return True
     known = ledger.history(work.id)[number - 1]
     has_further_lab = not all(_may_have(known, package) for package in work.other_labs or ())
     return has_further_lab and (moves_due_date or work.source != known.source)
-
-
-def _has_switched(work: Work, ledger: Ledger) -> bool:
-    """Whether a student may have moved the graded lab aside, to use the solution that the handout now provides."""
-    student = ledger.students.get(work.id)
-    if work.labs or not (student and student.work.is_usable and student.work.source == work.source):
-        return False
-    return bool(work.choices and choices.decode(work.choices).references)
 
 
 def of_column(course: Course, header: JournalHeader, table: Roster, wanted: str) -> str:

@@ -165,7 +165,7 @@ def _code(lab: Lab, folder: Path, language: Language) -> dict[Path, Path]:
     """Return a lab's source files in a submission, by their paths in it."""
     if language == "python":
         return glob_files(folder, [f"{lab.package}/**/*.py"])
-    return glob_files(folder, [f"{package.name}/**/*.go" for package in lab.folder.glob("go/start/*")])
+    return glob_files(folder, [f"{name}/**/*.go" for name in go_submission.package_names(lab)])
 
 
 def _is_begun(course: Course, lab: Lab, folder: Path, language: Language) -> bool:

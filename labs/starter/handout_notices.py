@@ -10,7 +10,7 @@ from pathlib import Path
 from labs import starter
 from labs.course import Course
 from labs.course.manifest import Lab
-from labs.course.submission import has_python
+from labs.course.submission import aside_name, has_python
 from labs.starter.official_files import describe_changes
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
@@ -37,10 +37,11 @@ def _notices(course: Course, targets: Sequence[str], mine: Path | None) -> Itera
         if starter.outdated_skeleton(course, lab, mine):
             renew = f"{command()} new {lab.name} {shlex.quote(str(mine))}"
             yield f"{lab.name} has a newer skeleton. Unless your partner has begun it, run: {renew}"
-        if targets and has_python(_aside(lab, mine)) and not has_python(mine / lab.package):
-            yield f"You have set your {lab.name} aside. To test it: {_rename(_aside(lab, mine), mine / lab.package)}"
+        own, aside = mine / lab.package, mine / aside_name(lab)
+        if targets and has_python(aside) and not has_python(own):
+            yield f"You have set your {lab.name} aside. To test it: {_rename(aside, own)}"
         for lower in course.used_labs(lab.package)[1:]:
-            if has_python(root() / lower.package) and has_python(mine / lab.package):
+            if has_python(root() / lower.package) and has_python(own):
                 yield from _choice_of_solution(lab, lower, mine)
 
 
@@ -55,7 +56,7 @@ def _labs(course: Course, targets: Sequence[str]) -> list[Lab]:
 
 def _choice_of_solution(lab: Lab, lower: Lab, mine: Path) -> Iterator[str]:
     """Say whether a lab runs on the student's `lower` lab or on the course's, and how to switch."""
-    own, aside = mine / lower.package, _aside(lower, mine)
+    own, aside = mine / lower.package, mine / aside_name(lower)
     if has_python(own):
         yield f"{lab.name} uses your {lower.name}. To use the given one: {_rename(own, aside)}"
         return
@@ -67,11 +68,6 @@ def _choice_of_solution(lab: Lab, lower: Lab, mine: Path) -> Iterator[str]:
     shutil.rmtree(own, ignore_errors=True)
     if has_python(aside):
         yield f"{lab.name} uses the given {lower.name}. To use yours: {_rename(aside, own)}"
-
-
-def _aside(lab: Lab, mine: Path) -> Path:
-    """Return the folder in which a student keeps a lab while the given solution is in use."""
-    return mine / f"my_{lab.name}"
 
 
 def _rename(source: Path, target: Path) -> str:

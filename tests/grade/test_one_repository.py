@@ -7,9 +7,13 @@ from unittest.mock import patch
 
 import pytest
 
-from labs.archives import unpacking
-from labs.course import inherited_course
+from labs.archives import unpacking, whole_handout
+from labs.course import choices, inherited_course
+from labs.grade.intake.student_entry import StudentEntry
+from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.journal import Journal
+from labs.grade.running.copy_submissions import import_submission
+from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.support.exit_status import BadUsage
 from labs.update.release import CHECKSUM_FILE, write_checksums
 from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, write
@@ -105,10 +109,10 @@ def test_a_lab_that_is_moved_away_and_back_keeps_its_grade(office):
     solve()
     office.lab(GRADE)
     move_on()
-    LAB1.rename(ANN / "mine/my_lab1")
-    assert "mine/my_lab1" in office.lab(COLLECT)
+    LAB1.rename(ANN / "mine/attic")
+    assert "mine/attic" in office.lab(COLLECT)
     assert column() == ["10"]
-    (ANN / "mine/my_lab1").rename(LAB1)
+    (ANN / "mine/attic").rename(LAB1)
     office.lab(COLLECT.replace("03-04", "03-09"))
     assert (column(), journal().runs) == (["10"], {"ann": 1})
 
@@ -119,12 +123,102 @@ def test_late_work_can_be_collected_after_everybody_has_switched_to_a_given_lab(
         solve(top)
     office.lab(GRADE)
     for top in clones:
-        write(top, GOOD, package="lab2_kvpaxos")
-        write_checksums(top)
         move_on(top)
         (top / "mine/lab1_pbservice").rename(top / "mine/my_lab1")
     office.lab(COLLECT)
-    assert column() == ["10", "10"]
+    assert (column(), column("note"), journal().runs) == (["10", "10"], ["", ""], {"ann": 1, "bo": 1})
+
+
+def test_a_late_correction_counts_even_if_the_lab_was_set_aside_afterwards(office):
+    solve()
+    write(ANN / "mine", WEAK)
+    office.lab(GRADE)
+    write(ANN / "mine", GOOD)
+    LAB1.rename(ANN / "mine/my_lab1")
+    office.lab(COLLECT)
+    assert column() == ["8"]
+
+
+def test_a_lab_that_is_set_aside_stays_there_if_a_graded_lab_builds_on_it(tmp_path):
+    write(tmp_path, GOOD, package="my_lab2")
+    both = ["lab2_kvpaxos", "lab3_shardkv"]
+    assert whole_handout.labs_set_aside(inherited_course(), tmp_path, both[:1]) == {"lab2_kvpaxos": "my_lab2"}
+    assert whole_handout.labs_set_aside(inherited_course(), tmp_path, both) == {}
+
+
+def test_a_late_change_to_a_shared_module_is_named_and_the_punctual_work_is_offered(office):
+    solve()
+    office.lab(GRADE)
+    (ANN / "mine/shared.py").write_text("TIMES = 'times.json'\nFOR_LAB_2 = 1")
+    said = office.lab(GRADE, 3)
+    assert "ann: the new hand-in changes shared.py\n" in said
+    office.follow(said)
+    office.lab(COLLECT)
+    assert (column(), journal().ledger.students["ann"].number) == (["10"], 1)
+
+
+def test_a_copy_of_the_given_solution_is_not_taken_for_work(office):
+    for top in (ANN, Path("class/bo")):
+        write(top, GOOD, "staff")
+        hand_out(top)
+    write(ANN / "mine", WEAK)
+    shutil.copytree("class/bo/lab1_pbservice", "class/bo/mine/lab1_pbservice", dirs_exist_ok=True)
+    with patch.object(choices, "_references", lambda *_: ("lab1",)):
+        assert "bo: the graded files are the solution that was handed out" in office.lab(GRADE, 3)
+        before = column()
+        shutil.copytree(ANN / "lab1_pbservice", LAB1, dirs_exist_ok=True)
+        office.lab(GRADE, 3)
+    assert column() == before != ["10", "10"]
+
+
+def test_an_edit_of_a_given_solution_is_named(office):
+    write(ANN, GOOD, package="lab2_kvpaxos")
+    solve()
+    write(ANN, WEAK, package="lab2_kvpaxos")
+    office.lab(GRADE)
+    assert column("note") == ["changes to given files were ignored: lab2_kvpaxos/roles.py"]
+
+
+def write_go(folder, text):
+    for package in ("viewservice", "paxos"):
+        (folder / package).mkdir(parents=True, exist_ok=True)
+        (folder / package / "server.go").write_text(f"package {package} // {text}")
+    (folder / "go.mod").write_text("module labs")
+
+
+@pytest.mark.parametrize(("copy", "has_go_mod"), [("mine_backup", False), ("mine_backup", True), ("mine/new", True)])
+def test_mine_counts_in_go_and_only_copies_of_the_graded_lab_are_named(tmp_path, copy, has_go_mod):
+    top, target = tmp_path / "ann", tmp_path / "taken"
+    (top / "labs").mkdir(parents=True)
+    write_go(top / "mine", "skeleton")
+    write_checksums(top)
+    write_go(top / "mine", "today")
+    write_go(top / copy, "other")
+    if not has_go_mod:
+        (top / "mine/go.mod").unlink()
+    unpacked = unpacking.unpack(inherited_course(), top, target, (), None, ["lab1_pbservice"])
+    assert "today" in (target / "viewservice/server.go").read_text()
+    assert unpacked.remark == f"a second copy of a lab was not graded: {copy}/viewservice"
+
+
+def test_one_clone_with_a_backup_is_no_class(office):
+    solve()
+    shutil.copytree(ANN / "mine", ANN / "mine_backup")
+    office.lab(f"grade {ANN} {OUT}")
+    assert (column("id"), column()) == (["ann"], ["10"])
+
+
+@pytest.mark.slow
+def test_a_late_switch_to_the_given_lab_2_is_a_late_change_of_lab_3(tmp_path):
+    top = tmp_path / "ann"
+    hand_out(top)
+    write(top / "mine", GOOD, package="lab3_shardkv")
+    commit(top, PUNCTUAL)
+    (top / "mine/lab2_kvpaxos").rename(top / "mine/my_lab2")
+    commit(top, LATE)
+    entry = StudentEntry("ann", "ann", top)
+    known = KnownHandIns(Ledger(), tmp_path / "out", ["lab3_shardkv"], [entry])
+    assert import_submission(inherited_course(), entry, known.out, known).commit.startswith(LATE[:10])
 
 
 @pytest.mark.slow

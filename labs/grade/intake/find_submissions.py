@@ -18,6 +18,7 @@ from typing import Final
 
 from labs.archives import unpacking
 from labs.archives.limited_process import SubmissionRefused, run_with_limits
+from labs.archives.whole_handout import WORK_FOLDER
 from labs.course import Course
 from labs.course.submission import CONFIG_FILE
 from labs.go import go_submission
@@ -167,8 +168,10 @@ def _is_submission(course: Course, folder: Path) -> bool:
     """Whether a folder is one submission. It must directly contain a lab, and no other labs or archives.
 
     Without the second condition, a student who hands in a plain file `lab.toml` would turn the whole class into one
-    submission.
+    submission. A whole handout is always one, even with a backup of its `mine/`.
     """
+    if isfile(folder / CHECKSUM_FILE) and isdir(folder / WORK_FOLDER):
+        return True
     packages = course.packages
     if course.given:
         expected = {name.parts[0] for given in course.given.values() for name in given.files}

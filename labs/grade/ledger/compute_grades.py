@@ -22,6 +22,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from labs.course.choices import decode
 from labs.grade.ledger import arrival_times, counted_hand_in, deadlines
 from labs.grade.ledger.facts import (
     Accepted,
@@ -574,6 +575,8 @@ def _unchanged_note(work: Work, results: WorkResults) -> str:
     is_mended_by_staff = results.digest != work.digest and points(results.tests) > 0
     if work.labs != () or results.outcome not in ("graded", "timed out") or is_mended_by_staff:
         return ""
+    if work.choices and decode(work.choices).references and 0 < points(results.tests) == max_points(results.tests):
+        return "the graded files are the solution that was handed out"
     if any(test.ran for test in results.tests):
         return "the graded files are the unchanged skeleton"
     return "the submission has nothing of this lab"

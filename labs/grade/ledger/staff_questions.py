@@ -105,7 +105,16 @@ def _about_time(ledger: Ledger, student: Student) -> Iterator[Question]:
         for label, handed_in in times.items()
         if not deadlines.has_wrong_year(handed_in, ledger.deadline)
     ]
+    if punctual := _last_punctual(ledger, student):  # the late change may be meant for the next lab
+        answers.append(_answer(f"to let the punctual hand-in {punctual} count", student, f"--choose {punctual}"))
     yield _ask(f"the hand-in {arrival.doubt}. {meanwhile}", *answers)
+
+
+def _last_punctual(ledger: Ledger, student: Student) -> int:
+    """Return the number of the last other hand-in that is on time and could count, or 0."""
+    stored = [number for number in _alternatives(ledger, student) if student.history[number - 1].platform is not None]
+    punctual = [number for number in stored if compute_grades.arrival(ledger, student, number).days_late == 0]
+    return max(punctual, default=0)
 
 
 def _about_early_time(ledger: Ledger, student: Student) -> Iterator[Question]:

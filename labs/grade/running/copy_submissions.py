@@ -63,6 +63,8 @@ class Submission:
     is_handout: bool = False
     has_moved_on: bool = False
     """Whether it differs from a known hand-in only outside the graded labs. Then `digest` is that of the known one."""
+    changed: Sequence[str] = ()
+    """If it is a new hand-in from a repository, the sources in which it differs from the one that counts."""
 
     def work(self, graded: Collection[str] = ()) -> Work:
         """Return what the journal records about it, if these packages are graded."""
@@ -138,12 +140,14 @@ def _recognise(
                 submission.fingerprint = same.work.fingerprint
             unpacking.discard(folder)
             shutil.copytree(same.folder, folder, symlinks=True)
+        elif submission.is_handout or submission.commit:
+            submission.changed = run_with_limits(known_hand_ins.changed_sources, course, folder, graded, stored[0])
 
 
 def _unpack(course: Course, entry: StudentEntry, folder: Path, graded: Collection[str]) -> Submission:
     assert entry.source
     try:
-        unpacked = run_with_limits(unpacking.unpack, course, entry.source, folder, entry.only, entry.trusted)
+        unpacked = run_with_limits(unpacking.unpack, course, entry.source, folder, entry.only, entry.trusted, graded)
         submission = Submission(entry, unpacking.digest(folder), remark=unpacked.remark, choices=unpacked.choices)
         submission.is_handout = unpacked.is_handout
         submission.fingerprint = unpacking.fingerprint(folder)
@@ -186,6 +190,9 @@ def _commit_time(
 ) -> str:
     assert entry.source
     files = {origins[file] for file in known_hand_ins.graded_sources(course, folder, graded).values()}
+    for package in graded:  # moving lab 2 aside changes lab 3, too
+        if roles := origins.get(folder / package / "roles.py"):
+            files.update(roles.parent.parent / base / roles.name for base in course.borrows(package))
     return commit_time.last_commit_time(entry.source, entry.only, entry.trusted, files, set(origins.values()) - files)
 
 

@@ -81,3 +81,16 @@ def with_same_sources(
         if any(unpacking.checksum(rest | sources) == stored.work.digest for rest in (others, without_added)):
             return stored
     return None
+
+
+def changed_sources(course: Course, folder: Path, graded: Collection[str], stored: StoredHandIn) -> list[str]:
+    """Return the sources that the submission in `folder` has changed, added or deleted since the `stored` hand-in."""
+    if not stored.folder.is_dir():
+        return []
+    old, new = (_contents(course, each, graded) for each in (stored.folder, folder))
+    return sorted({name for name, _ in old ^ new})
+
+
+def _contents(course: Course, folder: Path, graded: Collection[str]) -> set[tuple[str, bytes]]:
+    files = graded_sources(course, folder, graded).values()
+    return {(str(file.relative_to(folder)), file.read_bytes()) for file in files}
