@@ -30,6 +30,7 @@ from labs.support import paths
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files, copy, copy_all
 from labs.update.install import UpdateResult
+from labs.update.release import Release
 
 HERE: Final = Path(__file__).parent
 WORKFLOW_FILE: Final = ".github/workflows/classroom.yml"
@@ -64,7 +65,7 @@ def handout(
 
     The repository contains the solutions of the labs in `references`. If `compiled` is true, it does not contain their
     source code. `workflow` is the text of a workflow for GitHub that grades each push. `options` are saved for the next
-    `lab handout`. Raises `BadUsage` if the folder has files, but is no earlier handout.
+    `lab handout`; None keeps the saved ones. Raises `BadUsage` if the folder has files, but is no earlier handout.
     """
     check_folder(folder)
     for lab in course.labs:
@@ -77,7 +78,7 @@ def handout(
             (fresh / WORKFLOW_FILE).parent.mkdir(parents=True)
             (fresh / WORKFLOW_FILE).write_text(workflow)
         save_originals(fresh)
-        return publish(course, fresh, folder, options or {})
+        return publish(course, fresh, folder, Release.read(folder).options if options is None else options)
 
 
 def build(

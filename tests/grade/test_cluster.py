@@ -130,10 +130,10 @@ def test_grades_are_the_same_as_on_one_machine_even_if_a_worker_dies(tmp_path: P
         said, _ = grader.communicate(timeout=LIMIT)
     finally:
         grader.kill()
-    assert grader.returncode == 0, said
+    assert grader.returncode == 3, said  # staff have to confirm the 0 for dave
     until(lambda: not any(map(is_alive, orphans)), "the dead worker's tests to stop")
 
-    lab(*words, "--out", tmp_path / "here", status=0)
+    lab(*words, "--out", tmp_path / "here", status=3)
     assert timeless(results(tmp_path / "there")) == timeless(results(tmp_path / "here"))
     assert [each["points"] for each in results(tmp_path / "there").values()] == [6, 4, 6, 0]
     tested = [event["students"] for event in journal(tmp_path / "there") if event["event"] == "tested"]

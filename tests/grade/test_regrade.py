@@ -191,7 +191,7 @@ def test_a_grade_names_the_versions_of_its_tests(graded: Path) -> None:
     journal = graded / "journal.jsonl"
     journal.write_text(journal.read_text().replace(version(inherited_course()), "before"))
     done = lab("regrade", graded, "--student", "bob", "-k", "first_primary")
-    assert "1 of 2 grades are from an older version" in done.stdout
+    assert "2 of 2 grades are from an older version" in done.stdout, "bob keeps older results of the other tests"
     assert {each["version"] for each in results(graded).values()} == {"before", f"before {version(inherited_course())}"}
 
 
