@@ -24,7 +24,7 @@ from common import platforms
 from labs.archives import whole_handout
 from labs.archives.limited_process import SubmissionRefused, is_machine_error
 from labs.course import Course, choices, given_files
-from labs.course.submission import CONFIG_FILE
+from labs.course.submission import CONFIG_FILE, has_python
 from labs.go import go_submission
 from labs.support.exit_status import BadUsage
 from labs.support.files import EXCLUDED_PATHS
@@ -179,11 +179,12 @@ def _take_labs(
 
 
 def _restore_labs_set_aside(course: Course, mine: Path, graded: Collection[str]) -> dict[Path, Path]:
-    """Give `whole_handout.labs_set_aside` their names back. Return the former path of each file."""
+    """Give the graded labs that the student has renamed their names back. Return the former path of each file."""
     former: dict[Path, Path] = {}
-    for package, name in whole_handout.labs_set_aside(course, mine, graded).items():
-        discard(mine / package)  # it has no code
-        former |= _move([(mine / name, package)], mine)
+    for package, name in whole_handout.aside_names(course, graded).items():
+        if has_python(mine / name) and not has_python(mine / package):
+            discard(mine / package)
+            former |= _move([(mine / name, package)], mine)
     return former
 
 

@@ -8,7 +8,7 @@ from typing import Final
 from labs.course import Course
 from labs.course.given_files import files_in
 from labs.course.lab_files import CODE_SUFFIX
-from labs.course.submission import aside_name, has_python
+from labs.course.submission import aside_name
 from labs.go import go_submission
 from labs.update.release import CHECKSUM_FILE, HARNESS_PATHS, digests_of, list_entries
 
@@ -60,18 +60,14 @@ def changed_given_files(course: Course, handout: Path) -> list[Path]:
     return changed
 
 
-def labs_set_aside(course: Course, mine: Path, graded: Collection[str]) -> dict[str, str]:
-    """Return the folder of each graded package that the student has renamed in order to use the given solution.
+def aside_names(course: Course, graded: Collection[str]) -> dict[str, str]:
+    """Return the other name under which each graded package counts. Students rename one to use the given solution.
 
-    If a graded lab builds on this package, it needs the given solution, so the package is left out.
+    If a graded lab builds on a renamed package, it needs the given solution. So such a package is left out.
     """
     borrowed = {base for package in graded for base in course.borrows(package)}
-    folders = {}
-    for package in set(graded) - borrowed:
-        lab = course.lab_of(package)
-        if lab and has_python(mine / aside_name(lab)) and not has_python(mine / package):
-            folders[package] = aside_name(lab)
-    return folders
+    labs = (course.lab_of(package) for package in graded if package not in borrowed)
+    return {lab.package: aside_name(lab) for lab in labs if lab}
 
 
 def copies_with_work(course: Course, handout: Path, used: Collection[Path], graded: Collection[str]) -> list[Path]:

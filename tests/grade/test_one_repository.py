@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+from datetime import datetime
 from pathlib import Path
 from unittest.mock import patch
 
@@ -16,6 +17,7 @@ from labs.grade.running.copy_submissions import import_submission
 from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.support.exit_status import BadUsage
 from labs.update.release import CHECKSUM_FILE, write_checksums
+from tests.commands import lab
 from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, write
 from tests.grade.test_times import commit
 
@@ -139,11 +141,9 @@ def test_a_late_correction_counts_even_if_the_lab_was_set_aside_afterwards(offic
     assert column() == ["8"]
 
 
-def test_a_lab_that_is_set_aside_stays_there_if_a_graded_lab_builds_on_it(tmp_path):
-    write(tmp_path, GOOD, package="my_lab2")
-    both = ["lab2_kvpaxos", "lab3_shardkv"]
-    assert whole_handout.labs_set_aside(inherited_course(), tmp_path, both[:1]) == {"lab2_kvpaxos": "my_lab2"}
-    assert whole_handout.labs_set_aside(inherited_course(), tmp_path, both) == {}
+def test_a_lab_that_is_set_aside_stays_there_if_a_graded_lab_builds_on_it():
+    assert whole_handout.aside_names(inherited_course(), ["lab2_kvpaxos"]) == {"lab2_kvpaxos": "my_lab2"}
+    assert "lab2_kvpaxos" not in whole_handout.aside_names(inherited_course(), ["lab2_kvpaxos", "lab3_shardkv"])
 
 
 def test_a_late_change_to_a_shared_module_is_named_and_the_punctual_work_is_offered(office):
@@ -209,16 +209,46 @@ def test_one_clone_with_a_backup_is_no_class(office):
 
 
 @pytest.mark.slow
-def test_a_late_switch_to_the_given_lab_2_is_a_late_change_of_lab_3(tmp_path):
+def test_a_switch_to_the_given_lab_2_or_back_changes_lab_3_but_not_lab_2(tmp_path):
     top = tmp_path / "ann"
+    own, aside = top / "mine/lab2_kvpaxos", top / "mine/my_lab2"
+    entry = StudentEntry("ann", "ann", top)
+
+    def last_changes(day):
+        """Commit on this day. Return the days on which labs 2 and 3 have last changed."""
+        commit(top, f"2026-03-0{day}T10:00Z")
+        known = [KnownHandIns(Ledger(), tmp_path / "out", [lab], [entry]) for lab in (own.name, "lab3_shardkv")]
+        times = [import_submission(inherited_course(), entry, each.out, each).commit for each in known]
+        return [datetime.fromisoformat(time).day for time in times]
+
     hand_out(top)
     write(top / "mine", GOOD, package="lab3_shardkv")
-    commit(top, PUNCTUAL)
-    (top / "mine/lab2_kvpaxos").rename(top / "mine/my_lab2")
-    commit(top, LATE)
-    entry = StudentEntry("ann", "ann", top)
-    known = KnownHandIns(Ledger(), tmp_path / "out", ["lab3_shardkv"], [entry])
-    assert import_submission(inherited_course(), entry, known.out, known).commit.startswith(LATE[:10])
+    assert last_changes(1) == [1, 1]
+    own.rename(aside)
+    assert last_changes(2) == [1, 2]
+    aside.rename(own)
+    assert last_changes(3) == [1, 3]
+    write(top / "mine", WEAK, package=own.name)
+    own.rename(aside)
+    assert last_changes(4) == [4, 4]
+
+
+def test_work_that_staff_hand_out_later_stays_work(office):
+    solve()
+    office.lab(GRADE)
+    write_checksums(ANN)
+    office.lab(COLLECT)
+    assert column("note") == [""]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("lost", ["lab1_pbservice/roles.py", "*/roles.py"])
+def test_a_grade_names_a_lost_given_file(tmp_path, lost):
+    solve(tmp_path / "ann")
+    for file in tmp_path.glob(f"ann/mine/{lost}"):
+        file.unlink()
+    said = lab("grade", tmp_path / "ann", "--lab", "viewservice", "--out", tmp_path / "out", status=3).stdout
+    assert "the given file lab1_pbservice/roles.py is missing. If" in said
 
 
 @pytest.mark.slow

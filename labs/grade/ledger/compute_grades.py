@@ -579,7 +579,7 @@ def _unchanged_note(work: Work, results: WorkResults) -> str:
         return "the graded files are the solution that was handed out"
     if any(test.ran for test in results.tests):
         return "the graded files are the unchanged skeleton"
-    return "the submission has nothing of this lab"
+    return "no test could run"
 
 
 def _needs_confirmation(ledger: Ledger, student: Student) -> bool:

@@ -11,7 +11,7 @@ from pathlib import Path, PurePath
 from msgspec.structs import replace
 
 from labs import starter
-from labs.archives import commit_time, unpacking
+from labs.archives import commit_time, unpacking, whole_handout
 from labs.archives.limited_process import SubmissionRefused, run_with_limits
 from labs.course import Course, lab_files
 from labs.course.submission import packages
@@ -119,6 +119,9 @@ def _import_attempt(
         submission = _unpack(course, entry, scratch / "files", graded)
         if submission.digest:
             _recognise(course, submission, scratch / "files", graded or submission.packages, stored)
+            # Work stays the student's own, even if a later release hands out the same files.
+            own = {lab for each in stored if each.work.digest == submission.digest for lab in each.work.labs or ()}
+            submission.begun = tuple(lab for lab in submission.packages if lab in (*submission.begun, *own))
             place = submission_store.inactive_folder(submission.work(), out)
             if not place.exists():
                 submission_store.move(scratch / "files", place)
@@ -193,7 +196,8 @@ def _commit_time(
     for package in graded:  # moving lab 2 aside changes lab 3, too
         if roles := origins.get(folder / package / "roles.py"):
             files.update(roles.parent.parent / base / roles.name for base in course.borrows(package))
-    return commit_time.last_commit_time(entry.source, entry.only, entry.trusted, files, set(origins.values()) - files)
+    lab = commit_time.LabFiles(files, set(origins.values()) - files, whole_handout.aside_names(course, graded))
+    return commit_time.last_commit_time(entry.source, entry.only, entry.trusted, lab)
 
 
 # --- which work counts -----------------------------------------------------------------------------------------------
