@@ -8,7 +8,7 @@ from unittest.mock import patch
 
 import pytest
 
-from labs.archives import unpacking, whole_handout
+from labs.archives import lab_search, unpacking, whole_handout
 from labs.course import choices, inherited_course
 from labs.grade.intake.student_entry import StudentEntry
 from labs.grade.ledger.compute_grades import Ledger
@@ -289,7 +289,7 @@ def test_large_files_beside_mine_do_not_matter(office, monkeypatch):
 def test_a_handout_that_an_earlier_release_refused_does_not_become_late(office):
     solve()
     write(ANN / "attic", WEAK)
-    with patch.object(unpacking, "_work_folder", lambda _, tree: tree):
+    with patch.object(lab_search, "work_folder", lambda _, tree: tree):
         office.lab(GRADE, None)
     assert "has no time" in office.lab(COLLECT, 3)
     assert column() == ["10"]

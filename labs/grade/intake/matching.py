@@ -8,7 +8,7 @@ from datetime import datetime
 from os.path import abspath, exists, isdir, relpath
 from pathlib import Path
 
-from labs.archives import unpacking
+from labs.archives import lab_search, unpacking
 from labs.grade.intake import dates, points_column, roster
 from labs.grade.intake.student_entry import StudentEntry
 from labs.grade.intake.submission_owners import OwnerIndex, similar_teams
@@ -218,7 +218,7 @@ def _with_shared_work(team: str, members: EntriesByLine, work: StudentEntry) -> 
 
 def _with_several_works(team: str, members: EntriesByLine, submissions: list[StudentEntry]) -> EntriesByLine:
     """Grade each member who has a submission as a single student, and refuse the other members."""
-    places = ", ".join(_place(work) for work in submissions[: unpacking.MAX_NAMES_SHOWN])
+    places = ", ".join(_place(work) for work in submissions[: lab_search.MAX_NAMES_SHOWN])
     problem = f"team {team} has {len(submissions)} submissions: {places}"
     entries = {}
     for line, member in members.items():

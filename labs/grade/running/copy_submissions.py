@@ -11,7 +11,7 @@ from pathlib import Path, PurePath
 from msgspec.structs import replace
 
 from labs import starter
-from labs.archives import commit_time, unpacking, whole_handout
+from labs.archives import commit_time, lab_search, unpacking, whole_handout
 from labs.archives.limited_process import SubmissionRefused, run_with_limits
 from labs.course import Course, lab_files
 from labs.course.submission import packages
@@ -155,7 +155,7 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path, graded: Collectio
         submission.is_handout = unpacked.is_handout
         submission.fingerprint = unpacking.fingerprint(folder)
     except SubmissionRefused as error:
-        files = ", ".join(shown_part(part.rstrip("/")) for part in entry.only[: unpacking.MAX_NAMES_SHOWN])
+        files = ", ".join(shown_part(part.rstrip("/")) for part in entry.only[: lab_search.MAX_NAMES_SHOWN])
         refused = str(error)
         if len(entry.only) > 1:
             refused += f" ({len(entry.only)} files have the name of this student: {files})"
