@@ -9,18 +9,16 @@ import re
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 from labs.archives import unpacking
 from labs.archives.limited_process import SubmissionRefused
 from labs.archives.whole_handout import WORK_FOLDER
 from labs.course.submission import CONFIG_FILE
 
-MAX_RENAMES: Final = 20
-"""How many commits are searched for one that has done more than to rename a lab's folder."""
 _NEEDED_GIT_FILES: Final = re.compile(
     r"(?P<repository>(.*/)?\.git)/(?P<file>HEAD|shallow|packed-refs|refs/heads/.+|objects/(pack|[0-9a-f]{2})/[\w.-]+)"
 )
@@ -30,33 +28,19 @@ _SKIPPED_PATHS: Final = re.compile(
 )
 
 
-class LabFiles(NamedTuple):
-    """The files of a submission, by their paths in it."""
+def last_commit_time(
+    source: Path, only: tuple[str, ...], trusted: Path | None, files: Collection[Path], others: Collection[Path]
+) -> str:
+    """Return the time of the last commit that has changed `files`, in ISO format, or "". Raises `SubmissionRefused`.
 
-    sources: set[Path]
-    """The sources of the graded labs."""
-    others: set[Path]
-    aside_names: Mapping[str, str]
-    """The folders that students may rename without changing their lab, each with its other name."""
-
-    def moved(self, old_top: Path, new_top: Path) -> "LabFiles":
-        """Return the files below `old_top`, with `new_top` in its place."""
-
-        def move(files: set[Path]) -> set[Path]:
-            return {new_top / file.relative_to(old_top) for file in files if file.is_relative_to(old_top)}
-
-        return LabFiles(move(self.sources), move(self.others), self.aside_names)
-
-
-def last_commit_time(source: Path, only: tuple[str, ...], trusted: Path | None, files: LabFiles) -> str:
-    """Return the time of the last commit that has changed a source, in ISO format, or "". Raises `SubmissionRefused`.
-
-    `unpacking.unpack` explains the other arguments. If git cannot tell when the sources changed, the last commit of all
+    `files` are the sources of the graded labs, and `others` the submission's other files, as paths in `source`.
+    `unpacking.unpack` explains the other arguments. If git cannot tell when the files changed, the last commit of all
     counts. Of several repositories, the latest time counts.
     """
     trusted = trusted or source.parent
     if not only and (clone := _clone_around(source, trusted)):
-        files = files.moved(Path(), Path(os.path.relpath(source, clone)))
+        inner = os.path.relpath(source, clone)
+        files, others = [inner / file for file in files], [inner / file for file in others]
         source = clone
     with (
         tempfile.TemporaryDirectory(prefix="lab-commit-") as folder,
@@ -65,7 +49,7 @@ def last_commit_time(source: Path, only: tuple[str, ...], trusted: Path | None, 
         copies = _RepositoryCopier(Path(folder))
         copies.add(opened, only, unpacking.MAX_ARCHIVE_DEPTH, Path())
         times = [
-            _time(copy, _last_change(copy, files.moved(top, Path())))
+            _time(copy, _last_change(copy, _below(top, files), _below(top, others)))
             for top, copy in copies.repositories.items()
             if (copy / "objects").is_dir()
         ]
@@ -135,6 +119,10 @@ class _RepositoryCopier:
             target.write_bytes(data)
 
 
+def _below(top: Path, files: Collection[Path]) -> set[Path]:
+    return {file.relative_to(top) for file in files if file.is_relative_to(top)}
+
+
 def _git(repository: Path, *words: str, stdin: str = "") -> bytes:
     """Return the output of a command, which is empty if the command fails."""
     if not (git := shutil.which("git")):
@@ -146,36 +134,19 @@ def _git(repository: Path, *words: str, stdin: str = "") -> bytes:
     return b"" if result.returncode else result.stdout
 
 
-def _last_change(repository: Path, files: LabFiles) -> str:
-    """Return the last commit that has changed a source, or has deleted a file of the same kind beside one.
+def _last_change(repository: Path, files: set[Path], others: set[Path]) -> str:
+    """Return the last commit that has changed one of `files`, or has deleted a file of the same kind beside one.
 
     Git skips a merge that leaves these files as they were, such as that of a release.
     """
-    if not files.sources:
+    if not files:
         return "HEAD"
-    sources = set(files.sources)
-    for names in files.aside_names.items():
-        for old, new in (names, names[::-1]):
-            sources |= {Path(*(new if part == old else part for part in file.parts)) for file in files.sources}
     shared = {Path(), Path(WORK_FOLDER)}  # a file that was deleted here may have belonged to any lab
-    paths = {f":(literal){file}" for file in sources}
-    paths |= {f":(glob){file.parent}/*{file.suffix}" for file in sources if file.suffix and file.parent not in shared}
-    paths |= {f":(exclude,literal){file}" for file in files.others}
-    commits = _git(repository, "rev-list", f"-{MAX_RENAMES}", "--stdin", stdin="\n".join(["HEAD", "--", *paths, ""]))
-    places = {str(file if file.parent in shared else file.parent) for file in sources}
-    for commit in commits.decode().split():
-        before, after = (_content(repository, each, places, files.aside_names) for each in (f"{commit}^", commit))
-        if not after or before != after:
-            return commit
-    return "HEAD"
-
-
-def _content(repository: Path, commit: str, places: Collection[str], aside_names: Mapping[str, str]) -> set[str]:
-    """Return the hash and path of each file in these places, as if no folder had been renamed."""
-    listing = os.fsdecode(_git(repository, "ls-tree", "-r", "-z", commit, "--", *places))
-    for name, aside in aside_names.items():
-        listing = listing.replace(f"/{aside}/", f"/{name}/")
-    return set(listing.split("\0")) - {""}
+    paths = {f":(literal){file}" for file in files}
+    paths |= {f":(glob){file.parent}/*{file.suffix}" for file in files if file.suffix and file.parent not in shared}
+    paths |= {f":(exclude,literal){file}" for file in others}
+    commit = _git(repository, "rev-list", "-1", "--stdin", stdin="\n".join(["HEAD", "--", *paths, ""]))
+    return commit.decode().strip() or "HEAD"
 
 
 def _time(repository: Path, commit: str) -> str:

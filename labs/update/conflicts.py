@@ -108,12 +108,13 @@ def _code_before_pull(repository: Path, new: Release, unmerged: set[str]) -> dic
     else:
         return {}
     own = git.names(repository, "ls-tree", "-r", "--name-only", student, "mine")
-    packages = {package_of(name) for name in (*own, *release_in(repository, student).digests)}
+    known = own | release_in(repository, student).digests.keys()
+    present = {package_of(name) for name in own}
     offered = {package_of(name) for name in new.digests}
     before = {}
     for name in git.names(repository, "diff-index", "--cached", "--relative", "--name-only", student, "--", "mine"):
-        package = package_of(name)
-        if package in packages and (new.is_student_code(name) or package not in offered):
+        takes_new_texts = package_of(name) in present & offered
+        if name in known and (new.is_student_code(name) or not takes_new_texts):
             before[name] = git.content(repository, student, name)
     for name in unmerged:
         if f"mine/{name}" in before:  # git has moved it
@@ -122,11 +123,11 @@ def _code_before_pull(repository: Path, new: Release, unmerged: set[str]) -> dic
 
 
 def _is_release(repository: Path, commit: str) -> bool:
-    """Whether a commit has a handout without any work on its code."""
+    """Whether a commit has a handout without any work in `mine/`. A partner's work may be only a report."""
     release = release_in(repository, commit)
-    files = git.names(repository, "ls-tree", "-r", "--name-only", commit, "mine") | release.digests.keys()
-    code = [name for name in files if release.is_student_code(name)]
-    return bool(code) and all(release.lists(name, git.content(repository, commit, name)) for name in code)
+    files = git.names(repository, "ls-tree", "-r", "--name-only", commit, "mine")
+    files |= {name for name in release.digests if release.is_student_code(name)}
+    return bool(files) and all(release.lists(name, git.content(repository, commit, name)) for name in files)
 
 
 def _has_new_lines(repository: Path, name: str, chosen: bytes | None) -> bool:

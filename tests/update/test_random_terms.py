@@ -84,6 +84,17 @@ class Term:
             file = file.with_name(f"new{self.step}.py")
         elif self.random.random() < 0.3 and clone is self.clones[0]:
             file = clone.folder / "README.md"
+        self._write(clone, file)
+
+    def write_report(self, clone):
+        self._write(clone, clone.folder / f"mine/reports/{clone.folder.name}.md")
+
+    def begin_lab_3(self, _clone):
+        """Perhaps before its release."""
+        self._write(self.clones[0], self.clones[0].folder / "mine/lab3_shardkv/shardkv/server.py")
+
+    def _write(self, clone, file):
+        file.parent.mkdir(parents=True, exist_ok=True)
         append(file, f"# work {self.step}\n")
         clone.work[file.relative_to(clone.folder)] = (self.step, file.read_bytes())
         commit(clone.folder)
@@ -147,8 +158,9 @@ class Term:
 def test_no_step_of_a_term_harms_the_work(built, tmp_path, seed):
     random = Random(seed)
     term = Term(built, tmp_path, random)
-    actions = [term.release, term.edit, term.update, term.pull, term.merge, term.lose_given_file]
-    for action in random.choices(actions, weights=[4, 5, 4, 3, 4, 1], k=STEPS):
+    weights = {term.release: 4, term.update: 4, term.pull: 3, term.merge: 4}
+    weights |= {term.edit: 3, term.write_report: 2, term.begin_lab_3: 1, term.lose_given_file: 1}
+    for action in random.choices(list(weights), list(weights.values()), k=STEPS):
         term.step += 1
         clone = random.choice(term.clones)
         print(term.step, action.__name__, clone.folder.name)
