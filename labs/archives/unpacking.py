@@ -23,10 +23,10 @@ from typing import IO, Final, NamedTuple, NoReturn
 from common import platforms
 from labs.archives import lab_search, whole_handout
 from labs.archives.limited_process import SubmissionRefused, is_machine_error
-from labs.course import Course, choices, given_files
-from labs.course.submission import has_python
+from labs.course import Course, choices, given_files, lab_switch
 from labs.support.files import EXCLUDED_PATHS
 from labs.support.text import printable_filename, shown_part
+from labs.update.release import SWITCHED_OFF_FILE
 
 MAX_UNPACKED_BYTES: Final = 100 * 2**20
 """The greatest total size of an unpacked submission."""
@@ -147,7 +147,6 @@ def _take_labs(
     handed_out = whole_handout.unchanged_files(handout) if handout else set()
     work = lab_search.work_folder(course, tree.folder)
     is_handout = work != tree.folder
-    renamed = _restore_labs_set_aside(course, work, graded) if is_handout else {}
     labs = lab_search.labs_in(course, work)
     used = [folder for folder, _ in labs]
     _check_unused(course, tree, only, used)
@@ -161,8 +160,8 @@ def _take_labs(
         remarks.append(f"a second copy of a lab was not graded: {lab_search.listed(copies, tree.folder)}")
     if edited:
         remarks.append(f"changes to given files were ignored: {lab_search.listed(edited, tree.folder)}")
-    moved = _move(labs or [(work, "")], target)  # if there is no lab, keep everything as it is
-    origins = {file: renamed.get(origin, origin) for file, origin in moved.items()}
+    origins = _move(labs or [(work, "")], target)  # if there is no lab, keep everything as it is
+    _set_switches(course, target, graded, origins)
     discard(tree.folder)
     return Unpacked(
         remark="; ".join(filter(None, remarks)),
@@ -173,14 +172,17 @@ def _take_labs(
     )
 
 
-def _restore_labs_set_aside(course: Course, mine: Path, graded: Collection[str]) -> dict[Path, Path]:
-    """Give the graded labs that the student has renamed their names back. Return the former path of each file."""
-    former: dict[Path, Path] = {}
-    for package, name in whole_handout.aside_names(course, graded).items():
-        if has_python(mine / name) and not has_python(mine / package):
-            discard(mine / package)
-            former |= _move([(mine / name, package)], mine)
-    return former
+def _set_switches(course: Course, folder: Path, graded: Collection[str], origins: dict[Path, Path]) -> None:
+    """Switch a graded lab on, unless another graded lab needs the given solution instead. This updates `origins`."""
+    borrowed = {base for package in graded for base in course.borrows(package)}
+    for package in course.packages:
+        if not lab_switch.is_off(folder / package):
+            continue
+        on, off = folder / package / lab_switch.INIT_FILE, folder / package / SWITCHED_OFF_FILE
+        if origins.pop(on, None):  # git has brought it back
+            on.unlink()
+        if package in graded and package not in borrowed and not on.exists():
+            origins[off.rename(on)] = origins.pop(off)
 
 
 def _take_claim(course: Course, tree: Path) -> str:

@@ -8,7 +8,6 @@ from typing import Final
 from labs.course import Course
 from labs.course.given_files import files_in
 from labs.course.lab_files import CODE_SUFFIX
-from labs.course.submission import aside_name
 from labs.go import go_submission
 from labs.update.release import CHECKSUM_FILE, HARNESS_PATHS, digests_of, list_entries
 
@@ -58,16 +57,6 @@ def changed_given_files(course: Course, handout: Path) -> list[Path]:
             if name in given and not any((name, digest) in listed for digest in _digests(file)):
                 changed.append(file)
     return changed
-
-
-def aside_names(course: Course, graded: Collection[str]) -> dict[str, str]:
-    """Return the other name under which each graded package counts. Students rename one to use the given solution.
-
-    If a graded lab builds on a renamed package, it needs the given solution. So such a package is left out.
-    """
-    borrowed = {base for package in graded for base in course.borrows(package)}
-    labs = (course.lab_of(package) for package in graded if package not in borrowed)
-    return {lab.package: aside_name(lab) for lab in labs if lab}
 
 
 def copies_with_work(course: Course, handout: Path, used: Collection[Path], graded: Collection[str]) -> list[Path]:

@@ -10,6 +10,7 @@
 * `mistakes`, `freedoms`: Tables of changes to a lab's solution. Its tests must notice mistakes, and accept freedoms.
 * `submission`: The labs in a student's folder.
 * `lab_files`: The files of a submission that a lab uses, for `lab pack`, hand-ins and `--watch`.
+* `lab_switch`: Lets lab 3 use the given lab 2 while the student keeps their own.
 * `choices`: The choices of a handout, which an archive records for the grader.
 * `given_files`: Combines the staff's own skeleton with the editable files of a submission.
 * `tracebacks`: Separates the code of tests and servers from the code of the harness.

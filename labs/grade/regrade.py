@@ -178,6 +178,8 @@ def _accept(journal: Journal, request: RegradeOptions, what: str) -> int:
     """Answer the open questions of one kind for the chosen students, or else for all."""
     grades = journal.grades
     students = with_teammates(request.students or grades, grades)
+    if what == "zero" and not request.students:  # points for a copy of the given solution need the student's name
+        students = tuple(name for name in students if not grades[name].points)
     fact = held_grades.acceptance(journal.ledger, what, (grades[name] for name in students))
     if fact == Accepted():
         print(f"No open question is answered by --accept {what}")

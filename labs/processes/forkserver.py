@@ -47,11 +47,10 @@ from common.checks import check_request
 from common.wire import Request, reply_type
 from labs.course import inherited_course
 from labs.course.exception_hints import with_error_summary
-from labs.course.submission import WITHHELD_VARIABLE
+from labs.course.submission import WITHHELD_VARIABLE, earlier_solutions
 from labs.course.tracebacks import user_traceback
 from labs.processes import process_control
 from labs.support.files import remove_tree
-from labs.support.paths import packages_folder
 from labs.traces.message_shapes import Shape, shapes_of_solution
 
 BLOCK_SIZE: Final = 512
@@ -336,7 +335,7 @@ def _import_package(package: str, folders: list[str], seconds: float) -> str | N
         lab.load(lab.messages)
     # The messages and the fork server's own modules are already imported, so a submission cannot replace them.
     sys.path[:0] = folders
-    sys.path += [str(lab.solution) for lab in earlier_labs if lab.solution != packages_folder().resolve()]
+    sys.path += earlier_solutions(inherited_course(), package, folders)
     if withheld := os.environ.get(WITHHELD_VARIABLE):
         sys.meta_path.insert(0, SubmissionPackageFinder(withheld.split(), folders))
     # During the import, the fork server would not notice that the socket closes.

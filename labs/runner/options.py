@@ -20,6 +20,7 @@ from labs.cluster.programs import is_program
 from labs.course import Course, inherited_course
 from labs.course.submission import default_submission
 from labs.scoring.pass_rate import POLICIES, Policy
+from labs.support import paths
 from labs.support.exit_status import BadUsage
 
 C = TypeVar("C", bound=Callable[..., Any])
@@ -226,8 +227,11 @@ class TestOptions:
     def lends(self) -> tuple[str, ...] | None:
         """The labs whose reference solutions the submission may build on.
 
-        None means all, which is the default without the sandbox. With `--reference ""`, there are none.
+        None means all, which is the default without the sandbox. With `--reference ""`, there are none. A handout has
+        only the solutions that its course gives, so there the sandbox gets them all, too.
         """
+        if self.reference is None and self.sandbox and paths.is_handout():
+            return tuple(self.course.known)
         return None if self.reference is None and not self.sandbox else lab_names(self.reference)
 
     @property

@@ -12,10 +12,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, Literal
 
-from labs.course import Course, editions
+from labs.course import Course, editions, lab_switch
 from labs.course.given_files import submission_files
 from labs.course.manifest import MANIFEST_FILE, Lab
-from labs.course.submission import commands
+from labs.course.submission import SwitchedOff, commands
 from labs.go import go_submission
 from labs.starter import adapt_assignments
 from labs.support.exit_status import BadUsage
@@ -71,6 +71,8 @@ def _lab_named(course: Course, name: str) -> Lab:
 def restore_given(course: Course, name: str, folder: Path, language: Language | None = None) -> list[Path]:
     """Add the given files that a begun lab has lost, and return them. Raises `BadUsage`."""
     lab = _lab_named(course, name)
+    if lab_switch.is_off(folder / lab.package):
+        raise SwitchedOff(lab.name, folder / lab.package)
     present = _language_in(folder, lab)
     if lab.package in course.given or language not in (None, present) or not _is_begun(course, lab, folder, present):
         return []

@@ -8,14 +8,15 @@ from contextlib import suppress
 from pathlib import Path
 
 from labs import starter
-from labs.course import Course
+from labs.course import Course, lab_switch
 from labs.course.manifest import Lab
-from labs.course.submission import aside_name, has_python
+from labs.course.submission import has_python
 from labs.starter.official_files import describe_changes
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
 from labs.support.paths import command, root
 from labs.update.conflicts import conflicted_files
+from labs.update.release import SWITCHED_OFF_FILE
 from labs.update.update_command import warn_of_outdated_assignments
 
 
@@ -34,14 +35,11 @@ def _notices(course: Course, targets: Sequence[str], mine: Path | None) -> Itera
     if conflicted := conflicted_files(root()):
         yield f"Warning: git has left a conflict in {min(conflicted)}. Run: {command()} update"
     for lab in _labs(course, targets):
-        if starter.outdated_skeleton(course, lab, mine):
+        if not lab_switch.is_off(mine / lab.package) and starter.outdated_skeleton(course, lab, mine):
             renew = f"{command()} new {lab.name} {shlex.quote(str(mine))}"
             yield f"{lab.name} has a newer skeleton. Unless your partner has begun it, run: {renew}"
-        own, aside = mine / lab.package, mine / aside_name(lab)
-        if targets and has_python(aside) and not has_python(own):
-            yield f"You have set your {lab.name} aside. To test it: {_rename(aside, own)}"
         for lower in course.used_labs(lab.package)[1:]:
-            if has_python(root() / lower.package) and has_python(own):
+            if has_python(root() / lower.package) and has_python(mine / lab.package):
                 yield from _choice_of_solution(lab, lower, mine)
 
 
@@ -56,23 +54,15 @@ def _labs(course: Course, targets: Sequence[str]) -> list[Lab]:
 
 def _choice_of_solution(lab: Lab, lower: Lab, mine: Path) -> Iterator[str]:
     """Say whether a lab runs on the student's `lower` lab or on the course's, and how to switch."""
-    own, aside = mine / lower.package, mine / aside_name(lower)
-    if has_python(own):
-        yield f"{lab.name} uses your {lower.name}. To use the given one: {_rename(own, aside)}"
-        return
-    # Python would import a folder without code as an empty package. After a partner has switched, git leaves one with
-    # only `__pycache__` behind.
-    if all_files(own):
-        rename = _rename(own, mine / f"{lower.name}_notes")
-        raise BadUsage(f"{own} has no code, but hides the given {lower.name}. Rename it: {rename}")
-    shutil.rmtree(own, ignore_errors=True)
-    if has_python(aside):
-        yield f"{lab.name} uses the given {lower.name}. To use yours: {_rename(aside, own)}"
-
-
-def _rename(source: Path, target: Path) -> str:
-    """Return a command that renames a folder. A plain `mv` would move it into a `target` that exists."""
-    move = shlex.join(["mv", str(source), str(target)])
-    if not target.exists():
-        return move
-    return f"{_rename(target, target.with_name(f'{target.name}_old'))} && {move}"
+    own = mine / lower.package
+    if lab_switch.is_off(own):
+        yield f"{lab.name} uses the given {lower.name}. To use yours: {lab_switch.command_on(own)}"
+    elif has_python(own):
+        yield f"{lab.name} uses your {lower.name}. To use the given one: {lab_switch.command_off(own)}"
+    # Python would import a folder without code as an empty package. If a partner has moved the code away, git leaves
+    # one with only `__pycache__` behind.
+    elif all_files(own):
+        switch = shlex.join(["touch", str(own / SWITCHED_OFF_FILE)])
+        raise BadUsage(f"{own} has no code, but hides the given {lower.name}. To use that, run: {switch}")
+    else:
+        shutil.rmtree(own, ignore_errors=True)

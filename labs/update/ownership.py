@@ -6,7 +6,7 @@ from pathlib import Path, PurePath
 from labs.support.files import all_files
 from labs.update import git
 from labs.update.originals import HandedOut
-from labs.update.release import Release, content_of, package_of
+from labs.update.release import SWITCHED_OFF_FILE, Release, content_of, package_of
 
 
 class Ownership:
@@ -60,6 +60,8 @@ class Ownership:
         if path.suffix != ".py":
             return bool(neighbours)
         if not any(each.endswith(".py") for each in neighbours):
+            return False
+        if path.name == "__init__.py" and str(path.with_name(SWITCHED_OFF_FILE)) in self._code:
             return False
         package = package_of(name)
         if path.name == "roles.py":  # it would make the tests run the lab in Python

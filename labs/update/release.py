@@ -23,6 +23,8 @@ HARNESS_PATHS: Final = (
 """Files and folders that are always replaced. All other files are replaced only if the student has not changed them."""
 TEXT_SUFFIXES: Final = (".md", ".pdf", ".svg", ".png", ".jpg")
 """The endings of assignments and their pictures."""
+SWITCHED_OFF_FILE: Final = "__init__.off"
+"""The name of a package's `__init__.py` while the student uses the given solution (`labs.course.lab_switch`)."""
 _LIST_ENTRY: Final = re.compile(r"^([0-9a-f]{64})  (?!/|\.\./|.*/\.\./)([^\r\n]+)", re.MULTILINE)
 """A hash, and a path that stays inside the handout."""
 

@@ -1,5 +1,6 @@
 """Grade lab 1 from repositories that hold all labs of a term."""
 
+import re
 import shutil
 import subprocess
 from datetime import datetime
@@ -8,8 +9,9 @@ from unittest.mock import patch
 
 import pytest
 
-from labs.archives import lab_search, unpacking, whole_handout
+from labs.archives import lab_search, unpacking
 from labs.course import choices, inherited_course
+from labs.course.submission import packages
 from labs.grade.intake.student_entry import StudentEntry
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.journal import Journal
@@ -25,6 +27,7 @@ ANN = Path("class/ann")
 LAB1 = ANN / "mine/lab1_pbservice"
 GRADE = f"grade class {OUT} {DUE}"
 COLLECT = "grade class --out out --handed-in '2026-03-04 09:00'"
+LAB2, LAB3 = "lab2_kvpaxos", "lab3_shardkv"
 PUNCTUAL, LATE = "2026-03-01T10:00Z", "2026-03-04T14:14Z"
 
 
@@ -49,6 +52,10 @@ def move_on(top=ANN):
     write(top / "mine", WEAK, package="lab2_kvpaxos")
     (top / "mine/paxos_helper.py").touch()
     (top / "mine/lab1_pbservice/README.md").write_text("A corrected assignment")
+
+
+def switch_off(package):
+    (package / "__init__.py").rename(package / "__init__.off")
 
 
 def journal():
@@ -126,24 +133,35 @@ def test_late_work_can_be_collected_after_everybody_has_switched_to_a_given_lab(
     office.lab(GRADE)
     for top in clones:
         move_on(top)
-        (top / "mine/lab1_pbservice").rename(top / "mine/my_lab1")
+        switch_off(top / "mine/lab1_pbservice")
     office.lab(COLLECT)
     assert (column(), column("note"), journal().runs) == (["10", "10"], ["", ""], {"ann": 1, "bo": 1})
 
 
-def test_a_late_correction_counts_even_if_the_lab_was_set_aside_afterwards(office):
+def test_a_late_correction_counts_even_if_the_lab_was_switched_off_afterwards(office):
     solve()
     write(ANN / "mine", WEAK)
     office.lab(GRADE)
     write(ANN / "mine", GOOD)
-    LAB1.rename(ANN / "mine/my_lab1")
+    switch_off(LAB1)
     office.lab(COLLECT)
     assert column() == ["8"]
 
 
-def test_a_lab_that_is_set_aside_stays_there_if_a_graded_lab_builds_on_it():
-    assert whole_handout.aside_names(inherited_course(), ["lab2_kvpaxos"]) == {"lab2_kvpaxos": "my_lab2"}
-    assert "lab2_kvpaxos" not in whole_handout.aside_names(inherited_course(), ["lab2_kvpaxos", "lab3_shardkv"])
+@pytest.mark.parametrize("is_back", [False, True])
+@pytest.mark.parametrize(
+    ("graded", "usable"), [([LAB2], [LAB2, LAB3]), ([LAB3], [LAB3]), ([LAB2, LAB3], [LAB3]), ([], [LAB3])]
+)
+def test_a_lab_is_switched_on_only_to_grade_it_even_if_git_has_undone_the_switch(tmp_path, graded, usable, is_back):
+    source, target = tmp_path / "ann", tmp_path / "taken"
+    for package in (LAB2, LAB3):
+        write(source, GOOD, package=package)
+    switch_off(source / LAB2)
+    if is_back:
+        (source / LAB2 / "__init__.py").touch()
+    unpacking.unpack(inherited_course(), source, target, (), None, graded)
+    assert packages(inherited_course(), target) == usable
+    assert (target / LAB2 / "__init__.py").exists() == (LAB2 in usable)
 
 
 def test_a_late_change_to_a_shared_module_is_named_and_the_punctual_work_is_offered(office):
@@ -155,6 +173,16 @@ def test_a_late_change_to_a_shared_module_is_named_and_the_punctual_work_is_offe
     office.follow(said)
     office.lab(COLLECT)
     assert (column(), journal().ledger.students["ann"].number) == (["10"], 1)
+
+
+def test_earlier_late_work_is_offered_too(office):
+    solve()
+    office.lab(GRADE)
+    (ANN / "mine/shared.py").write_text("# late")
+    office.lab(COLLECT)
+    (ANN / "mine/shared.py").write_text("# for lab 2")
+    office.follow(office.lab(GRADE, 3).partition("1 grade has changed")[0])
+    assert column() == ["8"]
 
 
 def test_a_copy_of_the_given_solution_is_not_taken_for_work(office):
@@ -169,6 +197,8 @@ def test_a_copy_of_the_given_solution_is_not_taken_for_work(office):
         shutil.copytree(ANN / "lab1_pbservice", LAB1, dirs_exist_ok=True)
         office.lab(GRADE, 3)
     assert column() == before != ["10", "10"]
+    office.lab(re.search("take these points away: lab (.*)", office.lab("regrade out --accept zero", 3))[1], 3)
+    assert column() == [before[0], "0"]
 
 
 def test_an_edit_of_a_given_solution_is_named(office):
@@ -211,7 +241,7 @@ def test_one_clone_with_a_backup_is_no_class(office):
 @pytest.mark.slow
 def test_a_switch_to_the_given_lab_2_or_back_changes_lab_3_but_not_lab_2(tmp_path):
     top = tmp_path / "ann"
-    own, aside = top / "mine/lab2_kvpaxos", top / "mine/my_lab2"
+    own = top / "mine" / LAB2
     entry = StudentEntry("ann", "ann", top)
 
     def last_changes(day):
@@ -224,12 +254,12 @@ def test_a_switch_to_the_given_lab_2_or_back_changes_lab_3_but_not_lab_2(tmp_pat
     hand_out(top)
     write(top / "mine", GOOD, package="lab3_shardkv")
     assert last_changes(1) == [1, 1]
-    own.rename(aside)
+    switch_off(own)
     assert last_changes(2) == [1, 2]
-    aside.rename(own)
+    (own / "__init__.off").rename(own / "__init__.py")
     assert last_changes(3) == [1, 3]
     write(top / "mine", WEAK, package=own.name)
-    own.rename(aside)
+    switch_off(own)
     assert last_changes(4) == [4, 4]
 
 
@@ -248,7 +278,16 @@ def test_a_grade_names_a_lost_given_file(tmp_path, lost):
     for file in tmp_path.glob(f"ann/mine/{lost}"):
         file.unlink()
     said = lab("grade", tmp_path / "ann", "--lab", "viewservice", "--out", tmp_path / "out", status=3).stdout
-    assert "the given file lab1_pbservice/roles.py is missing. If" in said
+    assert "the given file lab1_pbservice/roles.py is missing" in said
+
+
+@pytest.mark.slow
+def test_a_lab_that_is_switched_off_gets_no_silent_zero_beside_lab_3(tmp_path):
+    for package in (LAB2, LAB3):
+        write(tmp_path / "ann", GOOD, package=package)
+    switch_off(tmp_path / "ann" / LAB2)
+    options = ("--lab", "paxos", "--lab", "shardmaster", "--reference", "lab2", "--out", tmp_path / "out")
+    assert "refused: the student has switched" in lab("grade", tmp_path / "ann", *options, status=3).stdout
 
 
 @pytest.mark.slow

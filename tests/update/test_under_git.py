@@ -15,6 +15,7 @@ from tests.update.repositories import append, commit, sh, update
 pytestmark = pytest.mark.slow
 
 RSM = "mine/lab2_kvpaxos/paxosrsm/rsm.py"
+SWITCH = "mv mine/lab2_kvpaxos/__init__.py mine/lab2_kvpaxos/__init__.off"
 PULL = "git pull --no-rebase --allow-unrelated-histories ../course main"
 
 
@@ -66,12 +67,16 @@ def test_a_student_switches_to_the_given_lab_2_and_back(student):
     with_own = simulate(student)
     assert with_own.returncode == 1
     sh(student, re.search("To use the given one: (.*)", with_own.stderr)[1])
-    (student / "mine/lab2_kvpaxos/paxos/__pycache__").mkdir(parents=True)  # as in a partner's clone
     update(student, "../course")
     with_given = simulate(student)
     assert with_given.returncode == 0
-    assert not (student / "mine/lab2_kvpaxos").exists()
-    sh(student, re.search("To use yours: (.*)", with_given.stderr)[1])
+    for options in ([], ["--sandbox"]):
+        assert lab_of(student, "test", "shardmaster::test_basic", "-n", 0, *options).returncode == 0
+    packed = lab_of(student, "pack", "lab3")
+    assert (packed.returncode, "Packed from mine: lab3_shardkv\n" in packed.stdout) == (0, True)
+    back = re.search("To use yours: (.*)", with_given.stderr)[1]
+    assert simulate(student, "paxos").stderr.endswith(f"To switch back, run: {back}\n")
+    sh(student, back)
     assert not sh(student, "git diff work -- mine/lab2_kvpaxos")
 
 
@@ -119,6 +124,56 @@ def test_a_conflict_between_partners_is_left_to_them(student):
     assert (student / RSM).read_text() == before
     assert f"UU {RSM}" in sh(student, "git status --porcelain")
     assert "Git has left a conflict here" in simulate(student, "kvpaxos::test_basic").stdout
+
+
+def test_a_partner_who_has_only_written_a_report_is_not_taken_for_a_release(student, published):
+    sh(student, f"git checkout -qb partner release1 && ./lab update {published}/course")
+    (student / "mine/report.md").write_text("Our design")
+    commit(student)
+    sh(student, "git checkout -q main && git merge partner", status=1)
+    update(student)
+    assert (student / "mine/report.md").read_text() == "Our design"
+    assert not sh(student, "git diff work --diff-filter=a -- 'mine/lab2_kvpaxos/*.py'")
+
+
+def test_a_pull_brings_the_skeleton_of_a_lab_that_was_begun_early(student):
+    sh(student, "git reset -q --hard release1")
+    (student / RSM).parent.mkdir(parents=True)
+    append(student / RSM, "# early")
+    commit(student)
+    sh(student, PULL, status=1)
+    update(student)
+    assert sh(student, "git diff release3 --name-only").split() == [RSM]
+    assert (student / RSM).read_text() == "# early"
+
+
+@pytest.mark.parametrize("has_conflict", [False, True])
+def test_a_switch_to_the_given_lab_2_survives_a_pull_after_an_update(student, published, has_conflict):
+    sh(student, f"git reset -q --hard release1 && ./lab update {published / ('second' if has_conflict else 'course')}")
+    sh(student, SWITCH)
+    commit(student)
+    sh(student, PULL, status=int(has_conflict))
+    update(student)
+    copy_all(glob_files(ROOT, ["lab3_shardkv/**/*.py"]), student / "mine")
+    if not has_conflict:  # git has brought the file back
+        sh(student, re.search("given solution, run: (.*)", simulate(student).stderr)[1])
+    assert simulate(student).returncode == 0
+
+
+def test_a_switch_merges_with_a_partners_work_on_lab_2(student):
+    append(student / "mine/lab2_kvpaxos/paxos/server.py", "# a change to a given file")
+    commit(student)
+    sh(student, f"git tag -f work && git checkout -qb partner release3 && {SWITCH}")
+    commit(student)
+    sh(student, "git merge --no-edit work")
+    assert "Nothing needed a repair" in update(student)
+    assert sh(student, "git diff work --name-only -- mine/lab2_kvpaxos").split() == [SWITCH.split()[-1]]
+
+
+def test_a_folder_that_git_has_left_behind_does_not_hide_the_given_lab_2(student):
+    sh(student, f"{PULL} && cd mine && mv lab2_kvpaxos old && mkdir -p lab2_kvpaxos/paxos/__pycache__")
+    copy_all(glob_files(ROOT, ["lab3_shardkv/**/*.py"]), student / "mine")
+    assert simulate(student).returncode == 0
 
 
 def test_a_corrected_skeleton_is_offered_only_for_a_lab_that_is_not_begun(student, published, tmp_path):

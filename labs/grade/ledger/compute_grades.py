@@ -535,7 +535,8 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
     if student.legacy_grade and (student.legacy_grade.points, student.legacy_grade.max_points) != (total, maximum):
         before = student.legacy_grade.points
     unchanged = _unchanged_note(work, results) if ledger.compared else ""
-    is_doubtful = bool(unchanged) or results.outcome == "refused"
+    has_lost_points_by_hand = bool(corrections) and points(tests) > 0 >= total  # staff have decided, then
+    is_doubtful = (bool(unchanged) or results.outcome == "refused") and not has_lost_points_by_hand
     return Grade(
         id=work.id,
         name=work.name,

@@ -53,8 +53,12 @@ def about_zero(grade: Grade) -> Iterator[Question]:
     if grade.is_unconfirmed:
         why = f"the work was refused: {grade.note}" if grade.outcome == "refused" else grade.note
         text = f"{why.rstrip('.')}. If the student has other files, as on another branch, grade those"
-        answer = Answer(f"to give {grade.points:g} points", f"{option('student', grade.id)} --accept zero")
-        yield Question(text, answer.options, [answer])
+        student = option("student", grade.id)
+        answers = [Answer(f"to give {grade.points:g} points", f"{student} --accept zero")]
+        if grade.points:
+            reason = option("reason", "handed out by the course")
+            answers.append(Answer("to take these points away", f"{student} {option('add', '-100%')} {reason}"))
+        yield Question(text, answers[0].options, answers)
 
 
 def acceptance(ledger: Ledger, what: str, grades: Iterable[Grade]) -> Accepted:

@@ -105,16 +105,19 @@ def _about_time(ledger: Ledger, student: Student) -> Iterator[Question]:
         for label, handed_in in times.items()
         if not deadlines.has_wrong_year(handed_in, ledger.deadline)
     ]
-    if punctual := _last_punctual(ledger, student):  # the late change may be meant for the next lab
-        answers.append(_answer(f"to let the punctual hand-in {punctual} count", student, f"--choose {punctual}"))
+    if earlier := _last_with_time(ledger, student):  # the late change may be meant for the next lab
+        answers.append(_answer(f"to let the earlier hand-in {earlier} count", student, f"--choose {earlier}"))
     yield _ask(f"the hand-in {arrival.doubt}. {meanwhile}", *answers)
 
 
-def _last_punctual(ledger: Ledger, student: Student) -> int:
-    """Return the number of the last other hand-in that is on time and could count, or 0."""
-    stored = [number for number in _alternatives(ledger, student) if student.history[number - 1].platform is not None]
-    punctual = [number for number in stored if compute_grades.arrival(ledger, student, number).days_late == 0]
-    return max(punctual, default=0)
+def _last_with_time(ledger: Ledger, student: Student) -> int:
+    """Return the number of the last earlier hand-in that could count and whose lateness is known, or 0."""
+    for number in reversed(_alternatives(ledger, student)):
+        is_stored = student.history[number - 1].platform is not None
+        is_known = compute_grades.arrival(ledger, student, number).days_late is not None
+        if number < student.number and is_stored and is_known:
+            return number
+    return 0
 
 
 def _about_early_time(ledger: Ledger, student: Student) -> Iterator[Question]:

@@ -11,9 +11,9 @@ from pathlib import Path, PurePath
 from msgspec.structs import replace
 
 from labs import starter
-from labs.archives import commit_time, lab_search, unpacking, whole_handout
+from labs.archives import commit_time, lab_search, unpacking
 from labs.archives.limited_process import SubmissionRefused, run_with_limits
-from labs.course import Course, lab_files
+from labs.course import Course, lab_files, lab_switch
 from labs.course.submission import packages
 from labs.grade.intake import platforms
 from labs.grade.intake.platforms.download_format import LatenessSource
@@ -193,11 +193,17 @@ def _commit_time(
 ) -> str:
     assert entry.source
     files = {origins[file] for file in known_hand_ins.graded_sources(course, folder, graded).values()}
-    for package in graded:  # moving lab 2 aside changes lab 3, too
-        if roles := origins.get(folder / package / "roles.py"):
-            files.update(roles.parent.parent / base / roles.name for base in course.borrows(package))
-    lab = commit_time.LabFiles(files, set(origins.values()) - files, whole_handout.aside_names(course, graded))
-    return commit_time.last_commit_time(entry.source, entry.only, entry.trusted, lab)
+    others = set(origins.values()) - files
+    borrowed = {base for package in graded for base in course.borrows(package)}
+    for package in graded:  # a switch to the given lab 2 changes lab 3, but not lab 2
+        init = folder / package / lab_switch.INIT_FILE
+        if init not in origins:
+            continue
+        place = origins[init].parent
+        files.update(place.parent / base / init.name for base in course.borrows(package))
+        if package not in borrowed and not starter.has_code(init):
+            others.update((place / init.name, origins[init]))
+    return commit_time.last_commit_time(entry.source, entry.only, entry.trusted, files, others)
 
 
 # --- which work counts -----------------------------------------------------------------------------------------------
