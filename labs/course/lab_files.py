@@ -105,7 +105,7 @@ def _files(code: Path, chosen: Iterable[str]) -> FileMap:
 
 
 def _lab_folders(course: Course, code: Path) -> set[str]:
-    """Return the names of the folders that hold a lab of their own, such as `lab2_kvpaxos` and `my_lab2`."""
+    """Return the names of the folders that hold a lab of their own, such as `lab2_kvpaxos` and a backup of it."""
     return {*course.packages, *(file.parent.name for file in code.glob("*/roles.py"))}
 
 

@@ -28,6 +28,7 @@ CORRECTED = (
     *("lab", "setup.cfg", "README.md", "labs/update/install.py", "labs/support/files.py"),
     *("mine/*/README.md", "mine/*/*/server.py", "mine/*/*/clerk.py", "mine/*/roles.py"),
 )
+SWITCH = "mine/lab2_kvpaxos/__init__.py"
 STEPS = 25
 
 
@@ -93,6 +94,15 @@ class Term:
         """Perhaps before its release."""
         self._write(self.clones[0], self.clones[0].folder / "mine/lab3_shardkv/shardkv/server.py")
 
+    def switch_lab_2(self, clone):
+        """To the given lab 2, or back."""
+        on, off = clone.folder / SWITCH, (clone.folder / SWITCH).with_suffix(".off")
+        if off.exists():
+            off.replace(on)
+        elif on.exists():
+            on.replace(off)
+        commit(clone.folder)
+
     def _write(self, clone, file):
         file.parent.mkdir(parents=True, exist_ok=True)
         append(file, f"# work {self.step}\n")
@@ -144,7 +154,10 @@ class Term:
         for number in range(1, clone.release + 1):
             release = self.releases[number]
             for name in filter(release.is_student_code, release.digests):
-                assert Path(name) in clone.work or release.lists(name, content_of(clone.folder / name)), name
+                file = clone.folder / name
+                if name == SWITCH and not file.exists():
+                    file = file.with_suffix(".off")
+                assert Path(name) in clone.work or release.lists(name, content_of(file)), name
 
     def _wrong_official_files(self, clone):
         release = self.releases[clone.release]
@@ -159,7 +172,7 @@ def test_no_step_of_a_term_harms_the_work(built, tmp_path, seed):
     random = Random(seed)
     term = Term(built, tmp_path, random)
     weights = {term.release: 4, term.update: 4, term.pull: 3, term.merge: 4}
-    weights |= {term.edit: 3, term.write_report: 2, term.begin_lab_3: 1, term.lose_given_file: 1}
+    weights |= {term.edit: 3, term.write_report: 2, term.begin_lab_3: 1, term.switch_lab_2: 2, term.lose_given_file: 1}
     for action in random.choices(list(weights), list(weights.values()), k=STEPS):
         term.step += 1
         clone = random.choice(term.clones)
