@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from labs.archives import build_artifacts, unpacking
 from labs.archives.limited_process import SubmissionRefused, run_with_limits
 from labs.building import BuildFailed, NotBuilt, build_submission, diagnosis, source_copy
-from labs.course import Course, choices, lab_files
+from labs.course import Course, choices, lab_files, lab_switch
 from labs.course.submission import SubmissionCommand, check_runnable, code_folder, commands, packages, unused_changes
 from labs.go import go_submission
 from labs.presubmit import checks
@@ -100,6 +100,9 @@ def _make_archive(course: Course, package: str, original: Path, out: Path, unpac
     shown = packed_tops if has_own_build else {os.path.dirname(part) or part for part in parts}
     print(f"Packed from {original}: {', '.join(sorted(shown))}")
     unused = top_names - packed_tops
+    if switched := sorted(name for name in unused & set(course.borrows(package)) if lab_switch.is_off(code / name)):
+        print(f"Not packed, because you have switched to the given solution: {', '.join(switched)}")
+        unused.difference_update(switched)
     if go_submission.is_root(code):  # the grader has its own kit, and the package's folder has only the assignment
         unused -= {"kit", *course.packages}
     if others := sorted(name for name in unused if not name.startswith(".")):

@@ -161,7 +161,7 @@ def _take_labs(
     if edited:
         remarks.append(f"changes to given files were ignored: {lab_search.listed(edited, tree.folder)}")
     origins = _move(labs or [(work, "")], target)  # if there is no lab, keep everything as it is
-    _set_switches(course, target, graded, origins)
+    remarks += [f"the student uses the given {base}" for base in _set_switches(course, target, graded, origins)]
     discard(tree.folder)
     return Unpacked(
         remark="; ".join(filter(None, remarks)),
@@ -172,8 +172,11 @@ def _take_labs(
     )
 
 
-def _set_switches(course: Course, folder: Path, graded: Collection[str], origins: dict[Path, Path]) -> None:
-    """Switch a graded lab on, unless another graded lab needs the given solution instead. This updates `origins`."""
+def _set_switches(course: Course, folder: Path, graded: Collection[str], origins: dict[Path, Path]) -> list[str]:
+    """Switch a graded lab on, unless another graded lab needs the given solution instead. This updates `origins`.
+
+    Return the packages that are replaced by a given solution.
+    """
     borrowed = {base for package in graded for base in course.borrows(package)}
     for package in course.packages:
         if not lab_switch.is_off(folder / package):
@@ -183,6 +186,7 @@ def _set_switches(course: Course, folder: Path, graded: Collection[str], origins
             on.unlink()
         if package in graded and package not in borrowed and not on.exists():
             origins[off.rename(on)] = origins.pop(off)
+    return sorted(base for base in borrowed if lab_switch.is_off(folder / base))
 
 
 def _take_claim(course: Course, tree: Path) -> str:

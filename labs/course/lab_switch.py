@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.support.exit_status import BadUsage
+from labs.update import git
 from labs.update.release import SWITCHED_OFF_FILE
 
 INIT_FILE: Final = "__init__.py"
@@ -22,18 +23,29 @@ def is_off(package: Path) -> bool:
 
 def command_off(package: Path) -> str:
     """Return the command that switches a package off."""
-    return shlex.join(["mv", str(package / INIT_FILE), str(package / SWITCHED_OFF_FILE)])
+    return _rename(package / INIT_FILE, package / SWITCHED_OFF_FILE)
 
 
 def command_on(package: Path) -> str:
     """Return the command that switches a package on again."""
-    return shlex.join(["mv", str(package / SWITCHED_OFF_FILE), str(package / INIT_FILE)])
+    return _rename(package / SWITCHED_OFF_FILE, package / INIT_FILE)
+
+
+def _rename(old: Path, new: Path) -> str:
+    """After a plain `mv`, `git commit -a` would record only that the old file is gone."""
+    program = ["git", "mv", "-f"] if new.exists() else ["git", "mv"]
+    return shlex.join([*(program if old.name in git.tracked(old.parent) else ["mv"]), str(old), str(new)])
 
 
 def check(package: Path) -> None:
     """Raise `BadUsage` if a package is both on and off. A pull that follows `lab update` brings the old file back."""
-    if is_off(package) and (package / INIT_FILE).exists():
-        raise BadUsage(
-            f"{package} is switched off, but its {INIT_FILE} is back. "
-            f"To go on with the given solution, run: {command_off(package)}"
-        )
+    on, off = package / INIT_FILE, package / SWITCHED_OFF_FILE
+    if not (on.is_file() and off.is_file()):
+        return
+    first = ""
+    if on.read_bytes().splitlines() != off.read_bytes().splitlines():
+        first = f"It differs from {off.name}, so first copy your changes from there into it. "
+    raise BadUsage(
+        f"{package} is switched off, but its {on.name} is back. {first}"
+        f"To go on with the given solution, run: {command_off(package)}"
+    )

@@ -15,6 +15,7 @@ from labs.starter.official_files import describe_changes
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
 from labs.support.paths import command, root
+from labs.update import git
 from labs.update.conflicts import conflicted_files
 from labs.update.release import SWITCHED_OFF_FILE
 from labs.update.update_command import warn_of_outdated_assignments
@@ -57,8 +58,12 @@ def _choice_of_solution(lab: Lab, lower: Lab, mine: Path) -> Iterator[str]:
     own = mine / lower.package
     if lab_switch.is_off(own):
         yield f"{lab.name} uses the given {lower.name}. To use yours: {lab_switch.command_on(own)}"
+        tracked = git.tracked(own)
+        if tracked and SWITCHED_OFF_FILE not in tracked:
+            yield f"Warning: git does not know of the switch yet. Run: git add {shlex.quote(str(own))}"
     elif has_python(own):
-        yield f"{lab.name} uses your {lower.name}. To use the given one: {lab_switch.command_off(own)}"
+        if (own / lab_switch.INIT_FILE).is_file():  # otherwise the runner says how to restore it
+            yield f"{lab.name} uses your {lower.name}. To use the given one: {lab_switch.command_off(own)}"
     # Python would import a folder without code as an empty package. If a partner has moved the code away, git leaves
     # one with only `__pycache__` behind.
     elif all_files(own):

@@ -8,6 +8,8 @@ from typing import Final
 
 from labs.support.exit_status import BadUsage
 
+_GIT: Final = ("git", "--literal-pathspecs", "-c", "core.fsmonitor=")
+"""The folder may be a submission, whose settings could otherwise make git start a program."""
 _BOTH_SIDES: Final = ("--full-history", "--date-order", "--ignore-missing", "HEAD", "MERGE_HEAD", "REBASE_HEAD")
 """Selects the history of the current branch, and that of an unfinished merge or rebase."""
 
@@ -15,7 +17,7 @@ _BOTH_SIDES: Final = ("--full-history", "--date-order", "--ignore-missing", "HEA
 def output(folder: Path, *arguments: str) -> bytes | None:
     """Return the output of a git command. Return None if it fails, for example because this is no repository."""
     try:
-        return subprocess.check_output(["git", "--literal-pathspecs", *arguments], cwd=folder, stderr=subprocess.PIPE)
+        return subprocess.check_output([*_GIT, *arguments], cwd=folder, stderr=subprocess.PIPE)
     except (OSError, subprocess.CalledProcessError):
         return None
 

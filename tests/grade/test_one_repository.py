@@ -159,7 +159,8 @@ def test_a_lab_is_switched_on_only_to_grade_it_even_if_git_has_undone_the_switch
     switch_off(source / LAB2)
     if is_back:
         (source / LAB2 / "__init__.py").touch()
-    unpacking.unpack(inherited_course(), source, target, (), None, graded)
+    unpacked = unpacking.unpack(inherited_course(), source, target, (), None, graded)
+    assert unpacked.remark == (f"the student uses the given {LAB2}" if LAB3 in graded else "")
     assert packages(inherited_course(), target) == usable
     assert (target / LAB2 / "__init__.py").exists() == (LAB2 in usable)
 

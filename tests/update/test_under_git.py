@@ -67,6 +67,7 @@ def test_a_student_switches_to_the_given_lab_2_and_back(student):
     with_own = simulate(student)
     assert with_own.returncode == 1
     sh(student, re.search("To use the given one: (.*)", with_own.stderr)[1])
+    assert "R  mine/lab2_kvpaxos/__init__.py -> " in sh(student, "git status --porcelain")
     update(student, "../course")
     with_given = simulate(student)
     assert with_given.returncode == 0
@@ -158,6 +159,14 @@ def test_a_switch_to_the_given_lab_2_survives_a_pull_after_an_update(student, pu
     if not has_conflict:  # git has brought the file back
         sh(student, re.search("given solution, run: (.*)", simulate(student).stderr)[1])
     assert simulate(student).returncode == 0
+
+
+def test_a_switch_without_git_is_not_forgotten(student):
+    sh(student, f"{PULL} && {SWITCH} && git commit -qam switched")
+    sh(student, re.search("switch yet. Run: (.*)", simulate(student).stderr)[1])
+    assert sh(student, "git status --porcelain") == f"A  {SWITCH.split()[-1]}\n"
+    (student / SWITCH.split()[1]).write_text("# another version")
+    assert "first copy your changes" in simulate(student).stderr
 
 
 def test_a_switch_merges_with_a_partners_work_on_lab_2(student):
