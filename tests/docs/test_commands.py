@@ -20,6 +20,7 @@ from labs.go import go_submission
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
 from tests.commands import ROOT, forked, planted
+from tests.update.repositories import commit
 
 pytestmark = pytest.mark.slow
 
@@ -110,6 +111,7 @@ def create(place, project):
         project.with_name("course.toml").write_text(f"labs = {names}")
         handout(read_course(str(project.parent)), project.with_name("published"), language=place)
         shutil.copytree(project.with_name("published"), project)
+        commit(project)
         assert not [page for page in project.glob("mine/*/*.md") if "lab new" in page.read_text()]
 
 
