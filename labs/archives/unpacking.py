@@ -144,7 +144,7 @@ def _take_labs(
     """Move the labs of an unpacked submission to `target`, and discard the rest."""
     claim = _take_claim(course, tree.folder)
     handout = lab_search.handout_in(tree.folder)
-    handed_out = whole_handout.unchanged_files(handout) if handout else set()
+    handed_out = whole_handout.listed_digests(handout) if handout else set()
     work = lab_search.work_folder(course, tree.folder)
     is_handout = work != tree.folder
     labs = lab_search.labs_in(course, work)
@@ -168,7 +168,7 @@ def _take_labs(
         choices=claim,
         origins={file: origin.relative_to(tree.folder) for file, origin in origins.items()},
         is_handout=is_handout,
-        unchanged={file for file, origin in origins.items() if origin in handed_out},
+        unchanged=whole_handout.unchanged_files(origins, handed_out),
     )
 
 

@@ -37,13 +37,17 @@ def has_code(folder: Path) -> bool:
     return any(CODE_SUFFIX.fullmatch(name.suffix) for name in files_in(folder))
 
 
-def unchanged_files(handout: Path) -> set[Path]:
-    """Return the files whose content was handed out, if we believe the handout's own list.
+def listed_digests(handout: Path) -> set[str]:
+    """Return the hashes of the files that were handed out, if we believe the handout's own list."""
+    return {digest for _, digest in _checksums(handout)}
+
+
+def unchanged_files(files: Iterable[Path], listed: set[str]) -> set[Path]:
+    """Return those of the `files` whose content has one of the `listed` hashes.
 
     Their names do not matter: students move skeletons, and copy a given solution into `mine/`.
     """
-    listed = {digest for _, digest in _checksums(handout)}
-    return {file for file in files_in(handout).values() if not listed.isdisjoint(_digests(file))}
+    return {file for file in files if listed and not listed.isdisjoint(_digests(file))}
 
 
 def changed_given_files(course: Course, handout: Path) -> list[Path]:
