@@ -41,6 +41,7 @@ Staff's commands:
 * `handout`: `lab handout` makes a repository for students, and `lab new-lab` a first lab for staff.
 * `mistakes`: `lab mistakes` and `lab freedoms` test the tests, with wrong and with correct solutions. Also `lab demo`.
 * `benchmark`: The measurements of `lab bench`.
+* `dev_commands`: `lab check` and `lab manual`, for work on this project.
 
 The command line:
 

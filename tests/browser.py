@@ -3,7 +3,6 @@
 If Chromium is not installed, these tests are skipped. In CI, they fail.
 """
 
-import os
 from collections.abc import Iterator
 from typing import Final
 
@@ -11,6 +10,7 @@ import pytest
 from playwright.sync_api import Browser, ConsoleMessage, Dialog, Page, Request
 
 from labs.report.headless_browser import NOT_INSTALLED_MESSAGE, chromium, find_executable
+from tests.programs import missing
 
 LOCAL: Final = ("file:", "data:", "blob:", "about:", "http://127.0.0.1:", "ws://127.0.0.1:")
 
@@ -19,9 +19,7 @@ LOCAL: Final = ("file:", "data:", "blob:", "about:", "http://127.0.0.1:", "ws://
 def browser() -> Iterator[Browser]:
     """One browser for all tests of a file. It is closed afterwards, because other tests need their own event loop."""
     if not find_executable():
-        if os.environ.get("CI") == "true":
-            pytest.fail(NOT_INSTALLED_MESSAGE)
-        pytest.skip(NOT_INSTALLED_MESSAGE)
+        missing(NOT_INSTALLED_MESSAGE)
     with chromium() as started:
         yield started
 

@@ -25,6 +25,7 @@ from labs.runner.order import long_first
 from labs.runner.pytest_plugin import variant_of
 from tests import commands
 from tests.editing import edit as edit
+from tests.programs import need
 from tests.simulating import run
 
 pytest.register_assert_rewrite("tests.story.subjects")  # so that its failures show values, as those of a test do
@@ -51,7 +52,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Func
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Let only tests with a mark run commands, so that the quick check stays quick."""
+    """Let only tests with a mark run commands, so that the quick check stays quick. Look for the needed programs."""
+    for mark in item.iter_markers("needs"):
+        need(*mark.args)
     commands.is_allowed = bool(item.get_closest_marker("slow") or item.get_closest_marker("command"))
 
 
@@ -73,12 +76,13 @@ def _is_long(item: pytest.Function) -> bool:
 def pytest_configure(config: pytest.Config) -> None:
     """Undo settings that the tests and their child processes would inherit from the shell.
 
-    Some variables force colours even without a terminal. If pytest runs in the background or under nohup, it also
-    ignores some signals that the tests need.
+    Some variables force colours even without a terminal, and those of a GitHub workflow are for the workflow's own
+    steps. If pytest runs in the background or under nohup, it also ignores some signals that the tests need.
     """
     gc.set_threshold(10_000)  # with the default of 700, tests that parse files spend much time in collections
-    for name in ("FORCE_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE"):
-        os.environ.pop(name, None)
+    for name in list(os.environ):
+        if name in ("FORCE_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE") or name.startswith("GITHUB_"):
+            del os.environ[name]
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
@@ -95,6 +99,7 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.disable_unused_snapshots = True
     config.addinivalue_line("markers", "command(*names): the quick check's test of these commands, from end to end")
     config.addinivalue_line("markers", "long: takes a minute or more with `lab check --full`, so it starts first")
+    config.addinivalue_line("markers", "needs(*programs): is skipped without these programs, or fails in CI")
     config.addinivalue_line("markers", "sampled: only the first case runs without `lab check --full`")
     config.addinivalue_line("markers", "slow: starts programs or takes long, so only `lab check --full` runs it")
     config.addinivalue_line(

@@ -24,8 +24,8 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v6
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version: ${{ matrix.python }}
       - run: .ci/test-python python ${{ matrix.dependencies }}
@@ -36,17 +36,28 @@ jobs:
   # The tests of the sandbox need root and namespaces, and the runner's user has neither. Also, .ci/run installs
   # packages by their names in Debian.
   full:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [scripts, pythons, harness, grading, docs, graded, solutions, go]
     runs-on: ubuntu-24.04
     container:
       image: buildpack-deps:bookworm
       options: --privileged --init
-    timeout-minutes: 120
+    timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v6
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/checkout@v7
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: apt-get update -qq && apt-get install -y -qq python3-venv
       - name: Own the checkout, or git refuses to read it
         run: chown -R root .
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
+      - name: Keep the result and the time of each test
+        if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v7
+        with:
+          name: tests-${{ matrix.part }}
+          path: build/tests.xml
+          if-no-files-found: ignore

@@ -33,8 +33,8 @@ STAFF_COMMANDS = {
     "regrade": "grade",
     "mistakes": "mistakes",
     "freedoms": "mistakes",
-    "check": "dev_commands.py",
-    "manual": "dev_commands.py",
+    "check": "dev_commands",
+    "manual": "dev_commands",
     "mutants": "mistakes",
     "bench": "benchmark",
 }

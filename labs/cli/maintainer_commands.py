@@ -24,19 +24,25 @@ def manual(out: Path | None, opens: bool) -> int:
 
 
 @lab.command(has_course=False)
+@click.argument("paths", nargs=-1, type=Path, metavar="[PATH]...")
 @click.option("-n", "workers", type=click.IntRange(min=0), help="Tests to run in parallel.  [default: by the cores]")
 @click.option("--seeds", type=click.IntRange(min=1), default=1, show_default=True, help="Seeds for each graded test.")
-@click.option("--full", is_flag=True, help="Run all tests, as CI does.")
+@click.option("--full", is_flag=True, help="Also run the slow tests, as CI does.")
 @click.option("--quick", is_flag=True, hidden=True)  # the default
-def check(workers: int | None, seeds: int, full: bool, quick: bool) -> int:
+def check(paths: tuple[Path, ...], workers: int | None, seeds: int, full: bool, quick: bool) -> int:
     """Check this project: lint, types and tests.
 
-    Without --full, it leaves out the long studies. Of the tests that start commands, real servers or a browser, it runs
-    one for each command.
+    \b
+    lab check labs/story              only the tests of this package, which are in tests/story
+    lab check common tests/cluster    several packages, folders or files
+    lab check                         the tests of all packages
+
+    Lint and types always cover the whole project. Without --full, the long studies are left out. Of the tests that
+    start commands, real servers or a browser, one runs for each command.
     """
     from labs import dev_commands
 
-    return dev_commands.run(workers, seeds, quick or not full)
+    return dev_commands.run(workers, seeds, quick or not full, paths)
 
 
 @lab.command(short_help="Find changes of the reference that no test notices.", has_course=False)

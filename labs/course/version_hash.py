@@ -11,7 +11,7 @@ from labs.support.paths import HARNESS_FOLDER, lab_folders, packages_folder
 @cache
 def version(course: Course) -> str:
     """Return a hash of all code that decides about points. It is the same in a checkout, a wheel and their handouts."""
-    parts = ("grade", "handout", "mistakes", "benchmark", "dev_commands.py", "graded", "runner/pytest_entry")
+    parts = ("grade", "handout", "mistakes", "benchmark", "dev_commands", "graded", "runner/pytest_entry")
     left_out = {*(HARNESS_FOLDER / name for name in parts), *lab_folders()}
     files = {}
     for file in (*all_files(packages_folder() / "common"), *all_files(HARNESS_FOLDER)):

@@ -48,7 +48,7 @@ SETTINGS_FILES: Final = {
     "launch.json": ".vscode/launch.json",
 }
 """The settings of students' tools. Maps each file in our folder `settings/` to its path in a handout."""
-STAFF_ONLY_PATHS: Final = ("labs/benchmark", "labs/dev_commands.py", "labs/handout", "labs/mistakes")
+STAFF_ONLY_PATHS: Final = ("labs/benchmark", "labs/dev_commands", "labs/handout", "labs/mistakes")
 """Parts of the harness that only staff need. Students get neither these parts nor the commands that use them."""
 
 

@@ -1,12 +1,10 @@
 """Small submissions for real toolchains. Each passes `TEST`."""
 
 import json
-import os
 import shlex
-import shutil
 from pathlib import Path
 
-import pytest
+from tests.programs import need
 
 TEST = "viewservice::test_first_primary"
 SERVERS = {file.name: file.read_text(encoding="utf-8") for file in Path(__file__).with_name("servers").iterdir()}
@@ -46,14 +44,6 @@ PROJECTS = {
     ),
     "javac": ("javac -d classes View.java", "java -cp classes View", {"View.java": SERVERS["View.java"]}),
 }
-IN_CI = ("make", "cc", "cargo", "go")
-
-
-def need(*programs):
-    """Skip the test without these programs. CI installs some of them, and must not skip those."""
-    for program in programs:
-        if not shutil.which(program):
-            (pytest.fail if os.environ.get("CI") and program in IN_CI else pytest.skip)(f"{program} is not installed")
 
 
 def write(folder, build, command, files):

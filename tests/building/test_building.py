@@ -25,7 +25,8 @@ from labs.course.tracebacks import filter_traceback
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
-from tests.building.projects import need, write
+from tests.building.projects import write
+from tests.programs import need
 
 COURSE = read_course("")
 MAKES = "cat source > server && chmod +x server"

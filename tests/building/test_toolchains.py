@@ -13,8 +13,9 @@ import pytest
 from labs.archives.pack import pack
 from labs.course import read_course
 from labs.presubmit import checks
-from tests.building.projects import PROJECTS, TEST, C, need, project, write
+from tests.building.projects import PROJECTS, TEST, C, project, write
 from tests.commands import lab
+from tests.programs import need
 
 COURSE = read_course("")
 COMPILES = "-pthread -o server view.c first.c"

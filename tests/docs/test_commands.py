@@ -19,6 +19,7 @@ from labs.course import built_in_labs, read_course
 from labs.go import go_submission
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
+from tests import programs
 from tests.commands import ROOT, forked, planted
 from tests.update.repositories import commit
 
@@ -30,7 +31,7 @@ PAGES = {"checkout": (*GUIDES, "lab?_*/*.md"), "python": (*GUIDES, "mine/*/*.md"
 CODE = re.compile(r"(?ms)^ *```(\w*)[^\n]*\n(.*?)^ *```$|`([^`]+)`")
 COMMAND = re.compile(r"(\w+=\S+ )*(\./lab|\.venv/bin/(?!python$)|(lab|cd|git|go|mypy|node|pip|pytest|python3?)\s)")
 SAVED_FILE = re.compile(r"(?s)Save this[^`]* as `(\S+)`.*?```python\n(.*?)```")
-SKIPPED = re.compile(r"lab check( --full)?$|lab manual$|pip install |pip wheel |^git pull |^go (test|env -w|1\.\d+)$")
+SKIPPED = re.compile(r"lab check( |$)|lab manual$|pip install |pip wheel |^git pull |^go (test|env -w|1\.\d+)$")
 """Commands that take too long, those that `tests/update` runs, and words of Go that a page only mentions."""
 
 FAILURE = "example/pbservice/test_old_primary_serves_no_gets/1"
@@ -166,7 +167,7 @@ def test_every_documented_command_runs(place, tmp_path):
     if found := "\n".join(failures(project, pages)):
         pytest.fail(found, pytrace=False)
     if missing:
-        pytest.skip(f"the pages that need {' and '.join(missing)} were left out")
+        programs.missing(f"the pages that need {' and '.join(missing)} were left out")
 
 
 @pytest.mark.parametrize("page", ["Run `./lab test raft::Z`.", "```sh\n./lab show --nothing  # why\n```", "`lab tset`"])

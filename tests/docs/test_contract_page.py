@@ -4,7 +4,6 @@ import asyncio
 import json
 import re
 import shlex
-import shutil
 import uuid
 from collections.abc import Iterator
 from contextlib import closing
@@ -21,6 +20,7 @@ from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
 from labs.support.paths import packages_folder
 from tests.docs.contract_page import TEXT, Block, Frame, blocks, exchanges
+from tests.programs import need
 
 SOON: Final = 20.0
 NODE: Final = Path(__file__).parents[2] / "examples" / "lab1-node"
@@ -95,8 +95,7 @@ def fork_server(request: pytest.FixtureRequest) -> Iterator[ForkServerClient]:
     if request.param == "reference":
         fork_server = ForkServerClient(package, run, [packages_folder()])
     else:
-        if shutil.which("node") is None:
-            pytest.skip("node is not installed, so no server in JavaScript can be started")
+        need("node")
         fork_server = ForkServerClient(package, run, command=commands(inherited_course(), NODE)[package])
     yield fork_server
     fork_server.close()

@@ -4,7 +4,6 @@ To run all graded tests: ./lab test lab1 --submission examples/lab1-node
 """
 
 import asyncio
-import shutil
 import subprocess
 import sys
 import uuid
@@ -35,7 +34,7 @@ SOON: Final = 60.0
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.anyio,
-    pytest.mark.skipif(shutil.which("node") is None, reason="node is not installed"),
+    pytest.mark.needs("node"),
 ]
 
 

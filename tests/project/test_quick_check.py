@@ -1,15 +1,19 @@
-"""Which tests `lab check` runs, with and without `--full`."""
+"""Which tests `lab check` runs: for a path, and with and without `--full`."""
 
 import re
 from contextlib import nullcontext
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 
 from labs import cli, dev_commands
+from labs.dev_commands import selection
+from labs.support.exit_status import BadUsage
 from tests import commands
 from tests.commands import ROOT, python
 
+TEST_FILES = [file.relative_to(ROOT) for top in ("tests", "examples") for file in ROOT.glob(f"{top}/**/test_*.py")]
 PRINT_COMMAND_MARKS = """
 def pytest_report_collectionfinish(items):
     return [f"command: {name}" for item in items for mark in item.iter_markers("command") for name in mark.args]
@@ -26,11 +30,90 @@ def test_each_command_has_one_quick_test(tmp_path):
     assert sorted(marked) == sorted(set(cli.lab.commands) - {"check", "manual"})
 
 
+@pytest.fixture
+def check(tmp_path, monkeypatch):
+    """Run `lab check` with tools that only pretend. Return its exit status and the commands that it has started.
+
+    The pretended pytest selects one test in each file, except in the folder `dropped`. The tool `failing` fails.
+    """
+    monkeypatch.chdir(ROOT)
+    monkeypatch.setattr(dev_commands, "JUNIT_FILE", str(tmp_path / "tests.xml"))
+    monkeypatch.setattr(dev_commands, "_install", lambda *_: None)
+    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)  # the check removes it, and this puts it back
+
+    def run(*words, dropped="", failing=""):
+        started = []
+
+        def start(command, *_):
+            started.append(command)
+            files = [file for file in TEST_FILES if not (dropped and file.is_relative_to(dropped))]
+            cases = "".join(f'<testcase classname="{".".join(file.with_suffix("").parts)}"/>' for file in files)
+            (tmp_path / "tests.xml").write_text(f"<testsuites><testsuite>{cases}</testsuite></testsuites>")
+            return nullcontext(Mock(wait=lambda: int(command[0] == failing)))
+
+        monkeypatch.setattr(dev_commands, "_start", start)
+        return cli.lab.main(["check", *words], standalone_mode=False), started
+
+    return run
+
+
+def paths_in(command):
+    return [word for word in command if word.startswith(("tests", "examples"))]
+
+
 @pytest.mark.parametrize(("flags", "quick"), [([], True), (["--full"], False)])
-def test_only_the_quick_check_leaves_tests_out(flags, quick, monkeypatch):
-    monkeypatch.setattr(dev_commands, "run", dev_commands.steps)
-    steps = cli.lab.main(["check", *flags], standalone_mode=False)
-    assert ("--quick" in steps["tests"]) == quick
+def test_only_the_quick_check_leaves_tests_out(flags, quick, check):
+    status, (*_, tests) = check(*flags)
+    assert (status, "--quick" in tests) == (0, quick)
+    assert paths_in(tests) == ["examples/raft", "examples/transactions", "tests"]
+
+
+@pytest.mark.parametrize(
+    ("paths", "tests"),
+    [
+        ("labs/story", "tests/story"),
+        ("labs/story/ labs/story/lines.py tests/story/subjects.py", "tests/story"),
+        ("labs/grade/ledger common", "tests/common tests/grade"),
+        ("tests/project/test_help.py", "tests/project/test_help.py"),
+        ("tests/project/test_help.py labs/doctor.py", "tests/project"),
+        ("lab1_pbservice/pbservice/core.py", "tests/graded/lab1 tests/lab1_pbservice"),
+        ("lab1_pbservice/README.md", "tests/docs tests/stages"),
+        ("tests/graded/lab2/mistakes", "tests/graded/lab2 tests/lab_helpers tests/solutions"),
+        ("tests/graded/mit2015", "tests/editions tests/lab_helpers"),
+        ("examples/raft", "examples/raft tests/examples"),
+        ("docs/tools README.md", "tests/docs"),
+        (".ci setup.cfg labs/cli", "tests/project"),
+        ("tests/commands.py", "examples/raft examples/transactions tests"),
+    ],
+)
+def test_a_path_gets_lint_types_and_its_own_tests(paths, tests, check):
+    status, started = check(*paths.split())
+    assert status == 0
+    assert {"ruff", "lint-imports", "mypy"} <= {command[0] for command in started}
+    assert paths_in(started[-1]) == tests.split()
+
+
+def test_each_package_of_the_harness_has_tests_of_its_own():
+    packages = [file.parent for file in ROOT.glob("labs/*/__init__.py")]
+    others = {each.name for each in packages if selection.tests_for([each]) != [Path("tests", each.name)]}
+    assert others == {"cli", "dev_commands"}
+
+
+def test_a_path_starts_at_the_current_folder(check, monkeypatch):
+    monkeypatch.chdir(ROOT / "labs/story")
+    assert paths_in(check(".", "../report")[1][-1]) == ["tests/report", "tests/story"]
+
+
+@pytest.mark.parametrize(("path", "message"), [("story", "such as labs/story"), ("..", "not in the checkout")])
+def test_a_wrong_path_is_refused(path, message, check):
+    with pytest.raises(BadUsage, match=message):
+        check(path)
+
+
+@pytest.mark.parametrize("tool", ["ruff", "mypy", "pytest"])
+def test_the_tests_run_after_a_failed_step_and_the_check_fails(tool, check):
+    status, (*_, last) = check("labs/story", failing=tool)
+    assert (status, last[0]) == (1, "pytest")
 
 
 def test_a_test_without_a_mark_cannot_run_a_command():
@@ -49,16 +132,15 @@ def test_marks_select_the_simulation_and_the_first_sampled_case(options):
     assert re.findall(r"\S+::\S+", done.stdout) == [f"{graded}[sim]", f"{sampled}[both-2]"]
 
 
-@pytest.mark.parametrize("dropped", ["", "tests/grade", "tests/graded/lab2", "examples/raft"])
-def test_the_check_fails_if_a_folder_has_no_selected_test(dropped, tmp_path, monkeypatch, capsys):
-    files = [file.relative_to(ROOT) for top in ("tests", "examples") for file in ROOT.glob(f"{top}/**/test_*.py")]
-    modules = [".".join(file.with_suffix("").parts) for file in files if str(file.parent) != dropped]
-    cases = "".join(f'<testcase classname="{module}" name="test_it"/>' for module in modules)
-    (tmp_path / "tests.xml").write_text(f"<testsuites><testsuite>{cases}</testsuite></testsuites>")
-    monkeypatch.setattr(dev_commands, "JUNIT_FILE", str(tmp_path / "tests.xml"))
-    monkeypatch.setenv("COLUMNS", "120")
-    monkeypatch.setattr(dev_commands, "_install", lambda *_: None)
-    monkeypatch.setattr(dev_commands, "_start", lambda *_: nullcontext(Mock(wait=lambda: 0)))
-    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)  # the check removes it, and this puts it back
-    assert dev_commands.run(workers=1, seeds=1, quick=True) == (1 if dropped else 0)
-    assert re.findall(r"no test in (\S+)\.", capsys.readouterr().out) == dropped.split()
+@pytest.mark.parametrize(
+    ("path", "dropped"),
+    [
+        *((".", folder) for folder in ("tests/grade", "tests/graded/lab2", "examples/raft")),
+        ("labs/story", "tests/story"),
+        ("tests/go/test_vet.py", "tests/go/test_vet.py"),
+    ],
+)
+def test_the_check_fails_if_a_folder_has_no_selected_test(path, dropped, check, capsys):
+    status, _ = check(path, dropped=dropped)
+    assert status == 1
+    assert f"no test in {dropped}. Add --full" in capsys.readouterr().out

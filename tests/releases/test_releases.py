@@ -264,7 +264,7 @@ def test_a_simulated_run_of_go_opens(files_since_0_6):
     assert "the counter gave 5, expected 6" in (run / "report.html").read_text()
 
 
-@pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
+@pytest.mark.needs("go")
 @pytest.mark.slow
 def test_a_shrunk_run_of_go_replays_its_late_lock(files_since_0_6):
     shrunk = files_since_0_6 / "go/shrunk.json"

@@ -89,7 +89,7 @@ def test_plain_pytest_refuses_to_run_without_assertions(folder):
     assert "Python skips the checks of the tests" in done.stderr
 
 
-@pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
+@pytest.mark.needs("go")
 def test_the_settings_of_go_do_not_reach_a_build(tmp_path):
     lab("new", "lab1", "mine", "--language", "go", folder=tmp_path, status=0)
     words = "test", "test_first_primary", "--submission", "mine", "--no-trace", "--out", "run", "--builds", "builds"

@@ -708,7 +708,8 @@ def test_a_link_does_not_open_a_private_folder(tmp_path: Path, monkeypatch: pyte
     assert [path for path in policy.readable_paths() if path.is_relative_to(tmp_path)] == [usr / "lib"]
 
 
-@pytest.mark.skipif(sys.platform != "linux" or not shutil.which("javac"), reason="needs Linux and Java")
+@pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
+@pytest.mark.needs("javac")
 @pytest.mark.slow
 def test_java_can_read_its_settings(tmp_path: Path) -> None:
     """A clerk needs a random id. Java makes it only if it can read its settings, which Debian keeps in /etc."""

@@ -1,4 +1,7 @@
-"""The commands that need a checkout: `lab check` and `lab manual`."""
+"""The commands that need a checkout: `lab check` and `lab manual`.
+
+* `selection`: Which tests belong to a path.
+"""
 
 import os
 import shutil
@@ -15,7 +18,7 @@ from xml.etree import ElementTree
 from rich.console import Console
 from rich.text import Text
 
-from labs.course import built_in_labs
+from labs.dev_commands import selection
 from labs.processes import available_resources
 from labs.report.show_command import open_in_browser
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
@@ -23,18 +26,16 @@ from labs.support.paths import display_path, root
 
 JUNIT_FILE: Final = "build/tests.xml"
 """The result and the duration of each test in the latest check, as JUnit XML."""
+NO_TESTS_SELECTED: Final = 5
+"""An exit status of pytest."""
 
 
-def steps(workers: int | None, seeds: int, quick: bool) -> dict[str, list[str]]:
+def steps(workers: int | None, seeds: int, quick: bool, tests: Sequence[Path]) -> dict[str, list[str]]:
     """Return the command of each step of `lab check`, by the step's name.
 
-    The tests come last, because pytest's summary is the most interesting line of the output.
+    Lint and types always cover the whole project. With their caches they take a few seconds, and a changed signature
+    breaks its callers in other packages. The tests come last, because pytest's summary is the most interesting line.
     """
-    if workers is None:  # quick tests compute all the time, but tests with real servers also wait
-        workers = round(available_resources.cores()) + (1 if quick else 3)
-    tests = f"pytest -q -rfEs --durations 20 --junit-xml {JUNIT_FILE} -n {workers} --dist worksteal"
-    tests += f" --world both --seeds {seeds} tests"
-    examples = [str(folder) for folder in _graded_folders() if folder.is_relative_to(root() / "examples")]
     commands = {
         "lint": ["ruff", "check", "."],
         "format": ["ruff", "format", "--check", "."],
@@ -45,58 +46,70 @@ def steps(workers: int | None, seeds: int, quick: bool) -> dict[str, list[str]]:
     for file in sorted([*root().glob("examples/*/mypy.ini"), *root().glob("tests/graded/*/solution/mypy.ini")]):
         settings = file.relative_to(root())
         commands[f"types of {settings.parent}"] = ["mypy", "--config-file", str(settings)]
-    commands["tests"] = [*tests.split(), *examples]
+    if workers is None:  # quick tests compute all the time, but tests with real servers also wait
+        workers = round(available_resources.cores()) + (1 if quick else 3)
+    pytest = f"pytest -q -rfEs --durations 20 --durations-min 3 --junit-xml {JUNIT_FILE} -n {workers} --dist worksteal"
+    commands["tests"] = [*pytest.split(), "--world", "both", "--seeds", str(seeds), *map(str, tests)]
     if quick:
         commands["tests"].append("--quick")
     return commands
 
 
-def _graded_folders() -> list[Path]:
-    """Return the folders of graded tests that the check runs. The tutorial has its tests in `tests/examples`."""
-    return [lab.tests for lab in built_in_labs() if lab.optional or lab.tests.is_relative_to(root() / "tests")]
-
-
-def dropped_folders(results: Path) -> list[str]:
-    """Return the folders of which pytest has selected no test, according to its JUnit file.
+def untested(tests: Sequence[Path], results: Path) -> list[Path]:
+    """Return the folders and files among `tests` of which pytest has selected no test, according to its JUnit file.
 
     A wrong mark or a fault in our plugin can drop hundreds of tests, and pytest still passes. So this function finds
     the folders without pytest.
     """
-    folders = {*_graded_folders(), *(file.parent for file in root().glob("tests/*/test_*.py"))}
     modules = {case.get("classname", "") for case in ElementTree.parse(results).iter("testcase")}
-    selected = {root().joinpath(*module.split(".")).parent for module in modules}
-    return sorted(str(folder.relative_to(root())) for folder in folders - selected)
+    selected = {Path(*module.split(".")) for module in modules}
+    expected = [folder for folder in selection.folders_of_tests() if selection.is_inside(folder, tests)]
+    expected += [path for path in tests if path.suffix == ".py"]
+    return [path for path in expected if not any(each.is_relative_to(path.with_suffix("")) for each in selected)]
 
 
-def run(workers: int | None, seeds: int, quick: bool) -> int:
-    """Run all steps, even after one has failed. Return the exit status. Raises `BadUsage` outside of a checkout."""
+def run(workers: int | None, seeds: int, quick: bool, paths: Sequence[Path] = ()) -> int:
+    """Check the files and folders in `paths`, or else the whole project. Return the exit status. Raises `BadUsage`.
+
+    All steps run, even after one has failed.
+    """
     _prepare("check")
-    console = Console(highlight=False)
+    tests = selection.tests_for(paths or [root()])
+    console = Console(highlight=False, soft_wrap=True)
     _install(console, "requirements-manual.txt")
     _install(console, "requirements-dev.txt")
-    failed: list[str] = []
-    # In the background, let pytest compile the test files to bytecode while the first steps run. Otherwise, each of
-    # pytest's workers would compile all of them.
-    with _start(["pytest", "--collect-only", "tests"], subprocess.DEVNULL):
-        for name, words in steps(workers, seeds, quick).items():
-            console.print(Text(f"{name}: {' '.join(words)}", "bold"))
-            started = time.monotonic()
-            with _start(words) as step:
-                status = step.wait()
-            seconds = time.monotonic() - started
-            if status == 0:
-                console.print(Text(f"{name} passed after {seconds:.1f} s\n", "green"))
-            else:
-                console.print(Text(f"{name} failed after {seconds:.1f} s\n", "red"))
-                failed.append(name)
-    if "tests" not in failed and (dropped := dropped_folders(root() / JUNIT_FILE)):
-        console.print(Text(f"pytest selected no test in {', '.join(dropped)}. Check their marks.", "red"))
+    results = root() / JUNIT_FILE
+    results.unlink(missing_ok=True)
+    commands = steps(workers, seeds, quick, tests)
+    pytest = commands.pop("tests")
+    # In a new checkout, mypy needs half a minute on one core. Meanwhile, let pytest compile the test files to bytecode,
+    # or else each of its workers would compile all of them.
+    with _start(["pytest", "--collect-only", *map(str, tests)], subprocess.DEVNULL) as compiling:
+        failed = [name for name, words in commands.items() if _run_step(console, name, words) != 0]
+        compiling.kill()
+    if _run_step(console, "tests", pytest) not in (0, NO_TESTS_SELECTED):
+        failed.append("tests")
+    elif dropped := untested(tests, results):
+        advice = "Add --full, or check their marks." if quick else "Check their marks."
+        console.print(Text(f"pytest selected no test in {', '.join(map(str, dropped))}. {advice}", "red"))
         failed.append("selection")
     if failed:
         console.print(Text(f"lab check: {', '.join(failed)} failed", "red"))
         return EXIT_FAILED
-    console.print(Text("lab check: all passed", "green"))
+    scope = f", with the {'quick ' if quick else ''}tests in {', '.join(map(str, tests))}" if paths else ""
+    console.print(Text(f"lab check: all passed{scope}", "green"))
     return EXIT_PASSED
+
+
+def _run_step(console: Console, name: str, words: Sequence[str]) -> int:
+    """Run a step of the check, and print how long it took. Return its exit status."""
+    console.print(Text(f"{name}: {' '.join(words)}", "bold"))
+    started = time.monotonic()
+    with _start(words) as step:
+        status = step.wait()
+    outcome, colour = ("passed", "green") if status == 0 else ("failed", "red")
+    console.print(Text(f"{name} {outcome} after {time.monotonic() - started:.1f} s\n", colour))
+    return status
 
 
 def manual(out: Path | None, opens: bool) -> int:
