@@ -15,6 +15,7 @@ import signal
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -23,8 +24,10 @@ from common.main import new_event_loop
 from labs.cluster.grading import grading_info_of
 from labs.runner.order import long_first
 from labs.runner.pytest_plugin import variant_of
+from labs.simulation import worker_pool
 from tests import commands
 from tests.editing import edit as edit
+from tests.forked_workers import ForkedWorker
 from tests.programs import need
 from tests.simulating import run
 
@@ -117,6 +120,12 @@ def _separate_temporary_root(tmp_path_factory: pytest.TempPathFactory) -> None:
 def effort(pytestconfig: pytest.Config) -> int:
     """The factor for the number of cases in a random or exhaustive search."""
     return 1 if pytestconfig.getoption("quick") else 3
+
+
+@pytest.fixture
+def forked_workers(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Start the simulation's workers quickly. This is for tests of solutions, and not for those of the workers."""
+    monkeypatch.setattr(worker_pool, "subprocess", SimpleNamespace(Popen=ForkedWorker, PIPE=None))
 
 
 @pytest.fixture

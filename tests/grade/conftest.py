@@ -11,6 +11,6 @@ def _probed_once(monkeypatch):
 
 
 @pytest.fixture
-def office():
-    yield (office := Office())
+def office(effort):
+    yield (office := Office(all_laws=effort > 1))
     office.teardown()

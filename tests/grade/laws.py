@@ -49,8 +49,11 @@ def seen():
     }
 
 
-def checked(run, line):
-    """Run a command, and check the laws. Return its exit status and its output. An interrupted one is continued."""
+def checked(run, line, all_laws):
+    """Run a command, and check the laws. Return its exit status and its output. An interrupted one is continued.
+
+    Laws 2 and 3 run further commands, which takes several times as long. Only `all_laws` checks them.
+    """
     before, journal = seen(), _journal()
     try:
         status, said = run(line)
@@ -67,12 +70,10 @@ def checked(run, line):
         assert not re.search("lab regrade out --(student|team|due)", said), "these need the facts of a real run"
         return status, said
     _check_list(before, after, said)
-    _check_undo(run, before, after, said)
-    _check_answers(run, after, said)
-    with _on_a_copy():
-        _, again = run(line)
-        assert seen() == after, f"the same command has changed something:\n{said}\n{again}"
-        assert not re.search(r"grades? ha(s|ve) changed:", again)
+    if all_laws:
+        _check_undo(run, before, after, said)
+        _check_answers(run, after, said)
+        _check_repetition(run, line, after, said)
     return status, said
 
 
@@ -107,6 +108,13 @@ def _check_list(before, after, said):
 
 def _shown(grade):
     return "no grade" if grade.points is None else f"{grade.points:g}"
+
+
+def _check_repetition(run, line, after, said):
+    with _on_a_copy():
+        _, again = run(line)
+        assert seen() == after, f"the same command has changed something:\n{said}\n{again}"
+        assert not re.search(r"grades? ha(s|ve) changed:", again)
 
 
 def _check_undo(run, before, after, said):

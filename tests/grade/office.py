@@ -30,6 +30,8 @@ NAMES = ("test_first_primary", "test_first_backup", "test_backup_takes_over", "t
 """The journal checks that tests exist. The last one is essential here."""
 LONG = 5000.0
 """The first call gives this time limit, which slow work needs."""
+READERS = (copy_submissions, find_submissions, downloads)
+"""The modules that fork to read a submission. Forking a whole pytest for each file would be slow."""
 
 
 class Code(NamedTuple):
@@ -78,8 +80,9 @@ def hand_in(office, path, code, options="", status=0):
 class Office:
     """An empty current folder, in which no test really runs."""
 
-    def __init__(self):
+    def __init__(self, all_laws=True):
         super().__init__()
+        self.all_laws = all_laws
         self.stack = ExitStack()
         self.stack.enter_context(chdir(self.stack.enter_context(tempfile.TemporaryDirectory())))
         for module, name, value in (
@@ -88,10 +91,7 @@ class Office:
             (regrade, "catalogue", lambda *given: [test for test in self.catalogue() if given[-1] in test.test]),
             (paths, "command", lambda: "lab"),
             (local, "POLL_INTERVAL", 0),
-            *(
-                (module, "run_with_limits", in_this_process)
-                for module in (copy_submissions, find_submissions, downloads)
-            ),
+            *((module, "run_with_limits", in_this_process) for module in READERS),
         ):
             self.stack.enter_context(patch.object(module, name, value))
         self.points_today = [4, 3, 2, 1]
@@ -133,8 +133,8 @@ class Office:
         return status, said.getvalue()
 
     def lab(self, line, status=0):
-        """Run a command, check the three laws, and return its output."""
-        ended, said = laws.checked(self.run, line)
+        """Run a command, check the laws, and return its output."""
+        ended, said = laws.checked(self.run, line, self.all_laws)
         assert status in (None, ended), said
         return said
 

@@ -27,6 +27,7 @@ from labs.scoring.results import Failure
 from labs.support import disk_space
 from labs.support.exit_status import BadUsage
 from tests.grade.classes import events, journal, results, right
+from tests.grade.office import READERS, in_this_process
 
 OUT, PLAN = Path("out"), grader.GradingResources(at_once=1)
 CANVAS = "Student,ID,Section,Lab 1 draft (1),Lab 1 final (2)\nPoints Possible,,,5,20\nA,ann,1,,\nB,bob,1,,\n"
@@ -51,6 +52,8 @@ def today(lab1, tmp_path, monkeypatch):
     monkeypatch.setattr(grader, "RunningJob", run)
     monkeypatch.setattr(points_scale, "catalogue", lambda *_: [replace(test) for test in tests])
     monkeypatch.setattr(local, "POLL_INTERVAL", 0)
+    for module in READERS:
+        monkeypatch.setattr(module, "run_with_limits", in_this_process)
     monkeypatch.chdir(tmp_path)
     right(Path("class/ann"))
     return tests

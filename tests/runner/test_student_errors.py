@@ -381,6 +381,7 @@ def failure(submission: Path, world: World, code: str, folder: Path) -> str:
     return report.failure.text()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("world", [pytest.param("process", marks=pytest.mark.slow), "sim"])
 @pytest.mark.parametrize("error", ERRORS, ids=[error.name for error in ERRORS])
 def test_the_error_is_named_with_its_line(tmp_path: Path, world: World, error: Error) -> None:
@@ -391,6 +392,7 @@ def test_the_error_is_named_with_its_line(tmp_path: Path, world: World, error: E
     assert re.search(rf'lab1_pbservice/server.py(", line |:){number} ?,? in ', text)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("world", [pytest.param("process", marks=pytest.mark.slow), "sim"])
 @pytest.mark.parametrize("error", COMMON_ERRORS, ids=[error.name for error in COMMON_ERRORS])
 def test_a_small_error_is_explained_in_the_first_lines(tmp_path: Path, world: World, error: Error) -> None:

@@ -1,24 +1,54 @@
 """No stage needs code of a later one, and each asks for something new."""
 
+import re
+
 import pytest
 
 from labs.course import ENVIRONMENT_VARIABLE
 from labs.runner.options import TestOptions as Options
 from labs.runner.selection import select
 from labs.simulation.worker_pool import SimWorker
-from tests.stages.solutions import course_of, write_solution
+from tests.stages.solutions import HERE, course_of, write_solution
+
+pytestmark = pytest.mark.usefixtures("forked_workers")
 
 STAGES = [(lab.name, number) for lab in course_of().main_labs for number in range(1, len(lab.stages) + 1)]
 
 
-def failures(course, lab, written, stages, folder, seeds=(1,)):
-    """Yield the failures, in the tests of `stages`, of the solution that has the stages up to `written`."""
+def changed_suites(lab, stage):
+    """Return the suites of a lab whose code differs between this stage and the one before it.
+
+    Each suite has a folder of its name in the solution, and it may use the code of the suites before it.
+    """
+    package = HERE / "solution" / lab.package
+    names = [suite.name for suite in lab.suites]
+    first = len(names)
+    for file in package.rglob("*.py"):
+        if stage in stages_in(file.read_text()):
+            folder = file.relative_to(package).parts[0]
+            first = min(first, names.index(folder) if folder in names else 0)
+    return names[first:]
+
+
+def stages_in(code):
+    """Return the stages at which this code begins to behave differently."""
+    stages = re.findall(r"\bSTAGE (?:>=|<) (\d+)", code)
+    uses = re.findall(r"(?<!import )\bSTAGE\b(?!:)", code)
+    assert len(stages) == len(uses), "write each use as `STAGE >= N` or `STAGE < N`"
+    return set(map(int, stages))
+
+
+def failures(course, lab, written, stage, folder, earlier_of=(), seeds=(1,)):
+    """Yield the failures of the solution that has the stages up to `written`.
+
+    It gets the tests of `stage`, and also the earlier tests of the suites in `earlier_of`.
+    """
     write_solution(course, lab, written, folder)
     options = Options(course=course, submission=folder, world="sim")
     items = sorted(select(course, [lab]), key=lambda item: item.position)
     with SimWorker() as worker:
         for item in items:
-            if item.position.stage in stages:
+            if item.position.stage == stage or (item.position.stage < stage and item.suite.name in earlier_of):
                 *_, last = worker.run(item.job(options, seeds, until_failure=True, digests=False, failed_twice=False))
                 assert last.finding.cause not in ("crash", "not loaded"), last.message
                 if last.status != "passed":
@@ -28,13 +58,29 @@ def failures(course, lab, written, stages, folder, seeds=(1,)):
 @pytest.mark.slow
 @pytest.mark.parametrize(("lab", "stage"), STAGES)
 def test_a_solution_passes_all_stages_that_it_has(lab, stage, tmp_path):
-    assert list(failures(course_of(), lab, stage, range(stage + 1), tmp_path)) == []
+    """A suite whose code has not changed would repeat exactly the runs of the stage before."""
+    course = course_of()
+    changed = changed_suites(course.known[lab], stage)
+    assert list(failures(course, lab, stage, stage, tmp_path, earlier_of=changed)) == []
+
+
+@pytest.mark.parametrize(
+    ("lab", "stage", "suites"),
+    [
+        ("lab2", 6, "kvpaxos"),
+        ("lab2", 8, "paxosrsm kvpaxos"),
+        ("lab3", 3, "shardmaster shardkv"),
+        ("lab3", 7, "shardkv"),
+    ],
+)
+def test_a_stage_changes_the_suite_of_its_code_and_those_above(lab, stage, suites):
+    assert changed_suites(course_of().known[lab], stage) == suites.split()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("lab", "stage"), STAGES)
 def test_a_stage_fails_until_it_is_written(lab, stage, tmp_path):
-    assert any(failures(course_of(), lab, stage - 1, [stage], tmp_path, seeds=(1, 2, 3)))
+    assert any(failures(course_of(), lab, stage - 1, stage, tmp_path, seeds=(1, 2, 3)))
 
 
 @pytest.mark.slow
@@ -43,4 +89,4 @@ def test_a_stage_fails_until_it_is_written(lab, stage, tmp_path):
 def test_a_stage_of_an_edition_needs_no_later_one(lab, stage, edition, tmp_path, monkeypatch):
     course = course_of(edition)
     monkeypatch.setenv(ENVIRONMENT_VARIABLE, str(course.file))
-    assert list(failures(course, lab, stage, [stage], tmp_path)) == []
+    assert list(failures(course, lab, stage, stage, tmp_path)) == []
