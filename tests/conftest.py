@@ -41,16 +41,20 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
-    """Before `-m` selects tests, mark graded tests in real processes as slow, and later cases of `sampled` tests."""
+    """Before `-m` selects tests, mark the slow ones among the graded tests, and the later cases of `sampled` tests."""
     sampled = set()
     for item in items:
-        if item.function in sampled or (grading_info_of(item.function) and variant_of(item).world == "process"):
+        if item.function in sampled or _is_slow_graded_test(item):
             item.add_marker("slow")
         if item.get_closest_marker("sampled") and not item.get_closest_marker("slow"):
             sampled.add(item.function)
     if config.getoption("quick"):
         chosen = config.option.markexpr
         config.option.markexpr = f"({chosen}) and not slow" if chosen else "not slow"
+
+
+def _is_slow_graded_test(item: pytest.Function) -> bool:
+    return bool(grading_info_of(item.function)) and (variant_of(item).world == "process" or _is_long(item))
 
 
 @pytest.hookimpl(tryfirst=True)

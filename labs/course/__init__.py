@@ -26,7 +26,7 @@ import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cache
+from functools import cache, cached_property
 from pathlib import Path
 from types import ModuleType
 from typing import Annotated, Any, Final, Literal
@@ -114,7 +114,7 @@ class Course:
         labs = tuple(lab for lab in self.labs if self.file or not lab.extra)
         return self if labs == self.labs else replace(self, labs=labs)
 
-    @property
+    @cached_property
     def suites(self) -> tuple[Suite, ...]:
         """The suites of all the course's labs."""
         return tuple(suite for lab in self.labs for suite in lab.suites)
@@ -201,7 +201,7 @@ class Course:
                 return self.known[lab].tests / file
         return paths.root() / test
 
-    @property
+    @cached_property
     def helper_folders(self) -> tuple[Path, ...]:
         """The folders whose modules tests can import, besides those of the labs that come with the harness."""
         folders = []

@@ -162,6 +162,7 @@ def test_unsynced_data_can_be_lost_in_every_way() -> None:
     assert {"", "abcd", "ab", "a", "ab\0\0", "\0\0cd", "a\0cd", "abc"} <= set(logs)
 
 
+@pytest.mark.slow
 def test_an_attack_loses_unsynced_data_and_a_few_disks() -> None:
     """After the attack, all servers run. Servers that kept their disks still have all confirmed data."""
     names = ["a", "b", "c"]

@@ -42,6 +42,7 @@ def published(request, tmp_path_factory):
 
 
 @pytest.mark.parametrize("name", LABS)
+@pytest.mark.slow
 def test_a_handout_has_the_rules_of_its_course_and_no_others(published, name):
     course, folder = published
     package = folder / "mine" / course.known[name].package

@@ -29,6 +29,7 @@ def test_gradescopes_autograder_installs_go(tmp_path):
         assert "\nlanguage=go\n" in archive.read("setup.sh").decode()
 
 
+@pytest.mark.slow
 def test_no_handout_has_the_solution_in_go(tmp_path):
     handout(COURSE, tmp_path / "course", language="go")
     handed_out = {file.read_bytes() for file in tmp_path.rglob("*.go")}

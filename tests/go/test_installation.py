@@ -85,6 +85,7 @@ def test_grading_without_the_sandbox_never_asks_in_the_submission(compiler, mine
     assert not (tmp_path / "asked").exists()
 
 
+@pytest.mark.slow
 def test_a_build_has_the_go_of_the_folder_and_the_cache_of_go_env(compiler, mine, shim, tmp_path, monkeypatch):
     real = installation.find()
     shim(f'[ -f .go-version ] && exec {real.root}/bin/go "$@"')

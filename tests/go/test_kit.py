@@ -259,6 +259,7 @@ async def test_a_race_ends_the_server(tmp_path):
         assert "DATA RACE" in cluster.log("a")
 
 
+@pytest.mark.slow
 def test_a_packed_lab_has_all_its_packages_and_no_others(mine, tmp_path, monkeypatch):
     monkeypatch.setattr(building, "runs_folder", lambda: tmp_path / "runs")
     assert pack(COURSE, "lab2", mine, tmp_path / "lab2.zip") == 0

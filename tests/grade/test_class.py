@@ -314,6 +314,7 @@ def test_a_part_of_a_lab_does_not_have_the_name_of_the_lab(lab1, labs, keyword, 
         "\ufeffID;Add;Reason\r\nann;-10,0;late\r\n\r\nbob; \u221210 % ;late\r\n",
     ],
 )
+@pytest.mark.sampled
 def test_corrections_come_from_a_file(text):
     lab_grade("id,team\nann,red\nbob,red\ncem,\n")
     Path("late.csv").write_text(text)
@@ -333,6 +334,7 @@ def test_corrections_come_from_a_file(text):
         ("bob,-1,5,late", "line 3: there are more cells than columns"),
     ],
 )
+@pytest.mark.sampled
 def test_a_wrong_row_of_corrections_changes_no_grade(row, complaint):
     lab_grade()
     Path("late.csv").write_text(f"student,add,reason\nann,-1,late\n{row}\n")
@@ -361,6 +363,7 @@ def test_students_who_swap_teams_get_the_files_of_their_new_teams():
 
 
 @pytest.mark.parametrize("late_first", [False, True])
+@pytest.mark.sampled
 def test_after_a_team_is_split_each_gets_their_own_work_or_needs_attention(late_first):
     lab_grade("id,team\nann,red\nbob,red\n")
     late_work("bob")

@@ -41,6 +41,7 @@ def test_a_fall_ends_the_output_and_its_command_undoes_it(office):
         ("a/7", "b/7", "c/7", "10", 3),
     ],
 )
+@pytest.mark.sampled
 def test_earlier_files_count_only_if_the_student_went_back(office, first, later, last, points, status):
     hand_in(office, first, WEAK)
     hand_in(office, later, GOOD)

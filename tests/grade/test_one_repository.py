@@ -79,6 +79,7 @@ def test_the_next_lab_is_no_new_hand_in_and_changes_nobodys_time(office):
 
 
 @pytest.mark.parametrize("name", ["shared.py", "times.json", "lab1_pbservice/new.py", "lab1_pbservice/unused.py"])
+@pytest.mark.sampled
 def test_a_late_change_to_a_source_is_late(office, name):
     solve()
     office.lab(GRADE)

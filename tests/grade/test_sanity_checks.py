@@ -138,6 +138,7 @@ def test_an_old_export_does_not_break_up_a_team_on_gradescope(office, was_graded
         ("102", "2026-03-03", ["6", "6", "9"]),
     ],
 )
+@pytest.mark.sampled
 def test_mailed_work_keeps_the_teams_of_gradescope(office, roster, student, day, points):
     uploads = [Upload("ann", 1, datetime(2026, 3, 2), WEAK, ("bo",)), Upload("cy", 2, datetime(2026, 3, 2), WEAK)]
     platforms.download(platforms.gradescope, "class", uploads)

@@ -28,8 +28,7 @@ from tests.grade.office import DUE, LONG, NAMES, OUT, Code, Office, claim, read,
 
 STUDENTS = ("ann", "bob", "cem", "dan")
 TERMS = 36
-"""The number of terms of each kind in the full check."""
-QUICK_TERMS = 4
+"""The number of random terms of each kind."""
 GRADEBOOK = "Student,ID,Section,team,viewservice (1),Lab 1 (2)\nPoints Possible,,,,20,100\n"
 
 codes = st.builds(Code, st.lists(st.integers(0, 3), max_size=2), st.sampled_from([4, 4, 3, 1]), st.booleans())
@@ -420,17 +419,16 @@ class TiredTerm(Office, RuleBasedStateMachine):
 
 
 @pytest.mark.long
-@pytest.mark.sampled
 @pytest.mark.parametrize("term", [Term, TiredTerm])
-def test_whole_terms(term, effort):
+@pytest.mark.slow
+def test_whole_terms(term):
     """A term has ten steps, so a failure is short enough without shrinking, which would take minutes."""
-    count = QUICK_TERMS if effort == 1 else TERMS
-    options = settings(max_examples=count, stateful_step_count=10, deadline=None, phases=[Phase.generate])
+    options = settings(max_examples=TERMS, stateful_step_count=10, deadline=None, phases=[Phase.generate])
     run_state_machine_as_test(term, settings=options)
 
 
 def test_a_term_with_the_steps_that_once_gave_wrong_grades():
-    """The few random terms of a quick check need not contain these."""
+    """The quick check has no random terms."""
     term = Term()
     with term.stack:
         term.deadline(Code([0], 4, False), {"cem": Code([1], 4, False)}, None)

@@ -14,7 +14,7 @@ def ci_files(files):
 
 
 @pytest.mark.parametrize(("workflow", "expected"), [("", []), ("name: Grade", ["classroom.yml"])])
-@pytest.mark.sampled
+@pytest.mark.slow
 def test_a_handout_has_no_workflow_except_the_one_that_grades(tmp_path, workflow, expected):
     handout(inherited_course(), tmp_path, workflow=workflow)
     assert ci_files(file.relative_to(tmp_path) for file in tmp_path.rglob("*") if file.is_file()) == expected

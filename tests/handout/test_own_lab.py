@@ -72,6 +72,7 @@ def test_a_forgotten_course_is_pointed_out(tmp_path, monkeypatch):
         inherited_course().find_suites("lock")
 
 
+@pytest.mark.slow
 def test_a_handout_has_only_the_labs_of_the_course_and_the_files_that_they_give():
     for name in (SOLUTION, f"{START}~", "start/lock_service/.server.py.swp", "notes.md", "test_hidden.py"):
         Path(name).write_text("for_staff_only = 1")

@@ -24,6 +24,7 @@ async def test_a_clerk_retries_at_least_once_a_second(cluster, silent):
 
 @pytest.mark.parametrize("delay", [0.3, 2.0])
 @pytest.mark.parametrize("slow", ["vs", "pb-1", "pb-2", "vs pb-1 pb-2"])
+@pytest.mark.sampled
 async def test_slow_links_do_not_stop_the_service(cluster, slow, delay):
     """Every request to these servers is late. The backup must get the data, and take over."""
     await cluster.start("viewserver", "vs")

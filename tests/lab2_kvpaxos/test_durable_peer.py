@@ -49,6 +49,7 @@ WALKS = 3500
 """The correct code gets all the walks that the planted mistakes get."""
 
 
+@pytest.mark.slow
 def test_peers_agree_whatever_they_lose() -> None:
     worlds = [walk(seed) for seed in range(WALKS)]
     assert sum(len(world.decided) for world in worlds) > 200

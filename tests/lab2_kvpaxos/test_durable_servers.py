@@ -65,6 +65,7 @@ async def test_a_crash_loses_a_sync_that_hangs(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize("who", ["all", "one", "one, with its disk"])
+@pytest.mark.sampled
 def test_servers_can_die_after_every_access_to_a_disk(who: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The first run counts the accesses. Then there is a run for each access, in which the servers die right after it.
 

@@ -28,6 +28,7 @@ def test_no_order_of_messages_breaks_agreement(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", LARGE)
+@pytest.mark.sampled
 def test_no_short_order_of_messages_breaks_agreement_in_a_large_scenario(name: str, effort: int) -> None:
     print(result := Exploration(LARGE[name]).run(max(LARGE_STATES * effort, AT_LEAST)))
     assert not result.violation

@@ -30,6 +30,7 @@ async def append_everywhere(service, within):
 
 @pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("delays", [(0, 1, 1), (0, 2, 2), (2, 0.6, 0), (2, 2, 2), (0, 0, 2, 2, 2), (1,)], ids=str)
+@pytest.mark.sampled
 async def test_slow_disks_do_not_stop_the_store(cluster, delays, seed):
     service = await DurableService.start_with_disks(cluster, len(delays))
     await service.put(await service.clerk("ck-first", 0), "k", "v")

@@ -155,7 +155,7 @@ def walk(seed: int, steps: int = STEPS) -> Walk:
     return walk
 
 
-@pytest.mark.parametrize("seed", range(WALKS))
+@pytest.mark.parametrize("seed", [pytest.param(n, marks=pytest.mark.slow if n % 4 else ()) for n in range(WALKS)])
 def test_peers_agree_and_everything_is_decided_after_the_faults(seed: int) -> None:
     world = walk(seed).world
     for peer in world.peers:

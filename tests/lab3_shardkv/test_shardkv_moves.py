@@ -178,6 +178,7 @@ async def test_shards_move_although_one_server_of_each_group_is_dead(cluster: Cl
     ("gid", "place", "seed"), [(gid, place, 10 * gid + place) for gid in (A, B) for place in range(3)]
 )
 @patch.object(core, "MAX_PART", 200)
+@pytest.mark.sampled
 async def test_a_server_dies_while_a_large_shard_is_on_its_way(
     cluster: Cluster, gid: int, place: int, seed: int
 ) -> None:

@@ -348,6 +348,7 @@ def correct_history(random: Random, clients: int, count: int, get_fraction: floa
 
 
 @pytest.mark.parametrize(("clients", "get_fraction"), [(3, 0.3), (10, 0.3), (10, 0.001), (50, 0.3)])
+@pytest.mark.sampled
 def test_ten_thousand_operations_on_one_key_are_decided(clients: int, get_fraction: float) -> None:
     operations = list(correct_history(Random(1), clients, 10_000, get_fraction))
     assert check(operations).ok

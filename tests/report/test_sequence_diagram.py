@@ -183,6 +183,7 @@ def test_a_fault_that_the_failure_needs_is_marked(opened: Open) -> None:
     assert remarks == ["The test passes without this: <i>Forward</i> is lost."]
 
 
+@pytest.mark.slow
 def test_the_texts_of_a_story_stay_text(opened: Open) -> None:
     lines = [message(text, f"pb {text}", text=text, label=text) for text in HOSTILE]
     lines += [Line(time=1.0, text=text, kind="death", dst=(text,)) for text in HOSTILE]

@@ -116,6 +116,7 @@ def test_an_optional_part_cannot_have_a_history_check_that_would_never_run(write
         load_course(inherited_course())
 
 
+@pytest.mark.slow
 def test_an_assignment_states_the_points_of_the_course(write, tmp_path):
     write("course.toml", 'labs = ["queue", "lab1", "lab2"]\npoints = {queue = 12, pbservice = 35}\n')
     handout(inherited_course(), tmp_path / "students")

@@ -316,6 +316,7 @@ def test_checks_after_the_run_happen_only_if_it_passed() -> None:
 
 
 @pytest.mark.parametrize("seed", range(5))
+@pytest.mark.sampled
 async def test_servers_survive_many_faults(cluster: SimCluster, seed: int) -> None:
     names = ["a", "b", "c"]
     for name in names:

@@ -113,6 +113,7 @@ def test_several_processes_share_the_seeds() -> None:
         assert sum(process._process is not None for process in workers._processes) == 3
 
 
+@pytest.mark.slow
 def test_other_processes_continue_when_one_ends() -> None:
     with SimWorker(processes=2) as workers:
         outcomes = sorted(run(workers, "test_ends_the_worker", range(9)), key=lambda outcome: outcome.seed)

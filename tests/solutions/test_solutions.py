@@ -53,6 +53,7 @@ def test_all_changes_fit_the_reference_and_name_existing_tests(tmp_path):
         assert all(item_of(variant.suite, test) for test in variant.expected or ())
 
 
+@pytest.mark.slow
 def test_the_mistakes_for_the_measurement_still_fit_their_solutions(tmp_path):
     mistakes = mistakes_of(SETS)
     assert len(mistakes) == 24 * len(SETS)

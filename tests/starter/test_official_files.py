@@ -21,6 +21,7 @@ def repository(tmp_path):
     return tmp_path / "course"
 
 
+@pytest.mark.slow
 def test_only_changes_that_the_grader_ignores_are_named(repository):
     host = repository / "common/host.py"
     host.write_bytes(host.read_bytes().replace(b"\n", b"\r\n"))

@@ -189,6 +189,7 @@ def test_an_update_keeps_the_language_that_the_student_has_chosen(repository: Pa
         ("roles.py", {"lab.toml": 'lab2_kvpaxos.command = ["node", "main.mjs"]'}, False),
     ],
 )
+@pytest.mark.sampled
 def test_a_given_file_comes_back_if_the_code_needs_it(repository, first, lost, written, comes_back):
     for name, text in {"lab2_kvpaxos/paxos/paxos.py": "my Paxos", **written}.items():
         (repository / "mine" / name).write_text(text)
