@@ -1,4 +1,4 @@
-"""Take the screenshots of docs/students/live.md: the panel in the middle of an experiment. Needs Chromium.
+"""Take the screenshots of the students' guides that show the panel in the middle of an experiment. Needs Chromium.
 
 python -m docs.tools.live_pictures [NAME...]
 """
