@@ -116,10 +116,8 @@ def _verdict(attempt: Attempt, first_seed: int) -> LastVerdict:
         return LastVerdict("", first_seed, first_seed + attempt.runs - 1) if attempt.world == "sim" else LastVerdict("")
     if failure.finding.unwritten:
         way = _UNWRITTEN
-    elif failure.finding.symptom in ("wrong", "hang"):
-        way = " ".join([*failure.signature, failure.where])
-    else:  # the signature has a line of the solution, whose number changes with each edit above it
-        way = f"stopped: {shown_part(headline(failure.message))}"
+    else:
+        way = failure.finding.signature_across_edits(failure.where, shown_part(headline(failure.message)))
     return LastVerdict(way, failure.seed, failure.seed) if attempt.world == "sim" else LastVerdict(way)
 
 

@@ -68,13 +68,35 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     """None until `labs.scoring.server_errors.with_server_error` has set it, and in the runs of earlier releases."""
     unwritten: UnwrittenCode | None = None
 
+    # --- Is it the same failure? The answer depends on what may differ between the two runs. -------------------------
+
     @property
     def signature(self) -> tuple[str, str]:
-        """A value that is equal for runs that fail in the same way."""
+        """The type and the origin of the error, which `is_same` compares."""
         return self.error, self.origin
 
+    def is_same(self, other: "Finding") -> bool:
+        """Whether both are the same error at the same line.
+
+        `lab shrink` uses this, because the user has asked for a smaller run of exactly this failure.
+        """
+        return self.signature == other.signature
+
     def is_like(self, other: "Finding") -> bool:
-        """A looser comparison than `signature`. One mistake can cause wrong answers, or hangs, at many lines."""
+        """Like `is_same`, but all wrong answers count as one failure, and so do all hangs.
+
+        This is for leaving out faults, or steps of a program. Without them, another check often notices the mistake.
+        """
         if self.symptom in ("wrong", "hang"):
             return (self.symptom, self.cause) == (other.symptom, other.cause)
-        return self.signature == other.signature
+        return self.is_same(other)
+
+    def signature_across_edits(self, test_line: str, headline: str) -> str:
+        """Return a text that is equal for runs that fail in the same way, even if the solution was edited in between.
+
+        If a server has stopped, `origin` is a line of the solution, whose number changes with each edit above it. Then
+        the `headline` of the message is used instead.
+        """
+        if self.symptom in ("wrong", "hang"):
+            return " ".join([*self.signature, test_line])
+        return f"stopped: {headline}"
