@@ -5,7 +5,7 @@ If the test is a generated scenario, its program is shrunk first.
 """
 
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -15,17 +15,16 @@ from msgspec.structs import replace
 
 from labs.debugger.fault_descriptions import random_faults
 from labs.debugger.fault_search import FaultSearch
-from labs.debugger.program_shrinking import ProgramShrinker
+from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, job_of, run
+from labs.debugger.shrinking_state import Budget
 from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
 from labs.scoring.results import Failure
-from labs.simulation.choices import Choice
 from labs.simulation.errors import Runaway
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker
 from labs.support.exit_status import BadUsage
 from labs.traces import events
@@ -51,11 +50,11 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
     with SimWorker() as worker:
         if options.episode or not item.is_generated:  # a program that the user has named stays as it is
             return _with_fewer_faults(worker, job, item, failure, progress)
-        shrinker = ProgramShrinker(worker, job, failure.finding, progress)
-        job = shrinker.shrink()
+        budget = Budget()
+        job = shrink_program(worker, job, failure.finding, budget, progress)
         item = item.for_episode(job.episode)
         shorter = _replace_run(worker, job, item, failure, options)
-        if shorter is None or shrinker.interrupted:
+        if shorter is None or budget.interrupted:
             return shorter
         with suppress(KeyboardInterrupt):  # the original run is gone, so Ctrl-C keeps the shorter program
             return _with_fewer_faults(worker, job, item, shorter, progress) or shorter
@@ -88,11 +87,7 @@ def _with_fewer_faults(
     """Leave out as many random faults and delays as possible, and save that run."""
     if failure.finding.error == Runaway.__name__:
         return None  # each run would take seconds, and the watchdog would end it at another moment
-
-    def run_with(choices: Sequence[Choice] | None, max_steps: int) -> Outcome:
-        return run(worker, replace(job, max_steps=max_steps, failed_twice=False, by_method=True), choices)
-
-    search = FaultSearch(run_with, failure, progress, is_go=job.go is not None)
+    search = FaultSearch(worker, job, failure, progress)
     search.run()
     simplest = None
     try:

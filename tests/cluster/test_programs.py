@@ -4,7 +4,8 @@ import pytest
 
 from labs.cluster.programs import Swarm, name_of, parse
 from labs.course import inherited_course
-from labs.debugger.program_shrinking import ProgramShrinker, delete_steps
+from labs.debugger.program_shrinking import delete_steps, shrink_program
+from labs.debugger.shrinking_state import Budget
 from labs.runner.selection import select_one
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
@@ -120,8 +121,9 @@ def test_ctrl_c_keeps_the_shortest_program_so_far():
                 raise KeyboardInterrupt
             yield Outcome(1, "failed" if "/a" in job.episode else "passed", steps=1)
 
-    shrinker = ProgramShrinker(Worker(), SimJob("", seeds=[1], episode="start/a/b/c/d"), Finding(), str)
-    assert (shrinker.shrink().episode, shrinker.interrupted) == ("start/a/b", True)
+    budget = Budget()
+    job = shrink_program(Worker(), SimJob("", seeds=[1], episode="start/a/b/c/d"), Finding(), budget, str)
+    assert (job.episode, budget.interrupted) == ("start/a/b", True)
 
 
 def test_a_generated_scenario_cannot_give_points():

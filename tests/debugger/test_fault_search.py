@@ -6,6 +6,7 @@ from labs.debugger.fault_descriptions import random_faults
 from labs.debugger.fault_search import MAX_RUN_BUDGET_FRACTION, WORK_BUDGET, FaultSearch
 from labs.scoring.results import Failure
 from labs.simulation.choices import Choice, Choices
+from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
 from labs.traces.events import Event, RandomFault
 from labs.traces.findings import Finding
@@ -21,15 +22,18 @@ def searched(finding_of, steps=100, original_steps=100):
     """Search in an imitated test whose runs take `steps`. Return the search, and the steps of each run."""
     runs = []
 
-    def play(choices, max_steps):
-        choices = [*DELAYS, *LOSSES] if choices is None else list(choices)
-        runs.append(min(steps, max_steps))
-        if steps > max_steps:
-            return Outcome(1, "error", steps=max_steps)
-        finding = finding_of(choices)
-        return Outcome(1, "failed" if finding else "passed", finding=finding or Finding(), choices=choices, steps=steps)
+    class Worker:
+        def run(self, job):
+            choices = [*DELAYS, *LOSSES] if job.schedule is None else job.schedule
+            runs.append(min(steps, job.max_steps))
+            if steps > job.max_steps:
+                return [Outcome(1, "error", steps=job.max_steps)]
+            finding = finding_of(choices)
+            status = "failed" if finding else "passed"
+            return [Outcome(1, status, finding=finding or Finding(), choices=choices, steps=steps)]
 
-    search = FaultSearch(play, Failure("", 1, "", "", finding=WRONG, steps=original_steps), lambda text: None)
+    failure = Failure("", 1, "", "", finding=WRONG, steps=original_steps)
+    search = FaultSearch(Worker(), SimJob("", seeds=[1], record_choices=True), failure, lambda text: None)
     search.run()
     return search, runs
 
@@ -54,6 +58,12 @@ def test_each_needed_fault_and_delay_is_found():
 def test_another_kind_of_failure_is_neither_a_simpler_run_nor_a_pass():
     search, _ = searched(lambda choices: WRONG if LOSSES[11] in choices else HANG)
     assert (search.best.choices, search.needed) == ([LOSSES[11]], [])
+
+
+def test_a_fault_is_left_out_even_if_another_check_then_notices_the_wrong_answer():
+    elsewhere = Finding("AssertionError", "test.py:9", symptom="wrong")
+    search, _ = searched(lambda choices: LOSSES[11] in choices and (WRONG if LOSSES[20] in choices else elsewhere))
+    assert (search.best.choices, search.best.finding) == ([LOSSES[11]], elsewhere)
 
 
 def test_there_is_no_simplest_run_if_the_failure_does_not_repeat():

@@ -16,9 +16,11 @@ from syrupy.assertion import SnapshotAssertion
 from labs.course import inherited_course
 from labs.debugger import shrinking
 from labs.debugger.schedule_files import VERSION, Schedule, describe, describe_counts, listing
-from labs.debugger.shrinking import Shrinker
+from labs.debugger.shrinking import leave_out_choices
+from labs.debugger.shrinking_state import Budget, Shrinker
 from labs.runner.selection import select_one
 from labs.simulation.choices import INFINITE_DELAY, Choice
+from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
 from labs.support.exit_status import EXIT_INTERRUPTED, BadUsage
 from labs.traces.findings import Finding
@@ -46,11 +48,14 @@ Needs = Callable[[set[tuple[str, int]], Sequence[Choice]], bool]
 
 
 class Runs:
-    """An imitated test. `needs` and `otherwise` decide from its choices whether it fails with FAILED or OTHERWISE."""
+    """An imitated worker. `needs` and `otherwise` decide whether a run fails with FAILED or OTHERWISE."""
 
     def __init__(self, needs: Needs, otherwise: Needs = lambda names, choices: False) -> None:
         self.needs = needs
         self.otherwise = otherwise
+
+    def run(self, job: SimJob) -> list[Outcome]:
+        return [self(job.schedule)]
 
     def __call__(self, choices: Sequence[Choice]) -> Outcome:
         names = {(choice.of, choice.number) for choice in choices}
@@ -63,23 +68,25 @@ class Runs:
 
 def shrunk(runs: Runs, max_runs: int = 1000, made: list[Choice] = MADE) -> tuple[list[tuple[str, int]], Shrinker]:
     """Shrink a failing run with these choices. Return the remaining choices, and the shrinker."""
-    shrinker = Shrinker(runs, Outcome(1, "failed", finding=FAILED, choices=made), max_runs, 60.0)
-    left = [(choice.of, choice.number) for choice in shrinker.shrink().choices]
-    return left, shrinker
+    job = SimJob("", seeds=[1], record_choices=True)
+    shrinker = Shrinker(runs, job, FAILED.is_same, Budget(max_runs))
+    shrinker.best = Outcome(1, "failed", finding=FAILED, choices=made)
+    with shrinker.budget.one_pass():
+        leave_out_choices(shrinker)
+    return [(choice.of, choice.number) for choice in shrinker.choices], shrinker
 
 
 def test_the_choices_that_cause_the_failure_are_kept() -> None:
     needed = {("delay of a > b", 177), ("fate of a > b", 3), ("storm", 11), ("ck-1", 0), ("ck-1", 39)}
     left, shrinker = shrunk(Runs(lambda names, _: needed <= names))
     assert set(left) == needed
-    assert shrinker.done
-    assert shrinker.runs < 120
+    assert shrinker.budget.runs < 120
 
 
 def test_no_choices_are_kept_if_the_run_fails_without_them() -> None:
     left, shrinker = shrunk(Runs(lambda names, _: True))
     assert left == []
-    assert shrinker.runs == 1
+    assert shrinker.budget.runs == 1
 
 
 def test_a_different_failure_does_not_count() -> None:
@@ -99,7 +106,7 @@ def test_choices_that_a_simpler_run_does_not_make_are_left_out() -> None:
 
     left, shrinker = shrunk(StormFirst(lambda names, _: ("ck-1", 5) in names))
     assert left == [("ck-1", 5)]
-    assert shrinker.runs < 30
+    assert shrinker.budget.runs < 30
 
 
 def test_a_fault_is_made_simpler() -> None:
@@ -111,8 +118,23 @@ def test_a_fault_is_made_simpler() -> None:
 def test_it_ends_after_the_maximum_number_of_runs() -> None:
     left, shrinker = shrunk(Runs(lambda names, _: len(names) > 100), max_runs=5)
     assert len(left) > 101
-    assert shrinker.runs == 5
-    assert not shrinker.done
+    assert shrinker.budget.runs == 5
+
+
+@pytest.mark.parametrize("limit", [{"deadline": 0.0}, {"interrupted": True}, {"work": 10}])
+def test_no_run_begins_after_a_limit_is_reached(limit: dict[str, Any]) -> None:
+    budget = Budget(**limit)
+    with budget.one_pass(max_work=10):
+        budget.begin_run()
+    assert budget.runs == 0
+
+
+def test_choices_that_have_run_cost_no_second_run() -> None:
+    _, shrinker = shrunk(Runs(lambda names, _: ("storm", 4) in names))
+    runs = shrinker.budget.runs
+    assert shrinker.passes_with([])
+    assert shrinker.fails_with(shrinker.choices)
+    assert shrinker.budget.runs == runs
 
 
 @pytest.mark.parametrize(
@@ -162,6 +184,7 @@ def small(mine: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
         if done.returncode == 0:
             said = done.stdout.splitlines()
             assert said[0].startswith("before  ")
+            assert said[2].endswith(" (the limit)") == said[2].startswith("took    300 runs")
             assert said[-1] == f"replay  ./lab replay {file} --submission {mine}"
             return file
         assert f"with seed {seed} has passed" in done.stderr
@@ -177,11 +200,11 @@ def test_an_interruption_saves_the_smallest_run_so_far(
     (place / "mine").parent.mkdir()
     (place / "mine").symlink_to(mine)
 
-    def interrupt(shrinker: Shrinker) -> Outcome:
-        shrinker._fails([])
+    def interrupt(shrinker: Shrinker) -> None:
+        shrinker.fails_with([])
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(Shrinker, "shrink", interrupt)
+    monkeypatch.setattr(shrinking, "leave_out_choices", interrupt)
     console = StringIO()
     with redirect_stdout(console):
         status = shrinking.shrink(
