@@ -26,6 +26,7 @@ from labs.scoring.results import Failure
 from labs.simulation.errors import Runaway
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
+from labs.support import explanation_errors
 from labs.support.exit_status import BadUsage
 from labs.traces import events
 
@@ -56,7 +57,8 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
         shorter = _replace_run(worker, job, item, failure, options)
         if shorter is None or budget.interrupted:
             return shorter
-        with suppress(KeyboardInterrupt):  # the original run is gone, so Ctrl-C keeps the shorter program
+        # The original run is gone. So after Ctrl-C or an error, keep the shorter program.
+        with suppress(KeyboardInterrupt), explanation_errors.saved_in(Path(failure.folder)):
             return _with_fewer_faults(worker, job, item, shorter, progress) or shorter
         return shorter
 

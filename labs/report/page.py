@@ -9,9 +9,9 @@ import shlex
 from base64 import b64encode
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
@@ -22,6 +22,7 @@ from labs.report.sequence_diagram import Diagram, diagram_of
 from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.server_errors import with_server_error
 from labs.story.build_story import Story, story_of
+from labs.support import explanation_errors
 from labs.support.html import render
 from labs.support.paths import HARNESS_FOLDER, command, display_path
 from labs.traces import events, state_table_builder
@@ -75,6 +76,8 @@ class Section:
     """The sequence diagram of the story, if the run has one."""
     decisive_fault: str = ""
     """A random delay or fault without which the run passes."""
+    explanation_errors: list[str] = field(default_factory=list)
+    """The tracebacks of errors in making the story or the state table."""
 
 
 def page(run: ReportedRun, course: Course | None = None) -> str:
@@ -102,6 +105,7 @@ def page_with(run: ReportedRun, sections: list[Section]) -> str:
         ),
         world=WORLD_LABELS.get(run.result.world, run.result.world) if run.result else "",
         signs=STATUS_SYMBOLS,
+        error_note=explanation_errors.NOTE,
         short=lambda folder: display_path(Path(folder)),
         script=_script(),
     )
@@ -143,12 +147,16 @@ def _fill(section: Section, trace: Path, course: Course | None) -> None:
     """Add a trace and its story to a section. Raises `UnreadableTrace` and `OSError`."""
     header, recorded = events.read(trace)
     recorded = named_run(recorded, course)
-    story = story_of(header, recorded, course)
-    section.data = pack(header, recorded, story, course)
-    if story.lines:
-        section.heading = story.heading
-        section.diagram = diagram_of(story.lines, recorded)
-        section.decisive_fault = recorded[-1].body.get("parting", "")
+    story, table = Story(recorded[-1].t if recorded else 0.0), None
+    with explanation_errors.caught(section.explanation_errors.append):
+        story = story_of(header, recorded, course)
+        if story.lines:
+            section.heading = story.heading
+            section.diagram = diagram_of(story.lines, recorded)
+            section.decisive_fault = recorded[-1].body.get("parting", "")
+        history = state_table_builder.build_table_history(header, recorded, course, story.subject)
+        table = history.for_page(story.servers) if history else None
+    section.data = pack(header, recorded, story, table)
 
 
 def _name(reported: ReportedTest) -> str:
@@ -176,9 +184,8 @@ def _final_crash(recorded: list[Event], story: Story) -> int | None:
     return next((index for index, event in enumerate(recorded) if event.kind == "crash" and event.t == story.end), None)
 
 
-def pack(header: Header, recorded: list[Event], story: Story, course: Course | None) -> str:
+def pack(header: Header, recorded: list[Event], story: Story, table: dict[str, Any] | None) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
-    history = state_table_builder.build_table_history(header, recorded, course, story.subject)
     lines = [{"t": line.time, **line._asdict()} for line in story.lines]
     data = {
         "header": header,
@@ -189,7 +196,7 @@ def pack(header: Header, recorded: list[Event], story: Story, course: Course | N
             "crash": _final_crash(recorded, story),
             "values": story.subject.values,
         },
-        "table": history.for_page(story.servers) if history else None,
+        "table": table,
     }
     compressed = gzip.compress(msgspec.json.encode(data), GZIP_LEVEL, mtime=0)
     return b64encode(compressed).decode()

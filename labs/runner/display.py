@@ -70,10 +70,11 @@ class Reporter:
         heading: str,
         options: TestOptions,
         items: Sequence[GradedItem],
+        save: "Callable[[Reporter], object]",
         report: "Callable[[Reporter], None]",
         simplify: Simplifier | None,
     ) -> None:
-        """`items` are the tests that will run, and `report` writes the HTML report."""
+        """`items` are the tests that will run. `save` writes `result.json`, and `report` writes the HTML report."""
         self._options = options
         self._items = items
         self._announced: Attempt | None = None
@@ -85,6 +86,7 @@ class Reporter:
         self._simplify = simplify
         self.console = console
         self.heading = heading
+        self._save = save
         self._report = report
         self._expected = blank_attempts(options, items)
         """The results before any test has run, by the id of the pytest item, in the order of the test files."""
@@ -342,13 +344,8 @@ class Reporter:
         run = FinishedRun(self.folder, attempts, time.monotonic() - self._started, self.interrupted)
         screen = LastScreen(self.console, self._options, self._items, run)
         if failures_in_order(attempts):
-            if screen.can_simplify:  # the user can read the message during the search
-                self._announce()
-            with self.console.status("explaining the failure") as status, suppress(KeyboardInterrupt):
-                screen.explain_failure(self._simplify, status.update)
-                jsonlines.write(self.folder / ATTEMPTS_FILE, self.attempts())
-                status.update("writing the report")
-                self._report(self)
+            with suppress(KeyboardInterrupt):
+                self._explain(screen)
         screen.show()
         if self.unbuilt:
             self.console.print(Text(f"Not built, and so not tested: {', '.join(sorted(self.unbuilt))}", "red"))
@@ -358,6 +355,22 @@ class Reporter:
             self.console.print(
                 Panel(Text(problem), title="outside of the tests", border_style="red", title_align="left")
             )
+
+    def _explain(self, screen: LastScreen) -> None:
+        """Explain the first failure, and write the report. This can take long, so save the plain results first."""
+        with suppress(OSError):  # for example, the disk is full. The results are still shown
+            self._save(self)
+        if screen.can_simplify:  # the user can read the message during the search
+            self._announce()
+        with self.console.status("explaining the failure") as status:
+            try:
+                screen.explain_failure(self._simplify, status.update)
+            finally:  # even after Ctrl-C, a simpler run may have replaced the original one
+                with screen.catching_errors():
+                    jsonlines.write(self.folder / ATTEMPTS_FILE, self.attempts())
+            status.update("writing the report")
+            with screen.catching_errors():
+                self._report(self)
 
 
 def _was_killed(report: pytest.TestReport) -> bool:

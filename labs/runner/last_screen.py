@@ -6,7 +6,7 @@ These always fit the terminal. If the failure's details do not fit, too, they ar
 import os
 import shlex
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -24,6 +24,7 @@ from labs.runner.shown_failure import ShownFailure
 from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.results import SEED_SEARCH_HINT, Attempt, Failure, by_test, failures_in_order, remarks, summarise
 from labs.story.attach_to_failure import explain
+from labs.support import explanation_errors
 from labs.support.exit_status import BadUsage
 from labs.support.paths import command, display_path
 
@@ -68,12 +69,19 @@ class LastScreen:
         self._failed = failures_in_order(run.attempts)
         self._changes = result_changes.record(options, run.attempts, run.folder)
         self._is_simplified = False
+        first = self._failed[0].failure if self._failed else None
+        self._failure_folder = Path(first.folder) if first else run.folder
+        """The folder of the shown failure's original run. A simpler run is in a subfolder."""
 
     @property
     def can_simplify(self) -> bool:
         """Whether to look for a simpler run of the failure that will be shown."""
         attempt = self._failed[0]
         return attempt.world == "sim" and attempt.status == "failed" and not self._run.interrupted
+
+    def catching_errors(self) -> AbstractContextManager[None]:
+        """Return a guard for a step of the explanation. If the step raises an exception, the screen says so."""
+        return explanation_errors.saved_in(self._failure_folder)
 
     def explain_failure(self, simplify: Simplifier | None, progress: Callable[[str], object]) -> None:
         """Add a story to the failure that will be shown. In the simulation, first look for a simpler run.
@@ -87,7 +95,9 @@ class LastScreen:
             if simplify and self.can_simplify:
                 test = self._item(attempt).id
                 hint = " (Ctrl-C skips this)" if gets_ctrl_c(self._console) else ""
-                simpler = simplify(test, failure, lambda step: progress(step + hint))
+                simpler = None
+                with self.catching_errors():
+                    simpler = simplify(test, failure, lambda step: progress(step + hint))
                 self._is_simplified = simpler is not None and headline(simpler.message) != headline(failure.message)
                 if simpler and simpler.episode != failure.episode:  # the replay command has the shrunk program
                     self._is_simplified = False
@@ -96,7 +106,8 @@ class LastScreen:
             progress("explaining the failure")
             self._remember(attempt, failure)
             width = max(MIN_STORY_WIDTH, self._console.width - len(failure_text.INDENT))
-            attempt.failure = explain(failure, self._options.course, width)
+            with self.catching_errors():
+                attempt.failure = explain(failure, self._options.course, width)
 
     def _remember(self, attempt: Attempt, failure: Failure) -> None:
         options, item = self._options, self._item(attempt)
@@ -138,12 +149,18 @@ class LastScreen:
             return
         self._print(failure_text.format_others(console, self._failed))
         whole = failure_text.format_full(console, failure, self._is_simplified)
-        foot = [*page, *self._failure_commands(failure)]
+        foot = [*self._explanation_error(), *page, *self._failure_commands(failure)]
         room = console.height - RESERVED_ROWS - self._height([*head[1:], *foot])
         if console.is_terminal and self._height(whole) > room:
             self._print([Text(), Text(attempt.title, "bold"), *whole])
             whole = failure_text.format_shortened(console, failure, room)
         self._print([*head, *whole, *foot])
+
+    def _explanation_error(self) -> list[Text]:
+        file = self._failure_folder / explanation_errors.TRACEBACK_FILE
+        if not file.exists():
+            return []
+        return [Text(f"{explanation_errors.NOTE} Traceback: {display_path(file)}", "yellow")]
 
     def _print(self, lines: list[Text]) -> None:
         for line in lines:

@@ -68,9 +68,10 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
     # Pytest captures standard output while a test runs. A copy of the file descriptor still reaches the user.
     with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as terminal:
         width = None if terminal.isatty() else FALLBACK_WIDTH
+        save = partial(_save, options, lab)
         report = partial(_report, options, lab)
         console = Terminal(file=terminal, width=width)
-        reporter = Reporter(console, heading, options, items, report, simplify)
+        reporter = Reporter(console, heading, options, items, save, report, simplify)
         if prompt:
             reporter.animated = False
         os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
@@ -79,8 +80,7 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
         if options.coverage:
             reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
     results = reporter.results()
-    encoded = msgspec.json.format(msgspec.json.encode(_run_result(options, lab, reporter)), indent=2) + b"\n"
-    (reporter.folder / RESULT_FILE).write_bytes(encoded)
+    encoded = _save(options, lab, reporter)  # again, because a simpler run may have changed a failure's message
     if options.json:
         options.json.write_bytes(encoded)
     if reporter.interrupted:
@@ -130,6 +130,13 @@ def _coverage(options: TestOptions, suites: list[Suite], folder: Path) -> str:
         code_folders = module_path(options.course, options.submission, package) or [packages_folder()]
         tested.append(code_folders[0] / package)
     return line_coverage.report(folder, tested)
+
+
+def _save(options: TestOptions, lab: str, reporter: Reporter) -> bytes:
+    """Write `result.json`, and return its content."""
+    encoded = msgspec.json.format(msgspec.json.encode(_run_result(options, lab, reporter)), indent=2) + b"\n"
+    (reporter.folder / RESULT_FILE).write_bytes(encoded)
+    return encoded
 
 
 def _run_result(options: TestOptions, lab: str, reporter: Reporter) -> RunResult:
