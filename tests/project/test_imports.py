@@ -89,20 +89,21 @@ def test_a_public_module_has_exactly_the_names_that_it_lists(module) -> None:
 
 
 def test_only_the_start_of_a_process_reads_the_course_from_the_environment() -> None:
-    users = {file.stem for file in files("labs/**/*.py") if "inherited_course()" in file.read_text()}
-    assert users == {
-        "__init__",
-        "subcommands",
-        "demo",
-        "options",
-        "pytest_options",
-        "forkserver",
-        "worker",
-        "dask_cluster",
-        "detection_rates",
-        "freedoms_command",
-        "mutation_testing",
-        "mutant_trials",
+    users = [file for file in files("labs/**/*.py") if "inherited_course()" in file.read_text()]
+    assert {file.relative_to(ROOT).as_posix() for file in users} == {
+        "labs/cli/subcommands.py",
+        "labs/course/__init__.py",
+        "labs/grade/running/dask_cluster.py",
+        "labs/mistakes/demo.py",
+        "labs/mistakes/detection_rates.py",
+        "labs/mistakes/freedoms_command.py",
+        "labs/mistakes/mutant_trials.py",
+        "labs/mistakes/mutation_testing.py",
+        "labs/presubmit/worker.py",
+        "labs/processes/forkserver.py",
+        "labs/runner/options.py",
+        "labs/runner/pytest_options.py",
+        "labs/simulation/worker.py",
     }
 
 
