@@ -115,6 +115,8 @@ RESOURCE_WAIT_TIMEOUT: Final = 300.0
 
 A closed connection keeps its port for a minute. If it has unsent data, it keeps the port and the data for some minutes.
 """
+RESOURCE_POLL_INTERVAL: Final = 1.0
+"""Seconds between two checks during that wait."""
 
 # The positions of values in the lines of files in /proc, from 0. See man 5 proc.
 STEAL_FIELD: Final = 8
@@ -402,7 +404,7 @@ def _wait_until(condition: Callable[[], bool]) -> bool:
     while not condition():
         if time.monotonic() > deadline:
             return False
-        time.sleep(1)
+        time.sleep(RESOURCE_POLL_INTERVAL)
     return True
 
 

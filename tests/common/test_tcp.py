@@ -284,7 +284,8 @@ async def test_requests_wait_if_too_many_of_their_connection_are_running(
     for number in range(100):
         calls.append(asyncio.ensure_future(a.call("b", Wait(number), timeout=50)))
         await asyncio.sleep(0.002)  # so that each request is sent separately
-    assert 10 < len(world.gates) < 100
+    await until(lambda: len(world.gates) > 10)
+    assert len(world.gates) < 100
     answered = 0
     while answered < 100:
         for number in sorted(world.gates):

@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import time
 from pathlib import Path
 from subprocess import PIPE
@@ -19,7 +20,7 @@ from labs.processes import load_monitor, tcp_table
 from labs.processes.available_resources import cores
 from labs.processes.load_monitor import MAX_DISK_IO_BYTES, MAX_DISK_READ_BYTES, MAX_LAG, Counters, DiskIO, LoadMonitor
 from labs.processes.resource_usage import CpuTimeMeter, SchedulerTimes, scheduler_times_of
-from tests.commands import ROOT
+from tests.commands import LIMIT, ROOT
 
 WATCHING = """
 import threading
@@ -48,13 +49,17 @@ def test_a_pause_of_the_whole_harness_is_a_delay() -> None:
     assert "the harness had to wait" in said
 
 
-def test_a_blocked_event_loop_is_no_delay() -> None:
+@pytest.mark.anyio
+async def test_a_blocked_event_loop_is_no_delay(monkeypatch: pytest.MonkeyPatch) -> None:
     """A server can block the loop, by keeping its folder locked when the harness wants to write a link there."""
     seen = LoadMonitor()
+    samples = threading.Semaphore(0)
+    monkeypatch.setattr(seen, "_add_tick", lambda *_: samples.release())
     seen.start()
-    time.sleep(3)
+    has_measured = samples.acquire(timeout=LIMIT) and samples.acquire(timeout=LIMIT)  # this blocks the loop
     seen.stop()
-    assert seen.lag < 2.5
+    assert has_measured
+    assert seen.lag == 0, "only the samples of the monitor's own thread may count"
 
 
 def test_a_busy_disk_is_reported() -> None:
@@ -78,10 +83,18 @@ def test_a_process_that_was_killed_for_lack_of_memory_is_reported(monkeypatch: p
 @pytest.mark.parametrize("pressure", [b"yes", b"no"])
 def test_a_lack_of_memory_for_tcp_is_reported(monkeypatch: pytest.MonkeyPatch, pressure: bytes) -> None:
     table = b"protocol size sockets memory press\nTCPv6 2640 0 9 no 192\nTCP       2496 1 9 %s 192 yes\n" % pressure
-    monkeypatch.setattr(load_monitor, "_read", lambda path: table if path == "/proc/net/protocols" else b"")
+    was_read = threading.Event()
+
+    def read(path: str) -> bytes:
+        if path != "/proc/net/protocols":
+            return b""
+        was_read.set()
+        return table
+
+    monkeypatch.setattr(load_monitor, "_read", read)
     seen = LoadMonitor()
     seen.start()
-    time.sleep(2 * load_monitor.SAMPLE_INTERVAL)
+    assert was_read.wait(LIMIT)
     seen.stop()
     assert ("memory for TCP" in seen.overload_reason()) == (pressure == b"yes")
 
@@ -277,6 +290,7 @@ def test_a_test_waits_until_ports_are_free(monkeypatch: pytest.MonkeyPatch, call
         original(*arguments)
 
     monkeypatch.setattr(socket.socket, call, failing)
+    monkeypatch.setattr(load_monitor, "RESOURCE_POLL_INTERVAL", 0.0)
     assert not load_monitor.has_free_ports()
     assert load_monitor.wait_for_ports()
     assert not errors

@@ -66,6 +66,7 @@ class Bench:
 def bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Bench:
     bench = Bench(tmp_path, [])
     monkeypatch.setattr(in_processes, "RETRY_DELAY", 0.0)
+    monkeypatch.setattr(load_monitor, "RESOURCE_POLL_INTERVAL", 0.0)
     monkeypatch.setattr(LoadThrottle, "wait", lambda _: None)
     monkeypatch.setattr(stack_snapshots, "SNAPSHOT_TIMEOUT", 60.0)
     monkeypatch.setattr(
@@ -311,16 +312,31 @@ def test_until_confident_makes_no_decision_on_a_machine_that_stays_busy(bench: B
     assert (report.status, report.runs, report.decision) == ("inconclusive", 1, "")
 
 
-def test_a_test_that_takes_too_long_reports_where_it_waits(bench: Bench) -> None:
+def test_a_test_that_takes_too_long_reports_where_it_waits(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    within = 61.0
+    time_limits: dict[float | None, asyncio.Timeout] = {}
+    original = asyncio.timeout
+
+    def remembered(seconds: float | None) -> asyncio.Timeout:
+        time_limits[seconds] = original(seconds)
+        return time_limits[seconds]
+
+    async def run_out_of_time(cluster: Cluster) -> None:
+        await cluster.call("a", Echo(""), timeout=None)  # it follows the test's request on the same connection
+        time_limits[within].reschedule(0.0)
+
     async def test(cluster: Cluster) -> None:
         await cluster.start("adder", "a")
+        await cluster.call("a", Echo(""), timeout=None)  # opens the connection
         cluster.history.begin("ck-1", "get", "k", None, cluster.now())
+        cluster.spawn(run_out_of_time(cluster))
         await cluster.call("a", Echo("", seconds=1000.0), timeout=None)
 
-    report = bench.run(test, within=5.0)
+    monkeypatch.setattr(asyncio, "timeout", remembered)
+    report = bench.run(test, within)
     assert report.status == "failed"
     assert report.failure
-    assert "the test had not finished after 5 s" in report.failure.message
+    assert "the test had not finished after 61 s" in report.failure.message
     assert 'await cluster.call("a", Echo("", seconds=1000.0), timeout=None)' in report.failure.where
     said = (Path(report.failure.folder) / "stuck.txt").read_text()
     assert report.failure.hang_report in said

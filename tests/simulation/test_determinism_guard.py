@@ -101,7 +101,8 @@ def test_a_forgotten_await_in_the_test_is_reported_with_its_line() -> None:
     assert "cluster.sleep(1)  # type: ignore" in outcome.message
 
 
-def test_code_that_never_waits_is_stopped() -> None:
+def test_code_that_never_waits_is_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("common.mistakes.MOST_COMPUTING", 0.1)
     outcome = misbehave("endless_loop")
     assert outcome.status == "failed"
     assert outcome.runaway
