@@ -4,12 +4,15 @@ As in Hypothesis, a search consists of *passes*. A pass only proposes simpler ru
 one that still fails. The passes are in `program_shrinking`, `fault_search` and `shrinking`.
 """
 
+import hashlib
 import math
 import time
+import zlib
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
+import msgspec
 from msgspec.structs import replace
 
 from labs.simulation.choices import Choice
@@ -75,7 +78,8 @@ class Shrinker:
         self._worker = worker
         self._work_of = work_of
         self._on_simpler = on_simpler
-        self._outcomes: dict[str, Outcome] = {}
+        self._outcomes: dict[bytes, bytes] = {}
+        """The known outcomes by `_key`, as compressed JSON. Thousands of them as objects could fill the memory."""
 
     @property
     def choices(self) -> list[Choice]:
@@ -103,16 +107,15 @@ class Shrinker:
     def _outcome(self, job: SimJob) -> Outcome:
         """Run a job, unless its schedule has run before. A job without a schedule always runs."""
         if job.schedule is not None and (known := self._outcomes.get(_key(job, job.schedule))):
-            return known
+            return msgspec.json.decode(zlib.decompress(known), type=Outcome)
         self.budget.begin_run()
         (outcome,) = self._worker.run(job)
         self.budget.work += self._work_of(outcome)
-        if outcome.status != "failed":
-            outcome = Outcome(outcome.seed, outcome.status)  # thousands of whole outcomes would fill the memory
-        elif job.record_choices:  # it may have ended before some of the choices
-            self._outcomes[_key(job, outcome.choices)] = outcome
+        packed = zlib.compress(msgspec.json.encode(outcome), zlib.Z_BEST_SPEED)
         if job.schedule is not None:
-            self._outcomes[_key(job, job.schedule)] = outcome
+            self._outcomes[_key(job, job.schedule)] = packed
+        if outcome.status == "failed" and job.record_choices:  # it may have ended before some of the choices
+            self._outcomes[_key(job, outcome.choices)] = packed
         return outcome
 
 
@@ -122,5 +125,6 @@ def without(choices: Sequence[Choice], left_out: Sequence[Choice]) -> list[Choic
     return [choice for choice in choices if choice.key not in keys]
 
 
-def _key(job: SimJob, choices: Sequence[Choice]) -> str:
-    return repr([job.episode, job.seeds, [(choice.key, choice.value) for choice in choices]])
+def _key(job: SimJob, choices: Sequence[Choice]) -> bytes:
+    values = [(choice.key, choice.value) for choice in choices]
+    return hashlib.sha256(repr([job.episode, job.seeds, values]).encode()).digest()
