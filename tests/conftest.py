@@ -25,6 +25,7 @@ from labs.cluster.grading import grading_info_of
 from labs.runner.order import long_first
 from labs.runner.pytest_plugin import variant_of
 from labs.simulation import worker_pool
+from labs.support.explanation_errors import STRICT_VARIABLE
 from tests import commands
 from tests.editing import edit as edit
 from tests.forked_workers import ForkedWorker
@@ -90,6 +91,7 @@ def pytest_configure(config: pytest.Config) -> None:
     for name in list(os.environ):
         if name in ("FORCE_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE") or name.startswith("GITHUB_"):
             del os.environ[name]
+    os.environ[STRICT_VARIABLE] = "1"  # an error in the explanation of a failure must fail our tests
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:

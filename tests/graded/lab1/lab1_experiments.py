@@ -60,7 +60,7 @@ PBSERVICE: Final = (
         (
             Instruction("hold pb-1 pb-2", "from now on, requests from the primary to its backup are held back"),
             Instruction("append a x", "no answer, because the backup must get the append first"),
-            Instruction("held", "find the append. If it waits behind a request without data, `deliver` that one first"),
+            Instruction("held", "find the append. If it waits behind requests without data, `deliver` the newest one"),
             Instruction("kill pb-1", "the primary dies before it gets a reply"),
             Instruction(
                 "until view pb-2 pb-3", "the backup becomes primary, and executes the append when the clerk repeats it"
