@@ -41,10 +41,10 @@ Staff's commands:
 * `handout`: `lab handout` makes a repository for students, and `lab new-lab` a first lab for staff.
 * `mistakes`: `lab mistakes` and `lab freedoms` test the tests, with wrong and with correct solutions. Also `lab demo`.
 * `benchmark`: The measurements of `lab bench`.
-* `dev_commands`: `lab check` and `lab manual`, for work on this project.
 
 The command line:
 
+* `dev_commands`: `lab check` and `lab manual`, for work on this project.
 * `cli`: The arguments and the help of `lab` and of each subcommand.
 
 Each server starts in `common/main.py`, which imports the code of a submission.

@@ -42,16 +42,24 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
-    """Before `-m` selects tests, mark the slow ones among the graded tests, and the later cases of `sampled` tests."""
-    sampled = set()
+    """Before `-m` selects tests, mark as slow the long graded tests, and all but the first test of each sample."""
+    samples = set()
     for item in items:
-        if item.function in sampled or _is_slow_graded_test(item):
+        sample = _sample_of(item)
+        if sample in samples or _is_slow_graded_test(item):
             item.add_marker("slow")
-        if item.get_closest_marker("sampled") and not item.get_closest_marker("slow"):
-            sampled.add(item.function)
+        if sample and not item.get_closest_marker("slow"):
+            samples.add(sample)
     if config.getoption("quick"):
         chosen = config.option.markexpr
         config.option.markexpr = f"({chosen}) and not slow" if chosen else "not slow"
+
+
+def _sample_of(item: pytest.Function) -> object:
+    """Return the group of tests of which the quick check takes only the first, or None if this test is in no group."""
+    if grading_info_of(item.function) and item.path.parent.name not in ("lab1", "lab2", "lab3"):
+        return item.path
+    return item.function if item.get_closest_marker("sampled") else None
 
 
 def _is_slow_graded_test(item: pytest.Function) -> bool:
@@ -101,7 +109,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
         # On a busy machine, a single example of Hypothesis can take very long.
         patient = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
-        examples = 100 if config.getoption("quick") else 500
+        examples = 40 if config.getoption("quick") else 500
         settings.register_profile("any machine", patient, derandomize=True, max_examples=examples)
         settings.load_profile("any machine")
     if config.option.collectonly:  # no test runs, so syrupy would report all snapshots as unused, and fail

@@ -77,6 +77,7 @@ def test_the_record_of_the_choices_reaches_the_grader_and_changes_no_digest(monk
     assert works[0].digest == works[1].digest
 
 
+@pytest.mark.slow
 def test_the_archive_is_written_even_without_its_compiler(capsys):
     (LAB1 / "roles.py").unlink()
     (MINE / "lab.toml").write_text('[lab1_pbservice]\nbuild = ["no-such-compiler"]\ncommand = ["./server"]')

@@ -58,6 +58,7 @@ def test_a_handout_has_the_rules_of_its_course_and_no_others(published, name):
 
 
 @pytest.mark.parametrize("name", LABS)
+@pytest.mark.slow
 def test_a_handout_names_only_tests_of_its_course(published, name):
     course, folder = published
     page = (folder / "mine" / course.known[name].package / "README.md").read_text()

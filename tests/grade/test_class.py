@@ -87,6 +87,7 @@ def the_scale():
     return len(tests), whole["max_points"], sum(essential for _, _, essential in tests)
 
 
+@pytest.mark.slow
 def test_only_a_full_regrade_changes_the_maximum(today, capsys):
     lab_grade()
     today[0].points += 4
@@ -129,6 +130,7 @@ def test_the_better_old_result_gets_the_new_points(today):
     assert points()["ann"] == the_scale()[1] == 99
 
 
+@pytest.mark.slow
 def test_a_whole_lab_of_a_release_keeps_its_scale_until_a_full_regrade(today, lab1, capsys):
     """That release had 24 and 56 tests, no essential ones, and did not record how they were selected."""
     suites = [[test for test in lab1 if test.suite == name] for name in ("viewservice", "pbservice")]
@@ -259,6 +261,7 @@ def late_work(name, roster=None):
     return grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, roster and Path("class.csv")))
 
 
+@pytest.mark.slow
 def test_work_that_is_no_longer_there_keeps_its_grade_unless_it_was_another_students(capsys):
     lab_grade()
     assert late_work("bob") == late_work("cem") == 0
@@ -355,6 +358,7 @@ def test_only_the_cause_of_a_failure_stops_a_regrade_and_not_its_text(today, mon
     assert points()["ann"] == (100 if cause else 0)
 
 
+@pytest.mark.slow
 def test_students_who_swap_teams_get_the_files_of_their_new_teams():
     (right(Path("class/bob")) / "blue.txt").touch()
     lab_grade("id,team\nann,red\nbob,blue\ncem,red\ndan,blue\n")
@@ -363,7 +367,7 @@ def test_students_who_swap_teams_get_the_files_of_their_new_teams():
 
 
 @pytest.mark.parametrize("late_first", [False, True])
-@pytest.mark.sampled
+@pytest.mark.slow
 def test_after_a_team_is_split_each_gets_their_own_work_or_needs_attention(late_first):
     lab_grade("id,team\nann,red\nbob,red\n")
     late_work("bob")
@@ -378,6 +382,7 @@ def test_after_a_team_is_split_each_gets_their_own_work_or_needs_attention(late_
     assert [file.parts[2] for file in OUT.glob("submissions/*/*/late.py")] == ["bob"]
 
 
+@pytest.mark.slow
 def test_a_team_with_two_works_from_different_calls_needs_attention():
     (right(Path("class/bob")) / "own.txt").touch()
     lab_grade("id,team\nann,red\nbob,\ncem,\n")
@@ -401,6 +406,7 @@ def test_a_dry_run_notices_late_work_without_a_row(capsys):
     assert "zoe is not graded: roster.csv has no row for this submission" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_a_student_who_is_no_longer_listed_does_not_hold_back_the_late_work_of_the_team():
     lab_grade("id,team\nann,red\nbob,red\ncem,red\n")
     late_work("ann", "id,team\nann,red\nbob,red\n")

@@ -213,6 +213,7 @@ def test_all_members_get_the_work_of_a_team(folder, name):
         *[("TeamA", "TeamB", False), ("Lab A", "Lab B", False), ("g1a", "g1b", False)],
     ],
 )
+@pytest.mark.sampled
 def test_a_team_with_a_misspelled_name_gets_no_zero(folder, first, second, is_similar):
     found = folder.graded({"101.zip": lab("ann")}, f"id,name,team\n101,Ann,{first}\n102,Bo,{second}\n")
     assert found == {"Ann": "ann", "Bo": UNMATCHED if is_similar else None}

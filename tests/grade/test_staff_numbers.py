@@ -33,6 +33,7 @@ def exported():
 @pytest.mark.parametrize(
     ("label", "points"), [("to remove it", "6"), ("only the difference", "7"), ("for something else", "9")]
 )
+@pytest.mark.sampled
 def test_points_for_a_wrong_test_are_questioned_once_it_is_fixed(office, label, points):
     office.wrong_tests = [2]
     hand_in(office, "class/ann", WEAK)
@@ -43,6 +44,7 @@ def test_points_for_a_wrong_test_are_questioned_once_it_is_fixed(office, label, 
 
 
 @pytest.mark.parametrize("way", ["no weight", "new work", "extension", "another test fails"])
+@pytest.mark.sampled
 def test_the_points_may_come_in_any_way(office, way):
     office.wrong_tests = [2]
     hand_in(office, "class/ann", GOOD, f"{DUE} --handed-in 2026-03-03")

@@ -39,6 +39,7 @@ def workbook(*rows, number_format=None):
         "group,extension,handed in\n7,48 hours\n",
     ],
 )
+@pytest.mark.sampled
 def test_each_form_of_a_table_gives_the_same_extension(office, text):
     Path("table.csv").write_text(text, encoding="utf-16")
     office.lab("regrade out --extensions table.csv")
@@ -49,6 +50,7 @@ def test_each_form_of_a_table_gives_the_same_extension(office, text):
     ("cell", "points"),
     [(date(2026, 3, 4), "10"), (datetime(2026, 3, 4), "9"), (datetime(2026, 3, 4, 10), "10"), (1, "9")],
 )
+@pytest.mark.sampled
 def test_a_day_in_a_workbook_means_its_end_unless_it_shows_a_time(office, cell, points):
     said = office.lab(f"regrade out --extensions {workbook(['student', 'extension'], [101, cell])}", None)
     assert (column()[0], "ends at 00:00" in said) == (points, cell == datetime(2026, 3, 4))
@@ -63,6 +65,7 @@ def test_a_day_in_a_workbook_means_its_end_unless_it_shows_a_time(office, cell, 
         ("Add", "\N{EN DASH}2 pts", "@", "6"),
     ],
 )
+@pytest.mark.sampled
 def test_a_percentage_in_a_workbook_stays_a_percentage(office, heading, cell, number_format, points):
     file = workbook(["student", heading, "reason"], [101, cell, "style"], number_format=number_format)
     office.lab(f"regrade out --corrections {file}")
@@ -105,6 +108,7 @@ def test_formulas_without_results_are_refused(office):
         ("Lab", 3),
     ],
 )
+@pytest.mark.sampled
 def test_a_column_that_is_not_read_is_named(office, heading, status):
     Path("table.csv").write_text(f"student,extension,{heading},empty\n101,1,5,\n")
     said = office.lab("regrade out --extensions table.csv", status)
@@ -127,6 +131,7 @@ def test_a_column_that_is_not_read_is_named(office, heading, status):
         ("student,handed in\n101,2025-03-03", "Correct the year"),
     ],
 )
+@pytest.mark.sampled
 def test_an_unclear_table_changes_nothing(office, text, complaint):
     Path("table.csv").write_text(text)
     with pytest.raises(BadUsage, match=complaint):
@@ -134,6 +139,7 @@ def test_an_unclear_table_changes_nothing(office, text, complaint):
 
 
 @pytest.mark.parametrize("name", ["Di Müller", "müller,\N{NO-BREAK SPACE}di", "101", "DI@example.edu"])
+@pytest.mark.sampled
 def test_an_option_takes_the_same_names(office, name):
     office.lab(f"regrade out --student '{name}' --extension 1")
     assert column() == ["9", "8"]

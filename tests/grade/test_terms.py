@@ -427,8 +427,9 @@ def test_whole_terms(term):
     run_state_machine_as_test(term, settings=options)
 
 
+@pytest.mark.slow
 def test_a_term_with_the_steps_that_once_gave_wrong_grades():
-    """The quick check has no random terms."""
+    """Random terms need not contain these."""
     term = Term()
     with term.stack:
         term.deadline(Code([0], 4, False), {"cem": Code([1], 4, False)}, None)

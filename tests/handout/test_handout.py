@@ -111,7 +111,6 @@ def repository(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-@pytest.mark.slow
 def test_a_repository_contains_no_file_of_the_solution(repository: Path) -> None:
     check_no_solution(repository)
     for name in (

@@ -35,12 +35,14 @@ def correct(name: str) -> Result:
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.sampled
 def test_no_order_of_events_loses_an_answered_write_or_stops_the_service(name: str) -> None:
     print(result := correct(name))
     assert not result.violation
 
 
 @pytest.mark.parametrize(("name", "mistake"), MISTAKES.values(), ids=list(MISTAKES))
+@pytest.mark.sampled
 def test_a_planted_mistake_is_found_where_the_correct_cores_are_explored(name, mistake, edit):
     explored = correct(name)
     edit(mistake)

@@ -65,7 +65,7 @@ async def test_a_crash_loses_a_sync_that_hangs(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize("who", ["all", "one", "one, with its disk"])
-@pytest.mark.sampled
+@pytest.mark.slow
 def test_servers_can_die_after_every_access_to_a_disk(who: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The first run counts the accesses. Then there is a run for each access, in which the servers die right after it.
 
@@ -181,6 +181,7 @@ class Rage:
             await self.cluster.restart(name)
 
 
+@pytest.mark.slow
 def test_no_answer_is_wrong_and_all_comes_back_whatever_happens_to_the_disks(effort: int) -> None:
     seen: Counter[str] = Counter()
 

@@ -23,6 +23,7 @@ def correct(name: str) -> Result:
 
 
 @pytest.mark.parametrize("name", SMALL)
+@pytest.mark.sampled
 def test_no_order_of_messages_breaks_agreement(name: str) -> None:
     assert correct(name).exhausted, str(correct(name))
 
@@ -35,6 +36,7 @@ def test_no_short_order_of_messages_breaks_agreement_in_a_large_scenario(name: s
 
 
 @pytest.mark.parametrize(("name", "mistake"), [(name, each) for name in BY_SCENARIO for each in BY_SCENARIO[name]])
+@pytest.mark.sampled
 def test_a_planted_mistake_is_found_where_the_correct_core_is_explored(name, mistake, edit):
     explored = correct(name)
     edit(MISTAKES[mistake])
@@ -42,7 +44,7 @@ def test_a_planted_mistake_is_found_where_the_correct_core_is_explored(name, mis
 
 
 @pytest.mark.parametrize("later", [(), (Act(1, RESTART),)], ids=["two tries", "a restart"])
-@pytest.mark.sampled
+@pytest.mark.slow
 def test_removing_spent_messages_does_not_change_the_outcomes(later, monkeypatch):
     scenario = Scenario((Start(0, 0, b"a"),), (1 if later else 2, 0, 0), later)
     without, with_all = Exploration(scenario), Exploration(scenario)

@@ -142,6 +142,7 @@ async def test_a_group_moves_its_shards_although_some_of_its_servers_are_cut_off
 
 @seeds(1, 5)
 @patch.object(core, "MAX_PART", 500)
+@pytest.mark.slow
 async def test_servers_that_lose_their_memory_while_shards_move(cluster: Cluster, seed: int) -> None:
     """Unlike in the graded `test_server_without_memory`, the restarted servers must catch up."""
     service, ck = await start(cluster, A, B)

@@ -33,6 +33,7 @@ def faults_in(suite, test, folder):
 @pytest.mark.parametrize(
     ("suite", "test"), [(suite, test) for suite, tests in WITHOUT_FAULTS.items() for test in tests.split()]
 )
+@pytest.mark.sampled
 def test_an_original_without_faults_has_none_in_its_trace(suite, test, tmp_path):
     assert faults_in(suite, test, tmp_path) == set()
 

@@ -42,6 +42,7 @@ def cas(client: str, expected: str, value: str, result: str, call: float, end: f
 # --- brute force -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_agrees_with_brute_force(effort: int) -> None:
     random = Random("brute force")
     outcomes = Counter(compare(random_history(random)) for _ in range(4_000 * effort))

@@ -144,6 +144,7 @@ def with_a_wrong_total(history):
 
 
 @pytest.mark.parametrize(("seed", "count"), [*((seed, 100) for seed in range(8)), (0, 1000)])
+@pytest.mark.sampled
 def test_a_wrong_total_is_blamed_on_the_read(seed, count):
     wrong = with_a_wrong_total(history := bank(Random(seed), count))
     assert any(each is wrong for each in check(history).operations)

@@ -54,6 +54,14 @@ def test_each_rule_changes_its_part_of_a_line() -> None:
 
 
 @pytest.mark.command("mutants")
+def test_a_harmful_change_is_noticed(tmp_path: Path) -> None:
+    table = tmp_path / "table.py"
+    table.write_text(f"{TABLE}del MISTAKES[0]")  # a harmless change needs all tests, which takes long
+    said = lab("mutants", "--planted", table, "--seeds", 1, "--results", tmp_path / "results.jsonl", status=0).stdout
+    assert [line.split()[0] for line in said.splitlines() if "viewservice: " in line] == ["noticed"], said
+
+
+@pytest.mark.slow
 def test_only_a_harmful_change_is_noticed(tmp_path: Path) -> None:
     table = tmp_path / "table.py"
     table.write_text(TABLE)

@@ -297,6 +297,7 @@ def test_an_inconclusive_test_is_repeated(bench: Bench) -> None:
     assert (report.status, report.starved) == ("inconclusive", in_processes.MAX_STARVED_RUNS - 1)
 
 
+@pytest.mark.slow
 def test_until_confident_repeats_a_test_until_there_is_a_decision(bench: Bench) -> None:
     report = bench.run(passes, until_confident=True)
     assert (report.status, report.runs, report.decision) == ("passed", 31, "reliable")
@@ -455,6 +456,7 @@ def test_the_large_trace_of_a_test_that_passed_is_deleted(bench: Bench, monkeypa
     assert (bench.folder / "test_x" / FILE).exists()
 
 
+@pytest.mark.slow
 def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path) -> None:
     runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=HERE, record=False))
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY, "test_x")

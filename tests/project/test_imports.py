@@ -63,7 +63,8 @@ def test_the_packages_are_listed_in_the_order_of_their_layers() -> None:
     (layers,) = (each["layers"] for each in contracts if each.get("containers") == ["labs"])
     packages = [file.parent.name for file in files("labs/*/__init__.py")]
     listed = re.findall(r"^\* `([a-z_]+)`: ", labs.__doc__ or "", re.MULTILINE)
-    assert listed == sorted(packages, key=layers.index, reverse=True)
+    top_down = [name for layer in layers for name in layer.split(" | ")]
+    assert listed == sorted(packages, key=top_down.index, reverse=True)
 
 
 def test_each_folder_of_modules_is_a_package() -> None:

@@ -4,6 +4,8 @@ import json
 from pathlib import Path
 from textwrap import dedent, indent
 
+import pytest
+
 from labs.course import inherited_course
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions as Options
@@ -40,6 +42,7 @@ def failure_with(code: str, folder: Path) -> Failure:
     return report.failure
 
 
+@pytest.mark.slow
 def test_an_endless_loop_is_named_by_its_first_line_and_keeps_its_trace(tmp_path: Path) -> None:
     code = """
     def helper():

@@ -25,12 +25,14 @@ def test_each_file_has_its_mistake() -> None:
 
 
 @pytest.mark.parametrize("file", MISTAKES)
+@pytest.mark.sampled
 def test_the_reference_passes(file: str) -> None:
     outcome = Schedule.read(FOLDER / file).replay(inherited_course())
     assert outcome.status == "passed", outcome.message
 
 
 @pytest.mark.parametrize("file", MISTAKES)
+@pytest.mark.sampled
 def test_the_mistake_fails(file: str, tmp_path: Path) -> None:
     schedule = Schedule.read(FOLDER / file)
     planted(schedule.item(inherited_course()).suite.package, MISTAKES[file], tmp_path)

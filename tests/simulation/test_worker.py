@@ -74,12 +74,14 @@ def test_the_guard_is_installed_before_the_test_is_imported(worker: SimWorker) -
     assert "NotSimulated: the test used time.monotonic() at " in outcome.message
 
 
+@pytest.mark.slow
 def test_a_seed_that_ends_the_worker_does_not_stop_the_others(worker: SimWorker) -> None:
     outcomes = run(worker, "test_ends_the_worker", [1, 2, 3, 4, 5])
     assert [outcome.status for outcome in outcomes] == ["passed", "error", "passed", "error", "passed"]
     assert "the simulation's process exited (exit status 7)" in outcomes[1].message
 
 
+@pytest.mark.slow
 def test_a_worker_that_always_ends_is_not_restarted_forever(worker: SimWorker) -> None:
     outcomes = run(worker, "test_ends_the_worker", range(0, 20, 2))
     assert [outcome.status for outcome in outcomes] == ["error"] * 10
@@ -104,6 +106,7 @@ def test_a_failed_import_is_an_error(worker: SimWorker) -> None:
     assert run(worker, "test_passes", [1])[0].status == "passed"
 
 
+@pytest.mark.slow
 def test_several_processes_share_the_seeds() -> None:
     with SimWorker(processes=3) as workers, SimWorker() as one:
         outcomes = run(workers, "test_passes", range(50))

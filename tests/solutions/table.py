@@ -285,6 +285,5 @@ VARIANTS = [
     *RAFT,
     *SWEPT,
 ]
-QUICK = [*NOT_REPLICATED, *UNPLANNED]
-QUICK += [group[0] for group in (WRONG, UNUSUAL, TUTORIAL, INDEPENDENT)]
+QUICK = [group[0] for group in (NOT_REPLICATED, UNPLANNED, WRONG, UNUSUAL, TUTORIAL, INDEPENDENT)]
 """The variants that run without `--full`."""

@@ -162,6 +162,7 @@ def test_lab_handout_also_updates_an_existing_handout(first: Path, tmp_path: Pat
 
 
 @pytest.mark.parametrize("deleted", ["mine/lab3_shardkv", "mine/lab3_shardkv/shardkv"])
+@pytest.mark.sampled
 def test_code_that_the_student_has_deleted_does_not_come_back(repository: Path, corrected: Path, deleted: str) -> None:
     shutil.rmtree(repository / deleted)
     assert "mine/lab3_shardkv" in apply(corrected, repository).kept
