@@ -3,21 +3,45 @@
 These lines are the *story*. Every line repeats recorded events. Nothing here guesses the faulty line of the solution.
 The *subject* is what the failure is about: a key, a shard, an instance or a view, and the values in dispute.
 
-A story has four kinds of evidence. They do not compete for room, and nothing is added to fill the screen.
+A story is the union of what a few dozen rules choose. Each rule is a function, and its docstring has the reason and an
+example. An example is a shortened story, in which `+` marks a line that the rule adds, and `-` one that it keeps out.
+The rules do not compete for room, and nothing is added to fill the screen.
 
-* `fault_evidence`: The faults that the failure needs, and those that have hit the story's servers.
-* `conflicting_answers`: The answers that the check has compared.
-* `value_flow`: How far the right value got, and where the wrong one first appeared. `consensus_rounds` follows it
-  through Paxos.
-* `hang_evidence`: The calls that still repeat or wait at the end.
+To work out the story of a trace by hand, follow these steps. The head of each module lists its rules.
 
-The last two lead to a server. `server_inputs` finds what this server had last heard, and `role_changes` adds who was in
-charge.
+1. Find the failing operation, the subject and the moment of the failure (`failure_focus`). Ignore all later events.
+2. Take the calls that a needed fault has hit or a sweep has stopped (`fault_evidence`), and the clerks' calls for the
+   operations that the check has compared or that wrote a value in dispute (`conflicting_answers`).
+3. Add the calls for the first of these kinds of failure that fits:
 
-To read the trace, `failure_focus` finds the failing operation, with `subject_from_message` for a test that states no
-subject. `call_outcomes` finds what became of each request, `relevance` what it is about, and `server_groups` which
-servers belong together. `trace_index` offers all this to the evidence.
+   - A server crashes or loops: the last message that reached it, and the test's last changes (`server_inputs`).
+   - The subject is a view: the Pings around it (`view_pings`).
+   - The subject is an instance with values: the rounds that have decided them (`consensus_rounds`).
+   - Any other wrong answer: how far each value got (`value_flow`, `log_entries`), and the inputs of the server at which
+     the data first went wrong (`answer_origin`, `server_inputs`).
 
-To write the story, `build_story` collects the evidence, and `call_narrator` turns calls into `lines`, with
-`abbreviate_messages` for long messages. `attach_to_failure` adds the story and the `table_text` to a `Failure`.
+4. In a hang, add the calls that still repeat or wait (`hang_evidence`), the earlier inputs of the server that owes the
+   answer (`stuck_server`), and how far a waiting write got (`value_flow`).
+5. Complete each call of an agreement to its whole broadcast, and each repeated call to its series (`repeated_calls`).
+6. Add the faults of the servers in these calls (`fault_evidence`), who was in charge (`role_changes`), and the writes
+   that never reached the server with the wrong answer (`missed_writes`).
+7. Sort the lines by their place in the trace, and end with the failure (`build_story`).
+
+A wrong computation, such as an uneven configuration, skips steps 2 to 6: its story has only the compared requests.
+
+The other modules choose no evidence. These read the trace:
+
+* `trace_index`: The run up to its failure. It defines the words that the rules use, such as try, lookup and agreement.
+* `call_outcomes`: What became of each request. `call_lists` picks from lists of calls.
+* `relevance`: Whether a message is about the subject.
+* `server_groups`, `agreement_methods`: Which servers belong together, and by which calls they agree.
+* `failing_operation`, `disputed_values`, `subject_from_message`: The parts of a focus that the check has not stated.
+
+These write the story:
+
+* `call_layout`, `call_narrator`: Which calls share a line, and the words for them.
+* `message_text`, `abbreviate_messages`: The text of one message.
+* `operation_lines`: The lines of operations, and the last line.
+* `lines`: A line, and its rows in a terminal.
+* `table_text`: The state table. `attach_to_failure` adds it and the story to a `Failure`.
 """

@@ -1,7 +1,7 @@
 """Shorten a message, and keep the parts that matter: disputed values, and differences from the messages around it."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Any, Final
 
 from labs.support.text import first_difference
@@ -103,20 +103,27 @@ def _needed(value: Any, wanted: Sequence[str], others: Sequence[Any]) -> dict[An
         needed = {key: [] for key, part in parts.items() if is_status(part) or isinstance(part, NamedMessage)}
     for key in _keys_with(wanted, parts)[:MAX_DIFFERING_FIELDS]:
         needed[key] = []
-    first = next(iter(parts))
     for other in others:
         if type(other) is not type(value) or (is_record and other.name != value.name):
             continue
-        other_parts = parts_of(other)
-        different = [key for key in parts if key not in other_parts or other_parts[key] != parts[key]]
-        if is_record and first in different and is_count(parts[first]):
-            different = [first]  # in another term or instance, it is no surprise that more differs
-        if len(different) > MAX_DIFFERING_FIELDS or isinstance(value, list):
-            already_needed = [key for key in different if key in needed]
-            different = (already_needed or different)[:1]
-        for key in different:
-            needed.setdefault(key, []).append(other_parts.get(key))
+        for key in _telling_differences(value, other, needed):
+            needed.setdefault(key, []).append(parts_of(other).get(key))
     return needed
+
+
+def _telling_differences(value: Any, other: Any, needed: Collection[Any]) -> list[Any]:
+    """Return the keys of the parts that tell a value from a similar one. Of many, one is enough: a `needed` one."""
+    parts, other_parts = parts_of(value), parts_of(other)
+    different = [key for key in parts if key not in other_parts or other_parts[key] != parts[key]]
+    if not different:
+        return []
+    first = next(iter(parts))
+    if isinstance(value, NamedMessage) and first in different and is_count(parts[first]):
+        return [first]  # in another term or instance, it is no surprise that more differs
+    if len(different) <= MAX_DIFFERING_FIELDS and not isinstance(value, list):
+        return different
+    already_needed = [key for key in different if key in needed]
+    return [already_needed[0] if already_needed else different[0]]
 
 
 def _is_field_of_go(name: str) -> bool:
@@ -132,7 +139,8 @@ def _keys_with(wanted: Sequence[str], parts: dict[Any, Any]) -> list[Any]:
     keys = []
     for text in wanted:
         matching = [key for key in parts if text in texts[key]]
-        keys += matching[:1]
+        if matching:
+            keys.append(matching[0])
     return keys
 
 
@@ -141,10 +149,11 @@ def _excerpt(text: str, others: Sequence[str], wanted: Sequence[str]) -> str:
     if len(text) <= MAX_TEXT_LENGTH:
         return text
     half = MAX_TEXT_LENGTH // 2
-    for value in (each.strip('"') for each in wanted[:1]):
-        if 1 < len(value) <= half and (place := text.rfind(value)) >= half:
-            rest = text[place - half // 2 :]
-            return f'"…{rest}' if len(rest) <= MAX_TEXT_LENGTH else f'"…{rest[:MAX_TEXT_LENGTH]}…"'
+    value = wanted[0].strip('"') if wanted else ""
+    place = text.rfind(value)
+    if 1 < len(value) <= half and place >= half:  # a single character would be found anywhere
+        rest = text[place - half // 2 :]
+        return f'"…{rest}' if len(rest) <= MAX_TEXT_LENGTH else f'"…{rest[:MAX_TEXT_LENGTH]}…"'
     if is_truncated(text.strip('"')):  # the trace has only the beginning, and then the length
         return text[: min(MAX_TEXT_LENGTH, text.rindex("…"))] + text[text.rindex("…") :]
     common_length = max((first_difference(text, other) for other in others if other != text), default=0)

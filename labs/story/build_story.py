@@ -1,16 +1,27 @@
-"""Collect the evidence of a failed run, and put it in order."""
+"""Collect the evidence of a failed run, and put it in order.
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+First the rules choose calls. Then come the lines that depend on these calls: their servers' faults, and the roles.
+Then the calls are put into words. All lines are sorted by their place in the trace, and the failure comes last.
+"""
+
+from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
 from labs.course import Course
-from labs.story import conflicting_answers, fault_evidence, hang_evidence, value_flow
-from labs.story.call_narrator import CallSeries, Narrator
+from labs.story import conflicting_answers, fault_evidence
+from labs.story.call_lists import without_none
+from labs.story.call_narrator import Narrator
 from labs.story.call_outcomes import Call
 from labs.story.failure_focus import focus_of, verdict_in
+from labs.story.hang_evidence import unfinished_calls
 from labs.story.lines import Line
+from labs.story.missed_writes import describe_missed_writes
+from labs.story.operation_lines import compared_operations, last_line
+from labs.story.repeated_calls import with_repeats, with_their_rounds
 from labs.story.role_changes import role_lines
+from labs.story.stuck_server import answered_too_late, stuck_server_inputs
 from labs.story.trace_index import TraceIndex
+from labs.story.value_flow import value_flow_calls
 from labs.support.gc_tuning import gc_disabled
 from labs.support.text import printable_line, shown
 from labs.traces.events import HARNESS, Event, Header, RunVerdict, Subject
@@ -39,8 +50,10 @@ class Story(NamedTuple):
         """The servers and clerks that take part. All others are bystanders. Empty if that is not known."""
         if not self.is_complete:  # then nobody is known to be a bystander
             return frozenset()
-        names = {name for line in self.lines for name in (line.src, *line.dst)}
-        return frozenset({*names, *self.subject.servers} - {"", HARNESS})
+        names = set(self.subject.servers)
+        for line in self.lines:
+            names.update((line.src, *line.dst))
+        return frozenset(names - {"", HARNESS})
 
     @property
     def heading(self) -> str:
@@ -67,44 +80,57 @@ def name_of_subject(subject: Subject) -> str:
 @gc_disabled()  # a long trace becomes millions of objects, and the collector would visit them again and again
 def story_of(header: Header, events: Sequence[Event], course: Course | None = None) -> Story:
     """Return the story of a failed run. It has no lines if there is nothing to tell."""
-    if not events or events[-1].kind != "verdict" or not events[-1].text:
-        return Story(events[-1].t if events else 0.0)
-    events = named_run(events, course)
-    focus = focus_of(events)
-    run = TraceIndex(header, events, focus)
-    last, verdict = conflicting_answers.last_line(run), verdict_in(events[-1])
+    if not events:
+        return Story(0.0)
+    if events[-1].kind != "verdict" or not events[-1].text:  # the run has passed, or was interrupted
+        return Story(events[-1].t)
+    trace = named_run(events, course)
+    focus, verdict = focus_of(trace), verdict_in(trace[-1])
+    run = TraceIndex(header, trace, focus)
+    last = last_line(run)
     if focus.subject.is_computation and focus.asked is not None:
-        lines = list(Narrator(run, [[call] for call in conflicting_answers.compared_calls(run)], [last]).lines())
+        lines = _input_and_output(run, last)
     else:
         lines = _evidence(run, verdict, course, last)
     if lines:
         lines += [line for line in fault_evidence.program_lines(run) if line.time <= last.time]
     lines.sort(key=lambda line: (line.event, line.time))
-    if lines or focus.asked is not None:
+    if lines or focus.asked is not None:  # "the test fails" alone is no story
         lines.append(last)
     unmarked = sum(not fault.is_needed for fault in verdict.faults)
     return Story(last.time, lines, focus.subject, header.complete, unmarked)
 
 
+def _input_and_output(run: TraceIndex, last: Line) -> list[Line]:
+    """Return only the compared requests of a wrong computation. No message or fault explains it."""
+    series = [[call] for call in conflicting_answers.compared_calls(run)]
+    return Narrator(run, series, [last]).lines()
+
+
 def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last: Line) -> list[Line]:
     """Return the lines that come before the `last` one, in any order."""
     needed = [fault for fault in verdict.faults if fault.is_needed and fault.time <= last.time]
-    calls, exact, ongoing = _chosen_calls(run, {verdict.decisive_call_id, *(fault.call for fault in needed)})
-    servers = {*run.named, last.src, *(name for call in calls for name in (call.src, call.dst))}
-    of_servers = fault_evidence.server_faults(run, servers if run.has_all_messages else servers | run.servers, calls)
-    calls += fault_evidence.first_calls(run, of_servers, calls)
+    hit_ids = {verdict.decisive_call_id, *(fault.call for fault in needed)}
+    chosen = _chosen_calls(run, hit_ids)
+    faults = fault_evidence.server_faults(run, _servers_of_story(run, chosen.all, last), chosen.all)
+    calls = chosen.all + fault_evidence.calls_after_restarts(run, faults, chosen.all)
     lines = [
-        *fault_evidence.server_lines(run, of_servers, calls),
+        *fault_evidence.server_lines(run, faults, calls),
         *fault_evidence.meanwhile_lines(run),
-        *conflicting_answers.compared_operations(run),
-        *value_flow.describe_missed_writes(run),
+        *compared_operations(run),
+        *describe_missed_writes(run),
         *role_lines(run, course, calls),
-        *_instead_of_messages(run),
+        *_gap_lines(run),
+        *_last_log_lines(run),
     ]
-    calls = [call for call in calls if call.request.id not in last.calls]
-    lines += Narrator(run, _with_repeats(run, calls, exact, ongoing), [*lines, last], ongoing).lines()
+    not_in_last_line = [call for call in calls if call.request.id not in last.calls]
+    series = with_repeats(run, not_in_last_line, chosen.exact, chosen.ongoing)
+    lines += Narrator(run, series, [*lines, last], chosen.ongoing).lines()
     lines += fault_evidence.cut_lines(run, [*lines, last])
     return fault_evidence.mark_needed_faults(run, lines, needed)
+
+
+# --- calls -----------------------------------------------------------------------------------------------------------
 
 
 class _ChosenCalls(NamedTuple):
@@ -121,53 +147,62 @@ def _chosen_calls(run: TraceIndex, hit_ids: Collection[int]) -> _ChosenCalls:
     """Collect the calls of all four kinds of evidence. `hit_ids` are those of the needed faults."""
     hit = [call for call in run.calls if call.stopped or call.request.id in hit_ids]
     exact = [*hit, *fault_evidence.retries(run, hit), *conflicting_answers.compared_calls(run)]
-    followed = list(value_flow.value_flow_calls(run))
+    followed = value_flow_calls(run)
     ongoing = []
-    if run.focus.is_hang or not (exact or run.wrong_call or run.subject.values or run.focus.halted):
-        # Without any answer to compare, the check may have counted these calls.
-        ongoing = hang_evidence.unfinished_calls(run)
     if run.focus.is_hang:
-        repeated = {(call.src, call.method) for call in ongoing if run.subject.view is None}
-        followed = [call for call in followed if (call.src, call.method) not in repeated]
-        exact += hang_evidence.answered_too_late(run)
-        followed += hang_evidence.stuck_server_inputs(run, ongoing)
-    return _ChosenCalls([*exact, *_with_their_rounds(run, [*hit, *followed, *ongoing])], exact, ongoing)
+        ongoing = unfinished_calls(run)
+        exact += without_none(answered_too_late(run))
+        followed = _without_ongoing_methods(run, followed, ongoing) + stuck_server_inputs(run, ongoing)
+    elif _has_nothing_to_compare(run, exact):
+        ongoing = unfinished_calls(run)
+    return _ChosenCalls([*exact, *with_their_rounds(run, [*hit, *followed, *ongoing])], exact, ongoing)
 
 
-def _with_their_rounds(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
-    """Add the other calls of each broadcast. If a broadcast was repeated, show each further replica only once."""
-    others: dict[object, Call] = {}
-    for call in sorted(calls, key=lambda call: call.sent_at):
-        for other in run.round_of(call):
-            others.setdefault((other.identity, other.dst), other)
-    return [*calls, *others.values()]
+def _has_nothing_to_compare(run: TraceIndex, exact: Collection[Call]) -> bool:
+    """Whether a failure has no answer, value or fault to start from. Its check may have counted the ongoing calls."""
+    return not (exact or run.wrong_call or run.subject.values or run.focus.halted)
 
 
-def _with_repeats(
-    run: TraceIndex, calls: Iterable[Call], exact: Collection[Call], ongoing: Collection[Call]
-) -> list[CallSeries]:
-    """Return each call with its repeats. An `exact` or a late call matters as a single event, and stands alone."""
-    repeating = {call.identity for call in ongoing}
+def _without_ongoing_methods(run: TraceIndex, followed: list[Call], ongoing: Collection[Call]) -> list[Call]:
+    """Leave out the calls of a value's path whose caller still repeats that method. The ongoing call stands for them.
 
-    def is_single(call: Call) -> bool:
-        if call in exact or call.identity in repeating:
-            return call in exact
-        return run.is_late(call) or (run.is_agreement(call) and not run.focus.is_hang)
-
-    series = [[call] if is_single(call) else run.series_of(call, is_single) for call in calls]
-    return list({each[0]: each for each in series}.values())
+    The Pings around a view all stay, because their numbers differ.
+    """
+    if run.subject.view is not None:
+        return followed
+    repeated = {(call.src, call.method) for call in ongoing}
+    return [call for call in followed if (call.src, call.method) not in repeated]
 
 
-def _instead_of_messages(run: TraceIndex) -> Iterator[Line]:
-    """If the trace lacks messages, say where it has a gap, or show the last line that each server has logged."""
-    last_logs = {}
-    for index, event in enumerate(run.events):
-        if event.subkind == "gap":
-            yield Line(event.t, event.text, event=index)
-        elif event.kind == "log" and event.src in run.servers and event.text.strip():
-            last_logs[event.src] = index
-    if run.header.complete or run.focus.halted:  # the message of a crash has the log
-        return
-    for index in {run.events[at].text: at for at in sorted(last_logs.values())}.values():  # replicas log the same
-        event = run.events[index]
-        yield Line(event.t, f"{event.src} writes: {event.text}", event=index, dst=(event.src,))
+def _servers_of_story(run: TraceIndex, calls: Collection[Call], last: Line) -> set[str]:
+    """Return the servers and clerks whose faults matter. If the trace lacks messages, these are all servers."""
+    names = {*run.named, last.src}
+    for call in calls:
+        names.update((call.src, call.dst))
+    return names if run.has_all_messages else names | run.servers
+
+
+# --- if the trace lacks messages -------------------------------------------------------------------------------------
+
+
+def _gap_lines(run: TraceIndex) -> list[Line]:
+    """Say where a long trace leaves out events, so that the reader does not take the gap for silence."""
+    return [Line(event.t, event.text, event=at) for at, event in enumerate(run.events) if event.subkind == "gap"]
+
+
+def _last_log_lines(run: TraceIndex) -> list[Line]:
+    """If messages were not recorded, show the last line that each server has logged. Nothing else shows its state.
+
+    Replicas log the same, so each text is shown once. After a crash, the failure's message already has the log.
+    """
+    if run.header.complete or run.focus.halted:
+        return []
+    last_by_server = {}
+    for at, event in enumerate(run.events):
+        if event.kind == "log" and event.src in run.servers and event.text.strip():
+            last_by_server[event.src] = at
+    line_by_text = {}
+    for at in sorted(last_by_server.values()):
+        event = run.events[at]
+        line_by_text[event.text] = Line(event.t, f"{event.src} writes: {event.text}", event=at, dst=(event.src,))
+    return list(line_by_text.values())

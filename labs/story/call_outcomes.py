@@ -1,7 +1,11 @@
-"""Find what became of each request of a run."""
+"""Find what became of each request of a run.
+
+A trace has separate events for the sending of a request, its arrival, the reply, and the return of the reply to the
+caller. A `Call` joins them. All rules of a story choose among calls.
+"""
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final, Literal
@@ -9,6 +13,7 @@ from typing import Final, Literal
 from common.protocol import Done
 from labs.story.abbreviate_messages import is_status, parts_of
 from labs.story.relevance import enclosed_name
+from labs.story.server_groups import ServerGroups
 from labs.traces.event_text import NamedMessage, content, scalars
 from labs.traces.events import HARNESS, Event
 from labs.traces.fault_states import StateSpan
@@ -18,6 +23,8 @@ LATE_THRESHOLD_SECONDS: Final = 0.05
 """A request or a reply that takes more seconds than this is late."""
 SIMULTANEOUS_SECONDS: Final = 0.003
 """Events within this many seconds count as simultaneous, such as the requests of a broadcast."""
+PAYLOAD_FIELDS: Final = ("key", "value", "shard", "gid", "servers")
+"""These fields of a request say what to do. The other fields may identify the request."""
 
 Period = tuple[float, float | None]
 """When a fault began and when it ended. None means that it lasts until the failure."""
@@ -29,6 +36,10 @@ class Call:
 
     request: Event
     sent_at: int
+    src_group: str
+    """The caller's group if it is one of several replicas that act as one server. Otherwise the caller itself."""
+    dst_group: str
+    """The same for the called server."""
     lives: tuple[int, int]
     """How often the caller and the called server were started before the request."""
     cut: Period | None
@@ -56,6 +67,11 @@ class Call:
     def dst(self) -> str:
         """The called server."""
         return self.request.dst
+
+    @property
+    def crosses_groups(self) -> bool:
+        """Whether the call leaves the caller's group. A server that is no replica is a group of its own."""
+        return self.src_group != self.dst_group
 
     @cached_property
     def method(self) -> str:
@@ -86,7 +102,9 @@ class Call:
     def identity(self) -> Hashable:
         """A value that is the same for equal requests of one caller. Requests that the trace has cut may differ."""
         body = self.request.body
-        return self.src, self.lives[0], self.method, repr(body), self.request.t if is_truncated(body) else None
+        caller_life, _ = self.lives
+        time_if_cut = self.request.t if is_truncated(body) else None
+        return self.src, caller_life, self.method, repr(body), time_if_cut
 
     @cached_property
     def outcome(self) -> Hashable:
@@ -115,10 +133,12 @@ class Call:
     @property
     def speaker(self) -> str:
         """The caller, or the server whose part the test plays, as in `Ping(me="pb-1")`."""
-        return str(parts_of(content(self.request)).get("me", HARNESS)) if self.src == HARNESS else self.src
+        if self.src != HARNESS:
+            return self.src
+        return str(parts_of(content(self.request)).get("me", HARNESS))
 
 
-def calls_of(events: Sequence[Event], spans: Iterable[StateSpan]) -> dict[int, Call]:
+def calls_of(events: Sequence[Event], spans: Iterable[StateSpan], groups: ServerGroups) -> dict[int, Call]:
     """Return the calls of a run by their ids, in the order in which they were sent."""
     calls: dict[int, Call] = {}
     starts: Counter[str] = Counter()
@@ -129,9 +149,16 @@ def calls_of(events: Sequence[Event], spans: Iterable[StateSpan]) -> dict[int, C
         if event.kind == "start":
             starts[event.src] += 1
         elif event.kind == "request":
-            lives = starts[event.src], starts[event.dst]
             periods = _in_force(events, faults.get((event.src, event.dst), ()), index)
-            calls[event.id] = Call(event, index, lives, periods.get("cut"), "requests held" in periods)
+            calls[event.id] = Call(
+                request=event,
+                sent_at=index,
+                src_group=groups.group_or_server(event.src),
+                dst_group=groups.group_or_server(event.dst),
+                lives=(starts[event.src], starts[event.dst]),
+                cut=periods.get("cut"),
+                is_held="requests held" in periods,
+            )
         elif event.subkind == "stop message" and event.data.call in calls:
             calls[event.data.call].stopped = "reply" if event.data.is_reply else "request"
         elif event.id in calls and event.dst:
@@ -141,11 +168,12 @@ def calls_of(events: Sequence[Event], spans: Iterable[StateSpan]) -> dict[int, C
 
 def _in_force(events: Sequence[Event], faults: Iterable[StateSpan], index: int) -> dict[str, Period]:
     """Return the periods of the faults that last at this index, by their state."""
-    return {
-        span.state: (events[span.begin].t, None if span.end is None else events[span.end].t)
-        for span in faults
-        if span.lasts_at(index)
-    }
+    periods = {}
+    for span in faults:
+        if span.lasts_at(index):
+            ended = None if span.end is None else events[span.end].t
+            periods[span.state] = events[span.begin].t, ended
+    return periods
 
 
 def _add_event(call: Call, event: Event, index: int) -> None:
@@ -165,30 +193,10 @@ def _add_event(call: Call, event: Event, index: int) -> None:
             call.failure = call.failure or event
 
 
-def group_calls(calls: Iterable[Call], key: Callable[[Call], Hashable]) -> dict[Hashable, list[Call]]:
-    """Return the calls for each key, in their given order."""
-    groups: dict[Hashable, list[Call]] = {}
-    for call in calls:
-        groups.setdefault(key(call), []).append(call)
-    return groups
-
-
-def last_of_each(calls: Iterable[Call], key: Callable[[Call], Hashable]) -> list[Call]:
-    """Return the last call for each key, in the order in which these were sent."""
-    return sorted((group[-1] for group in group_calls(calls, key).values()), key=lambda call: call.sent_at)
-
-
-def attempts(calls: Sequence[Call]) -> list[Call]:
-    """Of the tries to deliver one request, return the last, and the first that arrived without its sender knowing."""
-    unconfirmed = [call for call in calls if call.arrived_at and not call.returned_at]
-    arrived = [call for call in calls if call.arrived_at]
-    return list(dict.fromkeys([*unconfirmed[:1], *(arrived or calls)[-1:]]))
-
-
 def request_ids(call: Call) -> Counter[int | str]:
     """Return the numbers and names by which a server may recognise a request, such as a client's id and its counter."""
     ids: Counter[int | str] = Counter()
     for name, value in scalars(content(call.request)):
-        if name and name.lower() not in ("key", "value", "shard", "gid", "servers") and value and not is_status(value):
+        if name and name.lower() not in PAYLOAD_FIELDS and value and not is_status(value):
             ids[value] += 1
     return ids

@@ -1,14 +1,25 @@
 """Evidence of faults: those that the failure needs, a sweep's episode, and those that have hit the story's servers.
 
-A fault of a single message needs no line of its own, because the line of the message says what became of it.
+A run may have hundreds of faults. The story has:
+
+1. Each fault that the failure needs, and the message that a sweep has stopped, whatever they are about.
+2. For each server that appears in the story, its last death and its last fault of the disk. A pause counts only if it
+   has delayed a call of the story, or lasts until the end.
+3. The first call of a restarted server, with which it learns its role.
+4. All faults and changes during a sweep's episode.
+5. In real processes, the cuts of links.
+
+A fault of a single message needs no line of its own, because the line of the message says what became of it. In the
+simulation, the same holds for a cut.
 """
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
-from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call
-from labs.story.conflicting_answers import operation_text
-from labs.story.lines import Line
+from labs.story.call_lists import first_of, last_of, without_none
+from labs.story.call_outcomes import SIMULTANEOUS_SECONDS, Call
+from labs.story.lines import Line, LineKind
+from labs.story.operation_lines import operation_text
 from labs.story.server_groups import format_links, format_names
 from labs.story.trace_index import TraceIndex
 from labs.traces.event_text import verb
@@ -19,32 +30,49 @@ MAX_CUTS: Final = 3
 """A story has lines for at most this many changes of the links, the last ones. A storm may have dozens."""
 MAX_STEPS: Final = 3
 """The line about an episode names this many steps of the test, and counts the rest."""
+INCIDENT: Final = ""
+"""The state of a span that stands for a single fault of a disk, which has no duration."""
 
 # --- by experiment ---------------------------------------------------------------------------------------------------
 
 
-def retries(run: TraceIndex, hit: Sequence[Call]) -> Iterator[Call]:
-    """If a fault has hit a clerk's call about the key, or for a change such as a Join, yield the clerk's last try."""
+def retries(run: TraceIndex, hit: Sequence[Call]) -> list[Call]:
+    """If a fault has hit a clerk's call about the key, or for a change such as a Join, return the clerk's last try.
+
+    The fault does harm through the retry, which may be executed a second time.
+    """
+    last_tries = []
     for call in hit:
-        for began in reversed(range(call.sent_at)):
-            event = run.events[began]
-            if (event.kind, event.src) == ("call", call.src) or (event.kind, event.dst) == ("request", call.src):
-                matters = run.topic(call) == "subject" if event.kind == "call" else run.is_a_change(began)
-                if matters and began != run.focus.asked and not call.stopped:
-                    yield from run.tries(began)[-1:]
-                break
+        began = _operation_of(run, call)
+        if began is None or began == run.focus.asked or call.stopped:
+            continue
+        is_of_clerk = run.events[began].kind == "call"
+        matters = run.topic(call) == "subject" if is_of_clerk else run.is_a_change(began)
+        if matters:
+            last_tries += without_none(last_of(run.tries(began)))
+    return last_tries
+
+
+def _operation_of(run: TraceIndex, call: Call) -> int | None:
+    """Return the index of the last operation that the caller began, or the last request that it got, before a call."""
+    for at in reversed(range(call.sent_at)):
+        event = run.events[at]
+        if (event.kind == "call" and event.src == call.src) or (event.kind == "request" and event.dst == call.src):
+            return at
+    return None
 
 
 def mark_needed_faults(run: TraceIndex, lines: Sequence[Line], needed: Sequence[RandomFault]) -> list[Line]:
     """Mark the line of each needed fault. If a fault has no line yet, add one."""
-    result = list(lines)
+    marked = list(lines)
     for fault in needed:
-        place = next((place for place, line in enumerate(result) if _shows(line, fault)), len(result))
-        if place == len(result):
+        place = first_of(place for place, line in enumerate(marked) if _shows(line, fault))
+        if place is None:
             index = next(index for index, event in enumerate(run.events) if event.t >= fault.time)
-            result.append(Line(fault.time, fault.text, kind="fault", event=index))
-        result[place] = result[place]._replace(needed=(*result[place].needed, fault.text))
-    return result
+            marked.append(Line(fault.time, fault.text, kind="fault", event=index, needed=(fault.text,)))
+        else:
+            marked[place] = marked[place]._replace(needed=(*marked[place].needed, fault.text))
+    return marked
 
 
 def _shows(line: Line, fault: RandomFault) -> bool:
@@ -56,66 +84,112 @@ def _shows(line: Line, fault: RandomFault) -> bool:
 # --- in a sweep or a program -----------------------------------------------------------------------------------------
 
 
-def meanwhile_lines(run: TraceIndex) -> Iterator[Line]:
-    """Yield one line for the changes that the test has asked for during the episode, unless they have their own."""
-    steps = [at for at in run.episode if run.is_a_change(at) and at not in (run.focus.asked, *run.focus.compared)]
-    if steps:
-        text = ", ".join(operation_text(run.events[at]) for at in steps[:MAX_STEPS])
-        more = f" and {len(steps) - MAX_STEPS} more" if len(steps) > MAX_STEPS else ""
-        yield Line(run.events[steps[0]].t, f"meanwhile, the test asks for {text}{more}", event=steps[0])
+def meanwhile_lines(run: TraceIndex) -> list[Line]:
+    """Return one line for the changes that the test has asked for during the episode, unless they have their own.
+
+    The stopped message does harm because these changes have overtaken it.
+    """
+    have_own_line = run.focus.asked, *run.focus.compared
+    steps = [at for at in run.episode if run.is_a_change(at) and at not in have_own_line]
+    if not steps:
+        return []
+    text = ", ".join(operation_text(run.events[at]) for at in steps[:MAX_STEPS])
+    if len(steps) > MAX_STEPS:
+        text += f" and {len(steps) - MAX_STEPS} more"
+    return [Line(run.events[steps[0]].t, f"meanwhile, the test asks for {text}", event=steps[0])]
 
 
-def program_lines(run: TraceIndex) -> Iterator[Line]:
-    """Yield a line for each step of a program. The failure's message lists them, so only the diagram repeats them."""
+def program_lines(run: TraceIndex) -> list[Line]:
+    """Return a line for each step of a program. The failure's message lists them, so only the diagram repeats them."""
+    lines = []
     for at, event in enumerate(run.events):
         if event.subkind == "program step":
             text = f"step {event.data.count}" if event.data.count else "all faults end"
-            yield Line(event.t, text, event=at, label=event.text)
+            lines.append(Line(event.t, text, event=at, label=event.text))
+    return lines
 
 
-# --- faults of servers and links -------------------------------------------------------------------------------------
+# --- faults of servers -----------------------------------------------------------------------------------------------
 
 
 def server_faults(run: TraceIndex, servers: Collection[str], calls: Collection[Call]) -> list[StateSpan]:
-    """Return the faults that have hit the story's `servers` or `calls`, and those of an episode.
-
-    A fault that leaves a server's memory and disk alone, such as a pause, counts only if it has delayed one of the
-    calls or lasts until the end. Of the others, each server has only its last one.
-    """
-    before_the_failure = run.events[:-1]  # a crash at the very end is no fault, but the failure itself
-    lasting = [span for span in spans(before_the_failure) if len(span.target) == 1]
-    lasting = [span for span in lasting if span.end or span.target[0] in run.groups.servers]  # clerks may just leave
-    incidents = [at for at, event in enumerate(run.events) if event.exact_kind == "disk fault"]
-    faults = [*lasting, *(StateSpan("", run.events[at].target, at, ended_by=(), end=at) for at in incidents)]
-    with_replicas = {*servers, *(run.groups.group(run.wrong_call.dst) if run.wrong_call else ())}
+    """Return the last fault of each kind that matters for each server, and all faults of an episode, in order."""
+    faults = _faults_of_servers(run)
     last = {}
     for span in faults:
-        (server,) = span.target
-        has_hit = span.state in ("dead", "faulty disk", "") or any(_hits(span, call) for call in calls)
-        if (has_hit and server in servers) or (span.end is None and server in with_replicas):
+        if _has_hit_story(span, servers, calls) or _lasts_until_failure(run, span, servers):
             last[span.target, span.state] = span
-    of_episode = [span for span in lasting if span.begin in run.episode and span.target[0] in run.servers]
-    return sorted((span for span in faults if span in (*last.values(), *of_episode)), key=lambda span: span.begin)
+    chosen = [span for span in faults if span in last.values() or _is_of_episode(run, span)]
+    return sorted(chosen, key=lambda span: span.begin)
 
 
-def _hits(span: StateSpan, call: Call) -> bool:
-    return span.target[0] in (call.src, call.dst) and span.begin < call.delivered_at and call.sent_at < (span.end or 0)
+def _faults_of_servers(run: TraceIndex) -> list[StateSpan]:
+    """Return all faults of servers and clerks. A clerk that ends for good has just left, which is no fault."""
+    before_the_failure = run.events[:-1]  # a crash at the very end is no fault, but the failure itself
+    faults = []
+    for span in spans(before_the_failure):
+        is_of_link = len(span.target) > 1
+        if not is_of_link and (span.end or span.target[0] in run.groups.servers):
+            faults.append(span)
+    for at, event in enumerate(run.events):
+        if event.exact_kind == "disk fault":
+            faults.append(StateSpan(INCIDENT, event.target, at, ended_by=(), end=at))
+    return faults
 
 
-def first_calls(run: TraceIndex, faults: Sequence[StateSpan], calls: Collection[Call]) -> list[Call]:
+def _has_hit_story(span: StateSpan, servers: Collection[str], calls: Collection[Call]) -> bool:
+    """Whether a fault has hit the memory or disk of one of the story's `servers`, or has delayed its `calls`."""
+    (server,) = span.target
+    if server not in servers:
+        return False
+    return span.state in ("dead", "faulty disk", INCIDENT) or any(_overlaps(span, call) for call in calls)
+
+
+def _overlaps(span: StateSpan, call: Call) -> bool:
+    """Whether a fault of the caller or the called server, which has ended, was in force during a call."""
+    if span.end is None or span.target[0] not in (call.src, call.dst):
+        return False
+    return span.begin < call.delivered_at and call.sent_at < span.end
+
+
+def _lasts_until_failure(run: TraceIndex, span: StateSpan, servers: Collection[str]) -> bool:
+    """Whether one of the story's `servers` is still down at the end, or a replica of the one with the wrong answer.
+
+    That replica is in no line, but its absence explains why another server has answered.
+    """
+    if span.end is not None:
+        return False
+    (server,) = span.target
+    return server in servers or (run.wrong_call is not None and server in run.groups.group(run.wrong_call.dst))
+
+
+def _is_of_episode(run: TraceIndex, span: StateSpan) -> bool:
+    """Whether a fault has begun while a sweep had stopped a message. The sweep has caused it on purpose."""
+    return span.state != INCIDENT and span.begin in run.episode and span.target[0] in run.servers
+
+
+def calls_after_restarts(run: TraceIndex, faults: Sequence[StateSpan], calls: Collection[Call]) -> list[Call]:
     """Return the call with which each restarted server has asked a coordinator, such as a view service, for its role.
 
-    After a long death, the coordinator has noticed anyway. Then the call counts only if the server takes part again.
+    After a quick restart, only this call can tell the coordinator that the server has lost its memory. After a long
+    death, the coordinator has noticed anyway. Then the call counts only if the server takes part in the story again.
     """
-    first = []
+    first_calls = []
     for span in faults:
         if span.state != "dead" or span.end is None:
             continue
-        is_quick = run.events[span.end].t <= run.events[span.begin].t + LATE_THRESHOLD_SECONDS
-        if is_quick or any(call.sent_at > span.end and span.target[0] in (call.src, call.dst) for call in calls):
-            own = [call for call in run.between_servers if call.src in span.target and call.sent_at > span.end]
-            first += [call for call in own if call.reply and len(run.groups.group(call.dst)) == 1][:1]
-    return first
+        (server,) = span.target
+        is_quick = not run.is_long_after(span.end, run.events[span.begin])
+        takes_part_again = any(call.sent_at > span.end and server in (call.src, call.dst) for call in calls)
+        if is_quick or takes_part_again:
+            first_calls += without_none(_first_call_to_coordinator(run, server, span.end))
+    return first_calls
+
+
+def _first_call_to_coordinator(run: TraceIndex, server: str, since: int) -> Call | None:
+    """Return a server's first answered call after the index `since` to a server that is alone in its group."""
+    own = [call for call in run.between_servers if call.src == server and call.sent_at > since]
+    return first_of(call for call in own if call.reply and len(run.groups.group(call.dst)) == 1)
 
 
 def server_lines(run: TraceIndex, faults: Sequence[StateSpan], calls: Collection[Call]) -> list[Line]:
@@ -124,60 +198,77 @@ def server_lines(run: TraceIndex, faults: Sequence[StateSpan], calls: Collection
     for span in faults:
         event = run.events[span.begin]
         label = verb(event).removeprefix("is ").removeprefix("has a ") + _end_of(run, span)
-        same = [line for line in lines if line.label == label and event.t <= line.time + SIMULTANEOUS_SECONDS]
-        same = [line for line in same if not any(line.event < call.sent_at < span.begin for call in calls)]
-        names = tuple(sorted({event.src, *(name for line in same for name in line.dst)}))
-        line = Line(event.t, f"{format_names(names)}: {label}", kind="fault", event=span.begin, dst=names, label=label)
-        lines = [other for other in lines if other not in same]
-        lines.append(line._replace(kind="death") if span.state == "dead" else line)
+        names = {event.src}
+        for line in list(lines):
+            is_same = line.label == label and event.t <= line.time + SIMULTANEOUS_SECONDS
+            if is_same and not any(line.event < call.sent_at < span.begin for call in calls):
+                names.update(line.dst)
+                lines.remove(line)
+        servers = tuple(sorted(names))
+        kind: LineKind = "death" if span.state == "dead" else "fault"
+        text = f"{format_names(servers)}: {label}"
+        lines.append(Line(event.t, text, kind=kind, event=span.begin, dst=servers, label=label))
     return lines
 
 
 def _end_of(run: TraceIndex, span: StateSpan) -> str:
-    if span.end is None or span.end == span.begin:
+    """Say when a fault has ended. Empty if it has not, or if it has no duration."""
+    if span.end is None or span.state == INCIDENT:
         return ""
     ended = run.events[span.end].t
     if span.state != "dead":
         return f" until {ended:.4f} s"
-    return (
-        " and restarted"
-        if ended <= run.events[span.begin].t + SIMULTANEOUS_SECONDS
-        else f", restarted at {ended:.4f} s"
-    )
+    return " and restarted" if _ends_at_once(run, span) else f", restarted at {ended:.4f} s"
 
 
-def cut_lines(run: TraceIndex, lines: Sequence[Line]) -> Iterator[Line]:
-    """Yield the cuts of an episode. In real processes, also yield those that isolate a server at one of its `lines`.
+def _ends_at_once(run: TraceIndex, span: StateSpan) -> bool:
+    return span.end is not None and run.events[span.end].t <= run.events[span.begin].t + SIMULTANEOUS_SECONDS
+
+
+# --- faults of links -------------------------------------------------------------------------------------------------
+
+
+def cut_lines(run: TraceIndex, lines: Sequence[Line]) -> list[Line]:
+    """Return the lines of the last cuts that matter for a story with these `lines`. Cuts made together share a line."""
+    changes: list[list[StateSpan]] = []
+    for span in run.spans:
+        if span.state != "cut" or span.target[1] not in run.servers or _ends_at_once(run, span):
+            continue
+        if not _is_of_episode(run, span) and not _hides_real_calls(run, span, lines):
+            continue
+        if change := first_of(cuts for cuts in changes if _are_together(run, cuts[-1], span)):
+            change.append(span)
+        else:
+            changes.append([span])
+    return [_line_of_cuts(run, cuts) for cuts in changes[-MAX_CUTS:]]
+
+
+def _hides_real_calls(run: TraceIndex, cut: StateSpan, lines: Sequence[Line]) -> bool:
+    """Whether, in real processes, a cut is in force at one of the `lines`, for a server or for a clerk of that line.
 
     A real call on a cut link leaves no event, so no line of a message can show the cut.
     """
-    together: list[list[StateSpan]] = []
-    for span in run.spans:
-        if span.state != "cut" or span.target[1] not in run.servers:
-            continue
-        if span.end is not None and run.events[span.end].t <= run.events[span.begin].t + SIMULTANEOUS_SECONDS:
-            continue
-        is_of_episode = span.begin in run.episode and span.target[0] in run.servers
-        if is_of_episode or (run.header.world == "process" and any(_cuts_off(run, span, line) for line in lines)):
-            same = next((cuts for cuts in together if _are_together(run, cuts[-1], span)), None)
-            if same is None:
-                together.append([span])
-            else:
-                same.append(span)
-    for cuts in together[-MAX_CUTS:]:
-        links = [(span.target[0], span.target[1]) for span in cuts]
-        last = cuts[-1]
-        text = f"cut{_end_of(run, last)}: {format_links(links)}"
-        yield Line(run.events[last.begin].t, text, kind="fault", event=last.begin)
+    if run.header.world != "process":
+        return False
+    caller = cut.target[0]
+    return any(cut.lasts_at(line.event) and caller in (*run.servers, line.src, *line.dst) for line in lines)
 
 
-def _cuts_off(run: TraceIndex, cut: StateSpan, line: Line) -> bool:
-    return cut.lasts_at(line.event) and cut.target[0] in (*run.servers, line.src, *line.dst)
+def _line_of_cuts(run: TraceIndex, cuts: Sequence[StateSpan]) -> Line:
+    links = [(span.target[0], span.target[1]) for span in cuts]
+    last = cuts[-1]
+    text = f"cut{_end_of(run, last)}: {format_links(links)}"
+    return Line(run.events[last.begin].t, text, kind="fault", event=last.begin)
 
 
 def _are_together(run: TraceIndex, one: StateSpan, other: StateSpan) -> bool:
     """Whether two spans begin and end at nearly the same times. Real links change one after the other."""
-    if (one.end is None) != (other.end is None):
+    if not _are_simultaneous(run, one.begin, other.begin):
         return False
-    moments = (one.begin, other.begin), (one.end or 0, other.end or 0)
-    return all(abs(run.events[a].t - run.events[b].t) <= SIMULTANEOUS_SECONDS for a, b in moments)
+    if one.end is None or other.end is None:
+        return one.end == other.end
+    return _are_simultaneous(run, one.end, other.end)
+
+
+def _are_simultaneous(run: TraceIndex, one: int, other: int) -> bool:
+    return abs(run.events[one].t - run.events[other].t) <= SIMULTANEOUS_SECONDS

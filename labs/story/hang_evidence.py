@@ -1,151 +1,163 @@
-"""Evidence of a hang: the calls that still repeat or wait at the end, followed from the client that waits."""
+"""Evidence of a hang: the calls that still repeat or wait at the end, followed from the client that waits.
 
-from collections.abc import Iterator, Sequence
+In a hang, the client waits for a server, which waits for another one, and so on. The story follows this chain:
+
+1. Begin with the client that waits. If there is none, begin with the servers that the failure names, or with all.
+2. Take the *ongoing* calls of that caller: those that it repeats until the end, and those for which it still waits.
+   One call stands for all that have the same method, go to the same group, and get the same yes or no.
+3. Go on with each server that these calls reach. A group of replicas counts as one server.
+
+A server outside the chain is left out, however busy it is. `stuck_server` adds the earlier messages that explain why
+the chain does not move.
+"""
+
+from collections import deque
+from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
-from labs.story.abbreviate_messages import is_count
-from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, Call, group_calls, last_of_each
-from labs.story.relevance import numbers_named
-from labs.story.server_inputs import last_calls_by_method, last_changes
+from labs.story.call_lists import group_calls, last_of
+from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, Call
 from labs.story.trace_index import TraceIndex
-from labs.traces.event_text import content, scalars
 
 MIN_REPEATS: Final = 3
 """A request repeats if it was sent at least this often."""
+MAX_PAUSE_GROWTH: Final = 2
+"""A caller that backs off doubles its pause. If it is silent for longer than that, it has stopped repeating."""
 
 
 def unfinished_calls(run: TraceIndex) -> list[Call]:
-    """Return the calls that repeat or wait. Leave out a clerk's lookup, such as GetView, if a server gets its reply."""
-    calls = list(_followed(run))
-    known = [call.reply.body for call in calls if call.reply and call.src in run.servers]
-    lookups = [call for call in calls if call.src not in run.servers and run.topic(call) == "neither"]
-    return [call for call in calls if not (call in lookups and call.reply and call.reply.body in known)]
+    """Return the ongoing calls of the chain."""
+    calls = _follow_chain(run)
+    return [call for call in calls if not _is_known_to_servers(run, call, calls)]
 
 
-def _followed(run: TraceIndex) -> Iterator[Call]:
-    """Yield the client's calls that repeat or wait, then those of the servers that it calls, and so on."""
-    group_or_server = run.groups.group_or_server
-    made = group_calls(
-        (call for call in run.calls if not run.is_under_way(call)), lambda call: group_or_server(call.src)
-    )
-    queue = [run.subject.asked] if run.waits_since else sorted(run.named or run.servers)
-    if run.subject.instance is not None:  # any peer may be the proposer
-        queue += sorted(run.servers)
-    visited: set[str] = set()
-    waited_for = {group_or_server(name) for name in queue if group_or_server(name) == name or run.waits_since}
+def _is_known_to_servers(run: TraceIndex, call: Call, chain: Sequence[Call]) -> bool:
+    """Whether a clerk asks for the view or the like, and a server of the chain gets the same reply. Once is enough."""
+    if call.src in run.servers or run.topic(call) != "neither" or call.reply is None:
+        return False
+    return any(other.src in run.servers and other.reply and other.reply.body == call.reply.body for other in chain)
+
+
+# --- the chain -------------------------------------------------------------------------------------------------------
+
+
+def _follow_chain(run: TraceIndex) -> list[Call]:
+    """Return the ongoing calls of the first callers, then those of the servers that they reach, and so on."""
+    ended_or_old = [call for call in run.calls if not run.is_under_way(call)]
+    by_caller = group_calls(ended_or_old, lambda call: call.src_group)
+    first_callers = _first_callers(run)
+    queue = deque(run.groups.group_or_server(name) for name in first_callers)
+    silent = _silent_at_first(run, first_callers)
+    visited = set()
+    chain = []
     while queue:
-        name = queue.pop(0)
-        if group_or_server(name) in visited:
+        group = queue.popleft()
+        if group in visited:
             continue
-        visited.add(group_or_server(name))
-        calls = made.get(group_or_server(name), [])
-        if group_or_server(name) not in waited_for:  # the server answers, so its group still agrees
-            calls = [
-                call
-                for call in calls
-                if not run.is_agreement(call) and group_or_server(call.dst) != group_or_server(name)
-            ]
-        for call in _going_on(run, calls):
-            yield call
+        visited.add(group)
+        own = by_caller.get(group, [])
+        for call in _ongoing_calls(run, own if group in silent else _without_agreements(run, own)):
+            chain.append(call)
             if call.arrived_at and not run.is_agreement(call):
-                queue.append(call.dst)
-            if not call.returned_at or run.events[call.returned_at].t > call.request.t + LATE_THRESHOLD_SECONDS:
-                waited_for.add(group_or_server(call.dst))
+                queue.append(call.dst_group)
+            if not call.returned_at or run.is_long_after(call.returned_at, call.request):
+                silent.add(call.dst_group)
+    return chain
 
 
-def answered_too_late(run: TraceIndex) -> list[Call]:
-    """Return the last try of the waiting client that a server has answered only after the next try had begun."""
-    tries = [] if run.focus.asked is None else run.tries(run.focus.asked)
-    overdue = [call for call, following in pairwise(tries) if (call.replied_at or 0) > following.sent_at]
-    return [call for call in overdue if call.replies[0].t > call.request.t + LATE_THRESHOLD_SECONDS][-1:]
+def _first_callers(run: TraceIndex) -> list[str]:
+    """Return the clerks or servers at which the chain begins. If an instance is undecided, any peer may propose."""
+    callers = [run.subject.asked] if run.waits_since else sorted(run.named or run.servers)
+    if run.subject.instance is not None:
+        callers += sorted(run.servers)
+    return callers
 
 
-def stuck_server_inputs(run: TraceIndex, ongoing: Sequence[Call]) -> list[Call]:
-    """Return the inputs of the server that owes the answer. It may lack a message that nobody sends again."""
-    tries = [] if run.focus.asked is None else run.tries(run.focus.asked)
-    reached = [call.dst for call in tries if call.arrived_at]
-    stuck = [name for name in (*reached[-1:], run.subject.asked, *run.subject.servers) if name in run.servers]
-    if run.subject.view is not None:
-        return []
-    group_or_server = run.groups.group_or_server
-    repeated = {(group_or_server(call.src), call.method) for call in ongoing}
-    heard = last_calls_by_method(run, stuck[0], range(run.focus.end)) if stuck else []
-    news = [call for call in (*tries[-1:], *heard) if (group_or_server(call.src), call.method) not in repeated]
-    if not run.subject.key and (run.subject.instance is not None or not run.focus.compared):
-        news += last_changes(run)
-    asking = [call for call in ongoing if call.src in stuck[:1] or not run.is_agreement(call)]
-    for call in last_of_each(asking, lambda each: (group_or_server(each.src), each.method)):
-        news += [each for each in _earlier_step(run, call) if not _repeats(run, run.equal_to(each))]
-    return news + _abandoned(run, ongoing)
+def _silent_at_first(run: TraceIndex, first_callers: Sequence[str]) -> set[str]:
+    """Return those of the first callers whose agreements may be the cause of the hang.
+
+    That is all of them, except for a group of replicas that has answered the test's polls.
+    """
+    if run.waits_since:
+        return {run.groups.group_or_server(name) for name in first_callers}
+    return {name for name in first_callers if run.groups.group_or_server(name) == name}
 
 
-def _abandoned(run: TraceIndex, ongoing: Sequence[Call]) -> list[Call]:
-    """For each server that is still being asked, return the last request to it that was lost and never sent again."""
-    group_or_server = run.groups.group_or_server
-    asked = {group_or_server(call.dst) for call in ongoing if call.reply and not run.is_lookup(call)}
-    calls = [call for call in run.between_servers if group_or_server(call.dst) in asked - {group_or_server(call.src)}]
-    calls = [call for call in calls if not run.is_agreement(call) and not run.is_lookup(call)]
-    copies = group_calls(calls, lambda call: (group_or_server(call.dst), call.method, repr(call.request.body))).values()
-    lost = [same[-1] for same in copies if all(call.lost == "request" for call in same)]
-    return last_of_each(lost, lambda call: group_or_server(call.dst))
+def _without_agreements(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
+    """Leave out the calls within a group. A group that answers in time still agrees, so they are not the cause."""
+    return [call for call in calls if call.crosses_groups and not run.is_agreement(call)]
 
 
-def _earlier_step(run: TraceIndex, call: Call) -> list[Call]:
-    """Return the last request that a caller has got about the shard or the instance for which it keeps asking."""
-    name = "instance" if run.is_agreement(call) else "shard"
-    numbers = numbers_named(content(call.request), name)
-    if not numbers or run.is_lookup(call):
-        return []
-    group_or_server = run.groups.group_or_server
-    for other in reversed(run.between_servers):
-        is_incoming = (
-            group_or_server(other.dst) == group_or_server(call.src) != group_or_server(other.src)
-            and other.method != call.method
-        )
-        if not is_incoming or not numbers & numbers_named(content(other.request), name):
-            continue
-        if name == "instance" or _numbers(other) <= _numbers(call) or _numbers(call) <= _numbers(other):
-            return [other]  # and not one about another move of the same shard
-    return []
+# --- the ongoing calls of one caller ---------------------------------------------------------------------------------
 
 
-def _numbers(call: Call) -> set[int]:
-    return {value for _, value in scalars(content(call.request)) if is_count(value)}
+def _ongoing_calls(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
+    """Of the calls of one caller, return one for each method, called group and status that is still going on."""
+    chosen = []
+    for same_method in group_calls(calls, lambda call: (call.method, run.groups.group(call.dst))).values():
+        ongoing = _answered_if_any(_repeating_or_waiting(run, same_method))
+        for same_status in group_calls(ongoing, lambda call: call.status).values():
+            call = _last_ended(_on_subject_if_repeated(run, same_status))
+            chosen += [call, *_same_request_to_others(run, call)]
+    return chosen
 
 
-def _going_on(run: TraceIndex, calls: Sequence[Call]) -> Iterator[Call]:
-    """Of the calls of one caller, yield one for each method and each reply that still repeats or waits at the end."""
-    for kind in group_calls(calls, lambda call: (call.method, run.groups.group(call.dst))).values():
-        ongoing = []
-        for same in group_calls(kind, lambda call: call.status).values():
-            ongoing += same if _repeats(run, same) else [call for call in same if call.is_open and _lives(run, call)]
-        answered = [call for call in ongoing if call.reply]
-        for same in group_calls(answered or ongoing, lambda call: call.status).values():
-            on_subject = [call for call in same if run.topic(call) in ("subject", "data")]
-            same = on_subject if _repeats(run, on_subject) else same
-            chosen = _last_ended(same)
-            yield chosen
-            is_lookup = chosen.reply is not None and run.topic(chosen) == "neither"  # one master stands for all
-            for to_other in group_calls(run.equal_to(chosen), lambda call: call.dst).values():
-                if to_other[0].dst != chosen.dst and _repeats(run, to_other) and not is_lookup:
-                    yield _last_ended(to_other)
+def _repeating_or_waiting(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
+    """Return the calls whose status repeats until the end, and those for which a living caller still waits."""
+    ongoing = []
+    for same_status in group_calls(calls, lambda call: call.status).values():
+        if repeats_until_end(run, same_status):
+            ongoing += same_status
+        else:
+            ongoing += [call for call in same_status if call.is_open and _caller_lives(run, call)]
+    return ongoing
 
 
-def _last_ended(calls: Sequence[Call]) -> Call:
-    """Return the last call with a result. A random loss is no result."""
-    return next((call for call in reversed(calls) if not call.lost and not call.is_open), calls[-1])
-
-
-def _lives(run: TraceIndex, call: Call) -> bool:
+def _caller_lives(run: TraceIndex, call: Call) -> bool:
     """Whether the process that has made a call still runs at the end."""
     return run.died_at.get(call.src, -1) < call.sent_at
 
 
-def _repeats(run: TraceIndex, calls: Sequence[Call]) -> bool:
-    """Whether these calls go on until the end: the pause after the last one is at most twice the longest before it."""
+def repeats_until_end(run: TraceIndex, calls: Sequence[Call]) -> bool:
+    """Whether these calls go on until the end of the run. Only those since the client began to wait count.
+
+    The pause after the last call is compared with the longest pause in the second half of the calls.
+    """
     times = [call.request.t for call in calls if call.sent_at > run.waits_since]
     if len(times) < MIN_REPEATS:
         return False
-    longest_pause = max(later - earlier for earlier, later in pairwise(times[len(times) // 2 :]))
-    return run.events[-1].t - times[-1] <= 2 * longest_pause + LATE_THRESHOLD_SECONDS
+    second_half = times[len(times) // 2 :]
+    longest_pause = max(later - earlier for earlier, later in pairwise(second_half))
+    last_pause = run.events[-1].t - times[-1]
+    return last_pause <= MAX_PAUSE_GROWTH * longest_pause + LATE_THRESHOLD_SECONDS
+
+
+def _answered_if_any(calls: Sequence[Call]) -> Sequence[Call]:
+    """Prefer the calls with a reply. If some get through, the network is not the cause, and a refusal says more."""
+    return [call for call in calls if call.reply] or calls
+
+
+def _on_subject_if_repeated(run: TraceIndex, calls: Sequence[Call]) -> Sequence[Call]:
+    """Prefer the calls about the subject, if they repeat. A server may ask for several shards in turn."""
+    on_subject = [call for call in calls if run.topic(call) in ("subject", "data")]
+    return on_subject if repeats_until_end(run, on_subject) else calls
+
+
+def _last_ended(calls: Sequence[Call]) -> Call:
+    """Return the last call with a result, or else the very last. A random loss is no result."""
+    return last_of(call for call in calls if not call.lost and not call.is_open) or calls[-1]
+
+
+def _same_request_to_others(run: TraceIndex, call: Call) -> list[Call]:
+    """Return one call for each other server to which the caller repeats this request. They show that none helps.
+
+    For an answered question that is not about the subject, such as a Query, one server stands for all.
+    """
+    if call.reply is not None and run.topic(call) == "neither":
+        return []
+    others = []
+    for server, to_server in group_calls(run.equal_to(call), lambda other: other.dst).items():
+        if server != call.dst and repeats_until_end(run, to_server):
+            others.append(_last_ended(to_server))
+    return others

@@ -53,8 +53,10 @@ def rows_of(lines: Sequence[Line], columns: int = 100) -> list[str]:
     wrapper = textwrap.TextWrapper(columns - width - 2, subsequent_indent="    ", break_on_hyphens=False)
     rows = []
     for line in lines:
-        texts = [truncate_line(printable_line(line.text), MAX_LINE_LENGTH), *(f"^ {remark}" for remark in line.remarks)]
-        for number, row in enumerate(row for text in texts for row in wrapper.wrap(text)):
+        wrapped = wrapper.wrap(truncate_line(printable_line(line.text), MAX_LINE_LENGTH))
+        for remark in line.remarks:
+            wrapped += wrapper.wrap(f"^ {remark}")
+        for number, row in enumerate(wrapped):
             time = "" if number else f"{line.time:.4f}"
             rows.append(f"{time:>{width}}  {row}")
     return rows

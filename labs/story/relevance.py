@@ -1,6 +1,16 @@
 """Decide whether a message is about the subject of a failure, about something else, or neither.
 
 A solution defines its own messages. So this module can only look at the texts in them, and for the usual field names.
+`topic_of` asks these questions in order, about a request and its replies together:
+
+1. Does it name another instance than the subject's? Then it is about something "other".
+2. Does it have a table with the key? Then it is "data".
+3. Does it have a value in dispute? Then it is about the "subject".
+4. Does it have a field called `key`? Then that field decides between "subject" and "other".
+5. Does it name another shard? Then it is "other".
+6. Does it contain the key anywhere? Then it is about the "subject".
+7. Is it an empty table for the key's shard, or too large for the trace? Then it is "data".
+8. Does it name the subject's shard or instance? Then it is about the "subject". Otherwise it is "neither".
 """
 
 import re
@@ -32,6 +42,10 @@ is unused, and must be ignored.
 """
 VALUE_PREFIX_LENGTH: Final = 60
 """A longer value is recognised by this many of its first characters, because the trace cuts long messages."""
+MIN_CONFIGURATION_FIELDS: Final = 3
+"""A configuration has a number, shards and groups. Skipping smaller records saves much time in a long trace."""
+MAX_WANTED_VALUES: Final = 2
+"""A shortened message keeps at most this many of the values in dispute, the last ones."""
 
 Topic = Literal["subject", "data", "neither", "other"]
 """How a call is related to the subject. It has:
@@ -52,7 +66,7 @@ def topic_of(messages: list[Event], subject: Subject) -> Topic:
         return "data"
     if any(disputed_values_in(message, subject) for message in messages):
         return "subject"
-    keys = {key for message in messages for key in keys_in(content(message))} if subject.key else set()
+    keys = keys_in([content(message) for message in messages]) if subject.key else set()
     is_key_unused = keys == {""} and by_number == "subject"  # one record may serve for operations and for transfers
     if keys and not is_key_unused:
         return "subject" if subject.key in keys else "other"
@@ -73,10 +87,13 @@ def stored_value(message: Event, key: str) -> str | None:
 
 
 def _stored(body: Any, key: str) -> str | None:
-    if isinstance(body, dict) and isinstance(value := body.get(key), str):
-        return value
-    found = (_stored(part, key) for part in parts_of(body).values())
-    return next((value for value in found if value is not None), None)
+    if isinstance(body, dict) and isinstance(body.get(key), str):
+        return str(body[key])
+    for part in parts_of(body).values():
+        value = _stored(part, key)
+        if value is not None:
+            return value
+    return None
 
 
 def _is_without_shard(request: Event) -> bool:
@@ -88,7 +105,9 @@ def _by_number(messages: list[Event], subject: Subject) -> Topic:
     for name, number in (("instance", subject.instance), ("shard", subject.shard)):
         if number is None:
             continue
-        named = {each for message in messages for each in numbers_named(content(message), name)}
+        named: set[int] = set()
+        for message in messages:
+            named |= numbers_named(content(message), name)
         is_declared_done = messages[0].method == DoneUpTo.__name__ and number < max(named, default=0)
         if number in named or is_declared_done:
             return "subject"
@@ -149,10 +168,14 @@ def configurations(body: Any) -> Iterator[tuple[int, list[int]]]:
         yield from configurations(part)
 
 
+def has_configuration(message: Event) -> bool:
+    """Whether a request or a reply contains a configuration."""
+    return any(configurations(content(message)))
+
+
 def _configuration(record: Any) -> tuple[int, list[int]] | None:
     """If a record is a configuration, return its number and the owners of its shards."""
-    # A configuration has at least three fields. This check saves much time in a long trace.
-    if isinstance(record, list) or len(parts_of(record)) < 3:
+    if isinstance(record, list) or len(parts_of(record)) < MIN_CONFIGURATION_FIELDS:
         return None
     fields = {str(field).lower(): value for field, value in parts_of(record).items()}
     match fields:
@@ -185,9 +208,8 @@ def disputed_values_in(message: Event, subject: Subject) -> list[str]:
         return [value for value in subject.values if _count(texts, value, may_be_part=False)]
     if not _count(texts, subject.key, may_be_part=False):
         return []
-    keys = keys_in(content(message)) - {""}
-    if keys and subject.key not in keys and stored_value(message, subject.key) is None:
-        return []  # the text of the key is there only as the value of another key
+    if _is_about_another_key(message, subject.key):
+        return []
     values = []
     for value in subject.values:
         if not value and is_get_request(message):  # a Get often has an unused, empty field for the value
@@ -196,6 +218,12 @@ def disputed_values_in(message: Event, subject: Subject) -> list[str]:
         if _count(texts, value[:VALUE_PREFIX_LENGTH], may_be_part=len(value) >= MIN_SUBSTRING_LENGTH) >= needed:
             values.append(value)
     return values
+
+
+def _is_about_another_key(message: Event, key: str) -> bool:
+    """Whether a message names other keys only. It may still contain the text of this key, as the value of another."""
+    keys = keys_in(content(message)) - {""}
+    return bool(keys) and key not in keys and stored_value(message, key) is None
 
 
 def is_get_request(message: Event) -> bool:
@@ -226,7 +254,7 @@ def has_table_of_clients(body: Any) -> bool:
 
 def wanted_texts(subject: Subject, values: Sequence[str]) -> list[str]:
     """Return the texts that a shortened message with these disputed values should keep, the most important first."""
-    wanted = [format_value(text) for text in (*values[-2:], subject.key) if text]
+    wanted = [format_value(text) for text in (*values[-MAX_WANTED_VALUES:], subject.key) if text]
     if (shard := subject.shard) is not None:
         # The forms with a space match a field of the message itself. The others match a field of a nested record.
         wanted += [f"shard={shard}", f"Shard={shard}", f'"shard" {shard}', f'"Shard":{shard}', f'"Shard" {shard}']

@@ -1,10 +1,15 @@
-"""The changes of role that a reader needs to follow the evidence: who leads, and which group owns the shard."""
+"""The changes of role that a reader needs to follow the evidence: who leads, and which group owns the shard.
 
-from collections.abc import Collection, Iterator, Sequence
+With shards, the story has at most two moves of the subject's shard. Otherwise it has one line: the last view of a view
+service, or else the last new leader. It has none if its other lines already show the roles.
+"""
+
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from common.protocol import Query
 from labs.course import Course
+from labs.story.call_lists import first_of, last_of
 from labs.story.call_outcomes import Call
 from labs.story.lines import Line
 from labs.story.relevance import configurations
@@ -29,15 +34,27 @@ def role_lines(run: TraceIndex, course: Course | None, calls: Collection[Call]) 
         return []
     if run.subject.shard is not None:
         began = min([*run.focus.compared, *(call.sent_at for call in calls)], default=0)
-        return list(_owner_lines(run.events, run.subject.shard, began))
+        return _owner_lines(run.events, run.subject.shard, began)
+    role = _newest_role(run, course, calls)
+    return [] if role is None else [_line(run, role)]
+
+
+def _newest_role(run: TraceIndex, course: Course | None, calls: Collection[Call]) -> RoleChange | None:
+    """Return the last change at a coordinator, such as a view service. Without one, return the last new leader.
+
+    Return None if one of the story's `calls` has got a reply from the coordinator since, which shows the same.
+    """
     table = build_table_history(run.header, run.events, course)
-    roles = [role for role in table.roles if role.text and role.server in run.servers] if table else []
-    of_single_servers = [role for role in roles if len(run.groups.group(role.server)) == 1]  # such as a view service
-    for role in of_single_servers[-1:]:
-        if any(call.dst == role.server and (call.replied_at or 0) >= role.event for call in calls):
-            return []  # a reply in the story shows the same
-    newest = of_single_servers[-1:] or [role for role in roles if role.kind == "leads"][-1:]
-    return [_line(run, role) for role in newest]
+    if not table:
+        return None
+    roles = [role for role in table.roles if role.text and role.server in run.servers]
+    of_coordinator = last_of(role for role in roles if len(run.groups.group(role.server)) == 1)
+    if of_coordinator is None:
+        return last_of(role for role in roles if role.kind == "leads")
+    for call in calls:
+        if call.dst == of_coordinator.server and (call.replied_at or 0) >= of_coordinator.event:
+            return None
+    return of_coordinator
 
 
 def _line(run: TraceIndex, role: RoleChange) -> Line:
@@ -45,18 +62,30 @@ def _line(run: TraceIndex, role: RoleChange) -> Line:
     return Line(run.events[role.event].t, text, event=role.event, dst=(role.server,), label=role.text)
 
 
-def _owner_lines(events: Sequence[Event], shard: int, began: int) -> Iterator[Line]:
-    """Yield the shard's first move after the index `began`, and its last one."""
+def _owner_lines(events: Sequence[Event], shard: int, began: int) -> list[Line]:
+    """Return the shard's first move since the story `began`, and its last one.
+
+    The first shows where the written value had to go, and the last shows who must answer at the end.
+    """
     handovers = _handovers(events, shard)
-    first = [each for each in handovers[1:-1] if began <= each.event <= handovers[-1].event][:1]
-    for handover in first + handovers[-1:]:
-        receiver = f"group {handover.new}" if handover.new else "no group"
-        text = f"configuration {handover.number} gives shard {shard} to {receiver}"
-        if first and handover not in first and handovers[-2] not in first:
-            text += ", after other moves"
-        elif handover.old:
-            text += f"; {handover.old} had it"
-        yield Line(events[handover.event].t, text, event=handover.event)
+    if not handovers:
+        return []
+    last = handovers[-1]
+    moves_between = handovers[1:-1]  # the very first handover moves no data
+    first = first_of(move for move in moves_between if began <= move.event <= last.event)
+    if first is None:
+        return [_owner_line(events, shard, last)]
+    return [_owner_line(events, shard, first), _owner_line(events, shard, last, skips_moves=first != moves_between[-1])]
+
+
+def _owner_line(events: Sequence[Event], shard: int, handover: _Handover, skips_moves: bool = False) -> Line:
+    receiver = f"group {handover.new}" if handover.new else "no group"
+    text = f"configuration {handover.number} gives shard {shard} to {receiver}"
+    if skips_moves:
+        text += ", after other moves"
+    elif handover.old:
+        text += f"; {handover.old} had it"
+    return Line(events[handover.event].t, text, event=handover.event)
 
 
 def _handovers(events: Sequence[Event], shard: int) -> list[_Handover]:

@@ -20,7 +20,7 @@ class ServerGroups:
         groups: dict[tuple[str, str], set[str]] = {}
         for name in self.servers:
             groups.setdefault((self._roles[name], stem(name)), set()).add(name)
-        self._groups = {name: frozenset(group) for group in groups.values() for name in group}
+        self._groups = {name: frozenset(groups[self._roles[name], stem(name)]) for name in self.servers}
         requests = [event for event in events if event.kind == "request" and event.src != HARNESS]
         self._links = {(event.src, event.dst) for event in requests}
         self._replicas = self.with_their_groups({event.src for event in requests if is_lower_layer(event)})
@@ -36,7 +36,10 @@ class ServerGroups:
 
     def with_their_groups(self, names: Iterable[str]) -> frozenset[str]:
         """Return these servers and all other members of their groups."""
-        return frozenset(member for name in names for member in self.group(name))
+        members: set[str] = set()
+        for name in names:
+            members |= self.group(name)
+        return frozenset(members)
 
     def group_or_server(self, name: str) -> str:
         """Return the name of a server's group if its members are replicas that act as one. Otherwise return `name`."""
@@ -55,8 +58,7 @@ class ServerGroups:
         if connected & self.servers:
             clerks = self._roles.keys() - self.servers
             return connected | clerks
-        linked = {name for link in self._links for name in link}
-        return frozenset(self._roles) | linked
+        return frozenset(self._roles).union(*self._links)
 
     def _neighbours(self, names: frozenset[str]) -> set[str]:
         """Return both ends of each link from or to one of these names."""
@@ -75,14 +77,16 @@ def stem(name: str) -> str:
 
 def format_names(names: Sequence[str]) -> str:
     """Join names as in `kv-100-0,1,2, sm-0 and vs`."""
-    groups = list(names[:1])
+    if not names:
+        return ""
+    groups = [names[0]]
     for before, name in pairwise(names):
         if stem(name) == stem(before) and stem(name) not in (name, before):
             groups[-1] += f",{name.removeprefix(stem(name))}"
         else:
             groups.append(name)
-    halves = ", ".join(groups[:-1]), "".join(groups[-1:])
-    return " and ".join(half for half in halves if half)
+    *others, last = groups
+    return f"{', '.join(others)} and {last}" if others else last
 
 
 def format_links(links: Sequence[Link]) -> str:

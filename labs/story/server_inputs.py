@@ -1,179 +1,215 @@
 """The inputs of a server: the last message of each kind that it had got, or had failed to get, at some moment.
 
-A server can only know what it has heard. So these messages explain why it has a wrong value, or why it is stuck.
+A server can only know what it has heard. So these messages explain why it has a wrong value, or why it is stuck. A
+group of replicas counts as one server. Its inputs in a period of the trace are:
+
+1. With shards, the entries of its log that decide what it does with the shard (`log_entries`).
+2. The lookup that has brought it its present view or configuration.
+3. Of its calls from and to other servers, the last of each method in each direction. Calls about another key, shard or
+   instance do not count, and neither do reads and routine calls.
+4. If none of these has a value in dispute, the last copy of the data from before the period.
+5. If the subject has no key, the test's own last requests to it.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Sequence
 from itertools import pairwise
 from typing import Final
 
-from labs.story.call_outcomes import Call, attempts, group_calls, last_of_each
-from labs.story.relevance import (
-    configurations,
-    has_empty_table,
-    has_table_of_clients,
-    has_text,
-    is_get_request,
-    keys_in,
-    numbers_named,
-)
+from labs.story.call_lists import first_of, group_calls, last_of, last_of_each, without_none
+from labs.story.call_outcomes import Call
+from labs.story.log_entries import entries_about_shard
+from labs.story.relevance import has_configuration, has_empty_table, is_get_request
 from labs.story.trace_index import TraceIndex
-from labs.traces.event_text import content
 from labs.traces.events import HARNESS
 
 MAX_CHANGES: Final = 3
 """A story has at most this many of the test's earlier changes."""
 
 
-def last_changes(run: TraceIndex) -> list[Call]:
-    """Return the test's last requests for a change, such as Joins. They have made the state of the servers."""
-    return [call for call in run.calls if call.is_a_change and run.topic(call) != "other"][-MAX_CHANGES:]
-
-
-def last_received(run: TraceIndex, server: str) -> list[Call]:
-    """Return the last request that this server has not answered, and the last message that has reached it."""
-    unanswered = [call for call in run.calls if call.dst == server and call.arrived_at and call.reply is None]
-    handled = [call for call in unanswered if call.is_open][-1:]
-    for event in reversed(run.events):
-        has_reached = (event.kind, event.dst) == ("arrive", server) or (event.kind, event.src) == ("return", server)
-        if has_reached and event.id in run.by_id:
-            return [*handled, run.by_id[event.id]]
-    return handled
-
-
 def last_calls_by_method(run: TraceIndex, server: str, period: range) -> list[Call]:
-    """Return the last call of each method to this server and from it, in a period of the trace.
+    """Return the inputs of a server in a period of the trace: the five kinds that the head of this module lists."""
+    group = run.groups.group_or_server(server)
+    earlier = [call for call in run.between_servers if call.sent_at < period.stop]
+    own = [call for call in earlier if group in (call.src_group, call.dst_group)]
+    lookups = [call for call in own if run.is_lookup(call) and call.src_group == group]
+    exchanges = [call for call in own if call.crosses_groups and not run.is_lookup(call) and _may_explain(run, call)]
 
-    A group of replicas counts as one server. Calls about another key, shard or instance do not count.
+    entries = entries_about_shard(run, own, period)
+    inputs = entries + _role_lookups(lookups, period, is_in_log=bool(entries) and not run.focus.is_hang)
+    for same_kind in group_calls(exchanges, lambda call: _kind(run, call, group)).values():
+        if not _is_routine(run, same_kind, server):
+            inputs += _last_of_kind(run, same_kind, period)
+    if not any(run.values_in(call) for call in inputs):
+        inputs += without_none(_copy_before(run, exchanges, period))
+    if not run.subject.key:
+        inputs += _from_the_test(run, server, has_other_inputs=bool(inputs))
+    return inputs
+
+
+# --- lookups ---------------------------------------------------------------------------------------------------------
+
+
+def _role_lookups(lookups: Sequence[Call], period: range, is_in_log: bool) -> list[Call]:
+    """Return the lookups that explain which role a server believes to have.
+
+    If its last lookup has failed, that one is enough: the server is cut off, and its role may be out of date. A group
+    that has its configuration in the log (`is_in_log`) acts on the log, and needs no successful lookup.
     """
-    group_or_server = run.groups.group_or_server
-    own = [
-        call
-        for call in run.between_servers
-        if group_or_server(server) in (group_or_server(call.src), group_or_server(call.dst))
-    ]
-    own = [call for call in own if call.sent_at < period.stop]
-    heard = list(_changes_in_log(run, own, period))
-    lookups = [call for call in own if run.is_lookup(call) and group_or_server(call.src) == group_or_server(server)]
-    heard += _role(lookups, period, is_in_log=bool(heard) and not run.focus.is_hang)
-    calls = [call for call in own if group_or_server(call.src) != group_or_server(call.dst) and not run.is_lookup(call)]
-    calls = [call for call in calls if _counts(run, call)]
-    for kind in group_calls(
-        calls, lambda call: (_kind(run, call), group_or_server(call.dst) == group_or_server(server))
-    ).values():
-        if not _is_routine(run, kind, server):
-            with_key = [call for call in kind if run.topic(call) == "data"]  # a transfer may have many parts
-            last = [kind[-1], *with_key[-1:], *([] if run.is_agreement(kind[-1]) else _reordered(kind, period))]
-            heard += [call for call in last if call.delivered_at >= period.start or not call.reply]
-    if not any(map(run.values_in, heard)):  # the server has missed the write, so its data is that of the copy before
-        heard += [call for call in calls if call.delivered_at < period.start and run.topic(call) == "data"][-1:]
-    return heard if run.subject.key else heard + _from_the_test(run, server, only_changes=bool(heard))
+    if not lookups:
+        return []
+    if lookups[-1].returned_at is None:
+        return [lookups[-1]]
+    if is_in_log:
+        return []
+    return [_first_with_present_role(lookups), *_overtaken(lookups, period)]
 
 
-def between_retries(run: TraceIndex) -> Iterator[Call]:
-    """If a group got a write twice, yield the last data of any shard that it got in between.
+def _first_with_present_role(lookups: Sequence[Call]) -> Call:
+    """Return the first lookup that got the same reply as the last one. It shows since when the server has known this.
 
-    That data comes with a table of executed requests, which may have replaced the group's own.
+    A group also asks the masters for a configuration that does not exist yet. Such replies do not count.
     """
-    group_or_server = run.groups.group_or_server
-    for began in run.writes:
-        tries = attempts(run.tries(began))
-        if (
-            run.subject.shard is None
-            or len(tries) < 2
-            or group_or_server(tries[0].dst) != group_or_server(tries[1].dst)
-        ):
-            continue
-        first, retry = tries
-        moves = []
-        for call in run.between_servers:
-            is_move = call.reply and group_or_server(call.src) != group_or_server(call.dst) and not run.is_lookup(call)
-            if is_move and first.sent_at < call.delivered_at < retry.delivered_at:
-                received = {group_or_server(call.dst): call.request, group_or_server(call.src): call.replies[0]}.get(
-                    group_or_server(retry.dst)
-                )
-                if received and has_table_of_clients(content(received)):
-                    moves.append(call)
-        yield from moves[-1:]
+    answered = [call for call in lookups if call.reply and call.returned_at]
+    with_role = [call for call in answered if has_configuration(call.replies[0])] or answered
+    return first_of(call for call in with_role if call.outcome == with_role[-1].outcome) or lookups[-1]
 
 
-def _kind(run: TraceIndex, call: Call) -> tuple[str, bool]:
-    """Return a call's method. Unless the subject is an instance, agreements differ only in whether they arrived."""
-    if run.is_agreement(call) and run.subject.instance is None:
-        return "", bool(call.arrived_at)
-    return call.method, True
+def _overtaken(calls: Sequence[Call], period: range) -> list[Call]:
+    """Return the last call that a later, different one on the same link has overtaken, and that later one.
 
-
-def _from_the_test(run: TraceIndex, server: str, only_changes: bool) -> list[Call]:
-    """Return the test's last request of each method to a server, before the failing one."""
-    calls = [call for call in run.calls if (call.src, call.dst) == (HARNESS, server) and run.topic(call) != "other"]
-    calls = [call for call in calls if call.sent_at < (run.focus.asked or 0)]
-    only_changes = only_changes or bool(run.focus.compared) or run.focus.is_hang
-    return last_of_each((call for call in calls if call.is_a_change or not only_changes), lambda call: call.method)
-
-
-def _counts(run: TraceIndex, call: Call) -> bool:
-    """Whether a call can explain the failure. An agreement on a disputed value is already on that value's path."""
-    if run.is_agreement(call) and (run.subject.key or run.subject.values) and not run.focus.is_hang:
-        return run.topic(call) == "data"
-    if run.focus.is_hang and run.subject.key and run.subject.shard is None:
-        return True  # a server without shards hangs for all keys alike
-    is_a_read = run.subject.key and call.returned_at and is_get_request(call.request) and run.topic(call) == "subject"
-    return run.topic(call) != "other" and not is_a_read
-
-
-def _is_routine(run: TraceIndex, kind: Sequence[Call], server: str) -> bool:
-    """Whether these calls of one method cannot have changed a key here: heartbeats, or data sent to a backup."""
-    last = kind[-1]
-    if not run.subject.key or run.focus.is_hang or last.returned_at is None:
-        return False
-    if last.src == server and run.subject.shard is None and has_text(last.request.body, run.subject.key, whole=True):
-        return True
-    if any(map(run.is_late, kind)):
-        return False
-    has_table = any(map(has_empty_table, last.messages))
-    return run.topic(last) == "neither" and not has_table and len(run.equal_to(last)) > 1
-
-
-def _reordered(calls: Sequence[Call], period: range) -> list[Call]:
-    """Return the last call that a later, different one of its caller has overtaken, and that later one."""
+    The receiver may have let the older message undo the newer one.
+    """
     delivered = [call for call in calls if call.reply and call.delivered_at in period]
-    for first, second in reversed(list(pairwise(sorted(delivered, key=lambda call: call.delivered_at)))):
-        is_different = (first.identity, first.replies[0].body) != (second.identity, second.replies[0].body)
-        if second.sent_at < first.sent_at and (first.src, first.dst) == (second.src, second.dst) and is_different:
-            return [second, first]
+    newest_first = sorted(delivered, key=lambda call: call.delivered_at, reverse=True)
+    for slow, fast in pairwise(newest_first):
+        is_same_link = slow.src == fast.src and slow.dst == fast.dst
+        is_different = slow.identity != fast.identity or slow.replies[0].body != fast.replies[0].body
+        if slow.sent_at < fast.sent_at and is_same_link and is_different:
+            return [slow, fast]
     return []
 
 
-def _role(lookups: Sequence[Call], period: range, is_in_log: bool) -> list[Call]:
-    """Return the lookup that has brought a server its present view or configuration, or else the last failed one."""
-    if not lookups or lookups[-1].returned_at is None:
-        return list(lookups[-1:])
-    if is_in_log:
-        return []
-    answered = [call for call in lookups if call.reply and call.returned_at]
-    answered = [call for call in answered if any(configurations(content(call.replies[0])))] or answered
-    newest = (call for call in answered if call.outcome == answered[-1].outcome)
-    return [next(newest, lookups[-1]), *_reordered(lookups, period)]
+# --- calls from and to other servers ---------------------------------------------------------------------------------
 
 
-def _changes_in_log(run: TraceIndex, calls: Sequence[Call], period: range) -> Iterator[Call]:
-    """Yield the last configuration that a group has put into its log, and data in the log that may undo a write.
+def _may_explain(run: TraceIndex, call: Call) -> bool:
+    """Whether a call between two servers can have to do with the failure."""
+    if _is_left_to_the_path(run, call):
+        return False
+    if _hangs_for_all_keys(run):
+        return True
+    return run.topic(call) != "other" and not _is_finished_read(run, call)
 
-    In a hang, yield the last entry with the shard's data instead, and the last other one about it, such as a deletion.
+
+def _is_left_to_the_path(run: TraceIndex, call: Call) -> bool:
+    """Whether a call agrees on an operation. `value_flow` has chosen among these; only a copy of the data is new."""
+    has_path = bool(run.subject.key or run.subject.values) and not run.focus.is_hang
+    return has_path and run.is_agreement(call) and run.topic(call) != "data"
+
+
+def _hangs_for_all_keys(run: TraceIndex) -> bool:
+    """Whether a key/value server without shards hangs. A call about any other key may then be what blocks it."""
+    return run.focus.is_hang and bool(run.subject.key) and run.subject.shard is None
+
+
+def _is_finished_read(run: TraceIndex, call: Call) -> bool:
+    """Whether a call has passed on a Get of the key. It changes nothing, and would hide the last forwarded write."""
+    if not run.subject.key or not call.returned_at:
+        return False
+    return run.topic(call) == "subject" and is_get_request(call.request)
+
+
+def _kind(run: TraceIndex, call: Call, group: str) -> Hashable:
+    """Return a value that is the same for calls of which the last one is enough: their method and their direction.
+
+    Unless the subject is an instance, the steps of an agreement do not matter. It matters only whether they arrive.
     """
-    if run.subject.shard is None:
-        return
-    entries = [call for call in calls if run.is_agreement(call) and call.reply]
-    for call in reversed(entries):
-        if any(configurations(content(call.request))):
-            yield call
-            break
-    if run.focus.is_hang:
-        of_shard = [call for call in entries if run.subject.shard in numbers_named(content(call.request), "shard")]
-        yield from last_of_each((call for call in of_shard if not any(keys_in(content(call.request)))), run.topic)
-        return
-    entries = [call for call in entries if call.sent_at in period]
-    for write in [call for call in entries if run.topic(call) == "subject" and run.values_in(call)][-1:]:
-        copies = [call for call in entries if call.sent_at > write.sent_at and run.topic(call) == "data"]
-        yield from [call for call in copies if not run.values_in(write) <= run.values_in(call)][-1:]
+    is_incoming = call.dst_group == group
+    if run.is_agreement(call) and run.subject.instance is None:
+        return "agreement", is_incoming, bool(call.arrived_at)
+    return call.method, is_incoming
+
+
+def _is_routine(run: TraceIndex, same_kind: Sequence[Call], server: str) -> bool:
+    """Whether these calls cannot have given this server a wrong value for the key. A failed call is never routine."""
+    last = same_kind[-1]
+    if not run.subject.key or run.focus.is_hang or last.returned_at is None:
+        return False
+    return _is_sent_to_backup(run, last, server) or _are_heartbeats(run, same_kind)
+
+
+def _is_sent_to_backup(run: TraceIndex, call: Call, server: str) -> bool:
+    """Whether the server sends the key to another one. That is output, and not input.
+
+    With shards it still matters, because the sender gives the key away.
+    """
+    return call.src == server and run.subject.shard is None and run.names_the_key(call)
+
+
+def _are_heartbeats(run: TraceIndex, same_kind: Sequence[Call]) -> bool:
+    """Whether the last call repeats an earlier one and has no data, not even an empty table, and no call was late."""
+    last = same_kind[-1]
+    if run.topic(last) != "neither" or len(run.equal_to(last)) == 1:
+        return False
+    has_table = any(has_empty_table(message) for message in last.messages)
+    return not has_table and not any(run.is_late(call) for call in same_kind)
+
+
+def _last_of_kind(run: TraceIndex, same_kind: Sequence[Call], period: range) -> list[Call]:
+    """Return the last of these calls, the last with the key's data, and the last two that arrived in the wrong order.
+
+    A transfer may have many parts, of which only one has the key. A call from before the period counts only if it got
+    no reply, because the server may lack it to this day.
+    """
+    last = same_kind[-1]
+    calls = without_none(last, last_of(call for call in same_kind if run.topic(call) == "data"))
+    if not run.is_agreement(last):  # agreements overtake each other all the time, and ballots make that harmless
+        calls += _overtaken(same_kind, period)
+    return [call for call in calls if call.delivered_at >= period.start or not call.reply]
+
+
+def _copy_before(run: TraceIndex, exchanges: Sequence[Call], period: range) -> Call | None:
+    """Return the last copy of the data before the period. A server that has missed the write still has this data."""
+    return last_of(call for call in exchanges if call.delivered_at < period.start and run.topic(call) == "data")
+
+
+# --- requests of the test --------------------------------------------------------------------------------------------
+
+
+def _from_the_test(run: TraceIndex, server: str, has_other_inputs: bool) -> list[Call]:
+    """Return the test's last request of each method to a server, before the failing one.
+
+    A request that only reads counts only if the story would otherwise have nothing to compare the wrong answer with.
+    """
+    earlier = [call for call in run.calls if call.sent_at < (run.focus.asked or 0)]
+    requests = [call for call in earlier if call.src == HARNESS and call.dst == server and run.topic(call) != "other"]
+    shows_reads = not (has_other_inputs or run.focus.compared or run.focus.is_hang)
+    return last_of_each((call for call in requests if call.is_a_change or shows_reads), lambda call: call.method)
+
+
+def last_changes(run: TraceIndex) -> list[Call]:
+    """Return the test's last requests for a change, such as Joins. They have made the state of the servers."""
+    changes = [call for call in run.calls if call.is_a_change and run.topic(call) != "other"]
+    return changes[-MAX_CHANGES:]
+
+
+# --- a server that has crashed, or is in an endless loop -------------------------------------------------------------
+
+
+def last_received(run: TraceIndex, server: str) -> list[Call]:
+    """Return the last request that this server is still handling, and the last message that has reached it.
+
+    One of the two has most likely run the faulty code.
+    """
+    arrived = [call for call in run.calls if call.dst == server and call.arrived_at]
+    being_handled = last_of(call for call in arrived if call.reply is None and call.is_open)
+    return without_none(being_handled, _last_to_reach(run, server))
+
+
+def _last_to_reach(run: TraceIndex, server: str) -> Call | None:
+    for event in reversed(run.events):
+        is_request = event.kind == "arrive" and event.dst == server
+        is_reply = event.kind == "return" and event.src == server
+        if (is_request or is_reply) and event.id in run.by_id:
+            return run.by_id[event.id]
+    return None

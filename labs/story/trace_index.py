@@ -1,20 +1,33 @@
-"""A failed run up to its failure, with the lookups that all kinds of evidence need."""
+"""A failed run up to its failure, with the questions that all kinds of evidence ask about it.
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+The rules of a story use a few words for calls, which this module defines:
+
+* A *try* is a call that a clerk makes for an operation. The *wrong call* is the try that brought the wrong answer.
+* A *lookup* is a call from a server to a server with another role, such as a Ping to the view service.
+* An *agreement* is a call with which the replicas of one group agree, such as a Prepare or an Accept.
+* A call is *late* if the network has delayed or copied it.
+* A call is *under way* if it was made just before the failure and has not ended. It says nothing yet.
+
+Events after the failure, and calls to the servers of another cluster in the same test, are never part of a story.
+"""
+
+from collections.abc import Hashable, Sequence
 from functools import cached_property
-from itertools import pairwise
 from typing import Final
 
 from msgspec.structs import replace
 
 from common.protocol import DoneUpTo, Min
 from labs.story.abbreviate_messages import parts_of
-from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call, calls_of, group_calls
-from labs.story.failure_focus import Focus, written_by
+from labs.story.agreement_methods import agreement_methods
+from labs.story.call_lists import group_calls, last_of
+from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, Call, calls_of
+from labs.story.disputed_values import written_by
+from labs.story.failure_focus import Focus
 from labs.story.relevance import Topic, disputed_values_in, has_text, topic_of
 from labs.story.server_groups import ServerGroups, stem
 from labs.traces.event_text import content, is_lower_layer
-from labs.traces.events import HARNESS, Event, Header, has_gap
+from labs.traces.events import Event, Header, Subject, has_gap
 from labs.traces.fault_states import spans
 from labs.traces.message_bodies import is_truncated
 
@@ -28,10 +41,7 @@ class TraceIndex:
     def __init__(self, header: Header, trace: Sequence[Event], focus: Focus) -> None:
         self.header = header
         self.focus = focus
-        self.subject = focus.subject
-        methods = {self.subject.request, *(trace[at].method for at in focus.compared)}
-        if methods & {Min.__name__, DoneUpTo.__name__}:  # Done values travel with the messages of all instances
-            self.subject = replace(self.subject, instance=None)
+        self.subject = _subject_of_messages(trace, focus)
         self.events = trace[: focus.end + 1]
         self.groups = ServerGroups(trace)
         self.has_all_messages = header.complete and not has_gap(self.events)
@@ -41,17 +51,18 @@ class TraceIndex:
         """All servers of the cluster in which the failure happened."""
         self.spans = spans(self.events)
         """The periods in which servers and links had faults."""
-        self.by_id = calls_of(self.events, self.spans)
+        self.by_id = calls_of(self.events, self.spans, self.groups)
         other_servers = self.groups.servers - self.servers
         self.calls = [call for call in self.by_id.values() if call.dst not in other_servers]
+        """The calls of this cluster, in the order in which they were sent."""
         self._topics: dict[Hashable, Topic] = {}
 
     @cached_property
     def episode(self) -> range:
         """The indexes of the events during which a sweep has stopped a message. Empty if it has stopped none."""
-        begin = next((at for at, event in enumerate(self.events) if event.subkind == "stop message"), self.focus.end)
+        stops = (at for at, event in enumerate(self.events) if event.subkind == "stop message")
         ends = (at for at, event in enumerate(self.events) if event.subkind in ("release messages", "abandon episode"))
-        return range(begin, next(ends, self.focus.end))
+        return range(next(stops, self.focus.end), next(ends, self.focus.end))
 
     @cached_property
     def died_at(self) -> dict[str, int]:
@@ -71,6 +82,11 @@ class TraceIndex:
         written = {at: written_by(self.events[at], self.subject.key) for at in self.focus.compared}
         return {at: value for at, value in written.items() if value is not None}
 
+    @property
+    def last_write(self) -> int:
+        """The index at which the last of the `writes` began. 0 if there is none."""
+        return max(self.writes, default=0)
+
     def is_a_change(self, index: int) -> bool:
         """Whether an event begins a write, or a request of the test such as Join."""
         event = self.events[index]
@@ -86,50 +102,57 @@ class TraceIndex:
         event = self.events[began]
         if event.kind == "call":
             clerk, ended = event.src, self.answered_at.get(event.id)
+            key = event.body["key"]
         else:
             clerk, ended = event.dst, self.by_id[event.id].replied_at
-        if clerk in self.groups.servers:
+            key = parts_of(content(event)).get("key")
+        if clerk in self.groups.servers:  # the test has asked a server directly
             return []
         calls = [call for call in self.calls if call.src == clerk and began < call.sent_at < (ended or self.focus.end)]
-        key = event.body["key"] if event.kind == "call" else parts_of(content(event)).get("key")
         if not isinstance(key, str):
             return calls
-        return [
-            call for call in calls if has_text(call.request.body, key, whole=True) or is_truncated(call.request.body)
-        ]
+        return [call for call in calls if _may_name(call.request, key)]
 
-    def answering_call(self, began: int) -> Call | None:
-        """Return the try whose reply has ended the operation at index `began`, or None if the trace leaves a doubt."""
-        operation = self.events[began]
-        ended = self.answered_at.get(operation.id)
-        if operation.kind != "call" or ended is None or not self.header.complete:
-            return None
-        returned = [call for call in self.tries(began) if call.reply and call.returned_at and call.returned_at < ended]
-        last = max(returned, key=lambda call: call.returned_at or 0, default=None)
-        result = self.events[ended].body
-        if last and isinstance(result, str) and result:
-            body = last.replies[0].body
-            return last if has_text(body, result[:RESULT_PREFIX_LENGTH]) or is_truncated(body) else None
-        return last
+    @cached_property
+    def failing_tries(self) -> list[Call]:
+        """The tries of the failing operation. Empty if that operation is not known."""
+        return [] if self.focus.asked is None else self.tries(self.focus.asked)
 
     @cached_property
     def wrong_call(self) -> Call | None:
-        """The call in which a server has given the wrong answer, to a clerk or to the test."""
+        """The call in which a server has given the wrong answer, to a clerk or to the test. None if it is not known."""
         if self.focus.asked is None or self.focus.is_hang:
             return None
         asked = self.events[self.focus.asked]
         if asked.kind == "call":
-            return self.answering_call(self.focus.asked)
-        returned = [call for call in self.tries(self.focus.asked) if call.returned_at]
-        return returned[-1] if returned else self.by_id[asked.id]
+            return self._answering_try(asked)
+        # The test has sent a request, to a clerk that has passed it on or directly to a server.
+        return last_of(call for call in self.failing_tries if call.returned_at) or self.by_id[asked.id]
+
+    def _answering_try(self, operation: Event) -> Call | None:
+        """Return the try whose reply has ended the failing operation, or None if the trace leaves a doubt.
+
+        It is the last try to return, and its reply must have the result. A clerk may also answer from a cache, and then
+        no server is to blame.
+        """
+        ended = self.answered_at.get(operation.id)
+        if ended is None or not self.header.complete:
+            return None
+        returned = [call for call in self.failing_tries if call.reply and call.returned_at and call.returned_at < ended]
+        last = max(returned, key=lambda call: call.returned_at or 0, default=None)
+        if last is None or not _may_have_result(last.replies[0], self.events[ended].body):
+            return None
+        return last
 
     @property
     def waits_since(self) -> int:
         """In a hang, the index at which the unanswered operation began. 0 if the test has polled instead."""
         asked = self.focus.asked
-        if asked is None or (self.events[asked].kind == "request" and self.by_id[self.events[asked].id].reply):
+        if asked is None:
             return 0
-        return asked
+        event = self.events[asked]
+        is_answered_poll = event.kind == "request" and self.by_id[event.id].reply is not None
+        return 0 if is_answered_poll else asked
 
     # --- what a call is about ----------------------------------------------------------------------------------------
 
@@ -142,7 +165,14 @@ class TraceIndex:
 
     def values_in(self, call: Call) -> set[str]:
         """Return the values in dispute that are in the request or the reply."""
-        return {value for message in call.messages for value in disputed_values_in(message, self.subject)}
+        values: set[str] = set()
+        for message in call.messages:
+            values.update(disputed_values_in(message, self.subject))
+        return values
+
+    def names_the_key(self, call: Call) -> bool:
+        """Whether the subject has a key, and the request contains it."""
+        return bool(self.subject.key) and has_text(call.request.body, self.subject.key, whole=True)
 
     @cached_property
     def between_servers(self) -> list[Call]:
@@ -150,9 +180,14 @@ class TraceIndex:
         return [call for call in self.calls if call.src in self.groups.servers and not self.is_under_way(call)]
 
     def is_under_way(self, call: Call) -> bool:
-        """Whether a call was made so shortly before the failure that it need not have ended."""
-        is_being_handled = bool(call.arrived_at) and call.reply is None and call.dst in self.named
-        return call.is_open and call.request.t > self.events[-1].t - LATE_THRESHOLD_SECONDS and not is_being_handled
+        """Whether a call was made so shortly before the failure that it need not have ended.
+
+        A call that a server named by the failure is handling does not count, because it may be the cause.
+        """
+        if not call.is_open or call.request.t <= self.events[-1].t - LATE_THRESHOLD_SECONDS:
+            return False
+        is_being_handled = bool(call.arrived_at) and call.reply is None
+        return not (is_being_handled and call.dst in self.named)
 
     def is_lookup(self, call: Call) -> bool:
         """Whether a server asks another service for its role, as with Ping or Query."""
@@ -160,31 +195,25 @@ class TraceIndex:
 
     def is_agreement(self, call: Call) -> bool:
         """Whether a call is part of the protocol by which a group of replicas agrees, such as Paxos."""
-        return is_lower_layer(call.request) or (call.method in self._protocol and stem(call.src) == stem(call.dst))
+        if is_lower_layer(call.request):
+            return True
+        return call.method in self._agreement_methods and stem(call.src) == stem(call.dst)
 
     @cached_property
-    def _protocol(self) -> set[str]:
-        """If the servers of a group broadcast to each other, the methods that only they use among themselves."""
-        inside = [call for call in self.calls if stem(call.src) == stem(call.dst)]
-        outside = {call.method for call in self.calls if stem(call.src) != stem(call.dst) and call.src != HARNESS}
-        for calls in group_calls(inside, lambda call: (call.src, call.method)).values():
-            if 3 * sum(self._are_a_broadcast(*pair) for pair in pairwise(calls)) >= len(calls):
-                return {call.method for call in inside} - outside
-        return set()
-
-    def _are_a_broadcast(self, first: Call, second: Call) -> bool:
-        """Whether two calls go to different servers at once, or an equal one follows as soon as the first has ended."""
-        end = first.failure or self.events[first.returned_at or first.sent_at]
-        start = end.t if first.identity == second.identity else first.request.t
-        return first.dst != second.dst and second.request.t <= start + SIMULTANEOUS_SECONDS
+    def _agreement_methods(self) -> set[str]:
+        return agreement_methods(self.calls, self.events)
 
     def is_late(self, call: Call) -> bool:
         """Whether the network has delayed the request or the reply, or has copied the request."""
-        if call.reply and call.returned_at and self.events[call.returned_at].t > call.reply.t + LATE_THRESHOLD_SECONDS:
+        if len(call.arrived_at) > 1:
             return True
-        return len(call.arrived_at) > 1 or any(
-            self.events[at].t > call.request.t + LATE_THRESHOLD_SECONDS for at in call.arrived_at
-        )
+        if call.arrived_at and self.is_long_after(call.arrived_at[0], call.request):
+            return True
+        return bool(call.reply and call.returned_at and self.is_long_after(call.returned_at, call.reply))
+
+    def is_long_after(self, index: int, earlier: Event) -> bool:
+        """Whether the event at `index` comes more than `LATE_THRESHOLD_SECONDS` after an earlier one."""
+        return self.events[index].t > earlier.t + LATE_THRESHOLD_SECONDS
 
     # --- equal calls -------------------------------------------------------------------------------------------------
 
@@ -196,29 +225,25 @@ class TraceIndex:
         """Return all calls with the same caller and the same request as this one."""
         return self._by_identity[call.identity]
 
-    def round_of(self, call: Call) -> list[Call]:
-        """Return a call of an agreement with the equal one to each other replica. Any other call stands alone."""
-        if not self.is_agreement(call):
-            return [call]
-        by_distance = sorted(self.equal_to(call), key=lambda other: abs(other.sent_at - call.sent_at))
-        return [calls[0] for calls in group_calls(by_distance, lambda other: other.dst).values()]
 
-    def series_of(self, call: Call, is_single: Callable[[Call], bool]) -> list[Call]:
-        """Return the call with its repeats: the equal calls before and after it, as long as they have its outcome."""
-        candidates = self.equal_to(call)
-        if call.speaker != call.src:  # the order of a played server's Pings matters: Ping(2) after Ping(0) is no repeat
-            candidates = [each for each in self.by_id.values() if each.speaker == call.speaker]
-        same_link = [other for other in candidates if other.dst == call.dst]
-        place = same_link.index(call)
-        earlier = list(_repeats(call, reversed(same_link[:place]), is_single))
-        return [*reversed(earlier), call, *_repeats(call, same_link[place + 1 :], is_single)]
+def _subject_of_messages(trace: Sequence[Event], focus: Focus) -> Subject:
+    """Return the subject by which calls are judged. If the failure is about Min or Done, it has no instance.
+
+    Done values travel with the messages of all instances, so a message about another instance may be the cause.
+    """
+    methods = {focus.subject.request, *(trace[at].method for at in focus.compared)}
+    if methods & {Min.__name__, DoneUpTo.__name__}:
+        return replace(focus.subject, instance=None)
+    return focus.subject
 
 
-def _repeats(call: Call, others: Iterable[Call], is_single: Callable[[Call], bool]) -> Iterator[Call]:
-    for other in others:
-        if is_single(other) or other.identity != call.identity:
-            return
-        if other.outcome == call.outcome:
-            yield other
-        elif not other.lost:  # a lost message does not show that anything has changed
-            return
+def _may_name(request: Event, key: str) -> bool:
+    """Whether a request contains a key, or may have had it in a part that the trace has cut."""
+    return has_text(request.body, key, whole=True) or is_truncated(request.body)
+
+
+def _may_have_result(reply: Event, result: object) -> bool:
+    """Whether an operation may have got its result from this reply. An empty result fits any reply."""
+    if not isinstance(result, str) or not result:
+        return True
+    return has_text(reply.body, result[:RESULT_PREFIX_LENGTH]) or is_truncated(reply.body)

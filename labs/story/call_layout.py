@@ -1,0 +1,109 @@
+"""Decide which calls share a line, and which need two.
+
+A line shows a call at the time of its sending, together with its reply. That must not suggest a wrong order. So equal
+requests to several servers share a line only if nothing else is told between them, and a message that arrives after
+another line gets a second line for its arrival.
+"""
+
+from collections.abc import Sequence
+from typing import Final, Literal, NamedTuple
+
+from labs.story.call_lists import in_order, last_of
+from labs.story.call_outcomes import SIMULTANEOUS_SECONDS, Call
+from labs.story.lines import Line
+from labs.story.repeated_calls import CallSeries
+from labs.story.trace_index import TraceIndex
+from labs.traces.events import HARNESS
+
+MAX_COPIES: Final = 3
+"""If a request arrives again and again, the story has this many of its last arrivals."""
+
+
+class Delivery(NamedTuple):
+    """The arrival of a request, of a copy of it, or of a reply, at the event with this index."""
+
+    event: int
+    what: Literal["request", "copy", "reply"]
+    call: Call
+
+
+class CallLayout:
+    """The calls of a story, arranged in lines."""
+
+    def __init__(self, run: TraceIndex, series: Sequence[CallSeries], others: Sequence[Line]) -> None:
+        """`others` are the story's other lines."""
+        self._run = run
+        self._other_lines_at = [line.event for line in others]
+        self.series = {each[0]: each for each in series}
+        """Each series of repeats, by its first call."""
+        self.calls = in_order(self.series)
+        """The first call of each series."""
+        self.broadcasts = self._broadcasts()
+        """The calls of each line at which requests are sent."""
+        self.told_apart = self._overtaken_deliveries()
+        """The arrivals that get a line of their own, in order."""
+
+    def is_repeated(self, call: Call) -> bool:
+        """Whether a call stands for several."""
+        return len(self.series[call]) > 1
+
+    def _broadcasts(self) -> list[list[Call]]:
+        broadcasts: list[list[Call]] = []
+        for call in self.calls:
+            equal = last_of(calls for calls in broadcasts if calls[0].identity == call.identity)
+            if equal and self._can_share_line(call, equal, is_newest=equal is broadcasts[-1]):
+                equal.append(call)
+            else:
+                broadcasts.append([call])
+        return broadcasts
+
+    def _can_share_line(self, call: Call, equal: Sequence[Call], is_newest: bool) -> bool:
+        """Whether a call can join the line of `equal` requests to other servers.
+
+        It can if it was sent at the same moment, or right after them. It also can if all of them are repeated, because
+        their repeats take turns anyway. `is_newest` says that no other call has begun a line since the equal ones.
+        """
+        if any(other.dst == call.dst for other in equal):
+            return False
+        if call.request.t == equal[0].request.t or all(self.is_repeated(each) for each in (call, *equal)):
+            return True
+        return is_newest and self._follows_at_once(call, equal[0])
+
+    def _follows_at_once(self, call: Call, first: Call) -> bool:
+        """Whether a server or the test sends a call just after `first`, with no line in between.
+
+        A clerk does not broadcast: its next call is a retry.
+        """
+        if call.src != HARNESS and call.src not in self._run.servers:
+            return False
+        if self._run.is_long_after(call.sent_at, first.request):
+            return False
+        if self._slow_deliveries(call):  # the line of its arrival would name another time of sending
+            return False
+        return not any(first.sent_at < at < call.sent_at for at in self._other_lines_at)
+
+    def _overtaken_deliveries(self) -> list[Delivery]:
+        """Return the slow deliveries during which the story has another line, or another message arrives."""
+        lines_at = self._other_lines_at + [calls[0].sent_at for calls in self.broadcasts]
+        slow = []
+        for call in self.calls:
+            slow += self._slow_deliveries(call)
+        overtaken = []
+        for delivery in sorted(slow, key=lambda each: each.event):
+            arrivals_at = [other.event for other in slow if other.call.identity != delivery.call.identity]
+            if any(delivery.call.sent_at < at < delivery.event for at in lines_at + arrivals_at):
+                overtaken.append(delivery)
+        return overtaken
+
+    def _slow_deliveries(self, call: Call) -> list[Delivery]:
+        """Return the slow arrival of a request or else of its reply, and the arrivals of its last copies."""
+        if self.is_repeated(call):
+            return []
+        events = self._run.events
+        slow = []
+        if call.arrived_at and events[call.arrived_at[0]].t > call.request.t + SIMULTANEOUS_SECONDS:
+            slow.append(Delivery(call.arrived_at[0], "request", call))
+        elif call.reply and call.returned_at and events[call.returned_at].t > call.reply.t + SIMULTANEOUS_SECONDS:
+            slow.append(Delivery(call.returned_at, "reply", call))
+        copies_at = call.arrived_at[1:]
+        return slow + [Delivery(at, "copy", call) for at in copies_at[-MAX_COPIES:]]
