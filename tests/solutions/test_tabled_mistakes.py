@@ -36,7 +36,7 @@ def first_failure(worker, item, submission, **job):
     [pytest.param(*each, marks=pytest.mark.slow if number % 120 else ()) for number, each in enumerate(TABLED)],
     ids=[f"{lab}-{mistake.name}" for lab, mistake in TABLED],
 )
-def test_a_mistake_is_noticed_and_its_story_rests_on_its_trace(lab, mistake, tmp_path):
+def test_a_mistake_is_noticed_and_its_story_rests_on_its_trace(lab, mistake, tmp_path, snapshot):
     first, *others = expected_tests(COURSE, lab, mistake)
     plant(mistake, reference_of(lab), tmp_path)
     with SimWorker() as worker:
@@ -50,7 +50,7 @@ def test_a_mistake_is_noticed_and_its_story_rests_on_its_trace(lab, mistake, tmp
     if not (place / events.FILE).exists():
         pytest.skip("a run that never ends, or that cannot be simulated, has no trace")
     save_artifacts(outcome, place, failure_of(first.for_episode(outcome.episode), outcome, "", str(place)))
-    check_story(*events.read(place / events.FILE))
+    assert check_story(*events.read(place / events.FILE)) == snapshot
 
 
 def test_all_mistakes_fit_the_reference_and_name_existing_tests():

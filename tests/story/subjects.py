@@ -6,13 +6,25 @@ import msgspec
 
 from labs.course import inherited_course
 from labs.story import build_story
+from labs.story.lines import rows_of
 from labs.traces import events
 from tests.story.evidence import check_lines
 from tests.story.reasons import check_reasons
 
 
 def check_story(header, trace):
+    """Check the story of a trace, and return its text for a snapshot."""
     story = build_story.story_of(header, trace, inherited_course())
+    check_against_trace(story, trace)
+    return text_of(story)
+
+
+def text_of(story):
+    """Return the heading and the lines. They are not wrapped, so that a diff has one row for each changed event."""
+    return "\n".join([story.heading, *rows_of(story.lines, columns=1000)])
+
+
+def check_against_trace(story, trace):
     verdict = msgspec.convert(trace[-1].body, events.RunVerdict)
     subject, text = verdict.subject, "\n".join(line.text for line in story.lines)
     check_lines(story, trace)
