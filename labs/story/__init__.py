@@ -21,7 +21,8 @@ To work out the story of a trace by hand, follow these steps. The head of each m
      the data first went wrong (`answer_origin`, `server_inputs`).
 
 4. In a hang, add the calls that still repeat or wait (`hang_evidence`), the earlier inputs of the server that owes the
-   answer (`stuck_server`), and how far a waiting write got (`value_flow`).
+   answer (`stuck_server`), and how far a waiting write got (`value_flow`). A failure without any answer, value or
+   fault to start from also gets the calls that still repeat or wait.
 5. Complete each call of an agreement to its whole broadcast, and each repeated call to its series (`repeated_calls`).
 6. Add the faults of the servers in these calls (`fault_evidence`), who was in charge (`role_changes`), and the writes
    that never reached the server with the wrong answer (`missed_writes`).

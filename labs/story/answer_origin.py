@@ -33,6 +33,11 @@ def _inputs_of_suspect(run: TraceIndex) -> list[Call]:
     """If no call is known to be wrong, return the inputs of the first server that the failure names.
 
     If it names none, take the last server that got a message about the subject.
+
+    Example:
+          s1: leader of term 21
+        + s1 → p3: AppendEntries(term=21, entries=[], leader_commit=300), 10 times → no reply
+          the test fails
     """
     last_told = last_of(call.dst for call in run.between_servers if run.topic(call) == "subject")
     suspect = first_of(name for name in (*run.subject.servers, last_told) if name in run.servers)
@@ -71,6 +76,12 @@ def _wrong_copy(run: TraceIndex, server: str, inputs: Sequence[Call]) -> Call | 
 
     The data is wrong if it has each value in dispute as often as the wrong answer has. An empty table counts as a copy
     that lacks the key, but a call with the topic "data" is preferred to it.
+
+    Example:
+          pb-1 → pb-3: Transfer(2, {"a":"new"}) → lost
+        + pb-1 → pb-3: Finish(2) → Done()                   an input of pb-3, which has sent the wrong copy
+          pb-3 → pb-2: Transfer(3, {}) → Done()
+          ck-2 gets "" from pb-2 for Get("a")
     """
     result = run.events[-1].body
     if not isinstance(result, str) or not run.writes:
@@ -90,6 +101,13 @@ def _sender_should_have_the_write(run: TraceIndex, copy: Call, receiver: str) ->
 
     It is not if the copy is older than the write. It is not either if the receiver has executed the write itself, and
     no data has gone to the sender since. In both cases the receiver should not have used the copy.
+
+    Example:
+        - pb-1 → vs: Ping(viewnum=1) → View(2, "pb-1", "pb-2")       an input of the innocent sender
+          pb-1 → pb-2: Transfer(viewnum=2, {"a":"0"}) → Accepted()
+          ck-1 → pb-1: Put("a", "pb-2") → Done()
+          pb-1's Transfer arrives at pb-2 again
+          ck-1 gets "0" from pb-2 for Get("a")
     """
     write = last_of(run.tries(run.last_write))
     if write is None or copy.sent_at < write.sent_at:
@@ -107,6 +125,11 @@ def _call_for_the_answer(run: TraceIndex, wrong: Call, answered_at: int) -> Call
     """Return the call with which the server has passed the failing request on, to its log or to its backup.
 
     If the story has no such call, the server has answered on its own. With shards, the moves explain more.
+
+    Example:
+          mck1 → sm1-0: Query(-1) → Config(num=0)
+        + sm1-0 → sm1-1,2: Accept(seq=0, Query(-1)) → Accepted()
+          mck1 answers the test's Query(-1) with Config(num=0)
     """
     if run.subject.shard is not None:
         return None

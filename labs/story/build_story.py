@@ -102,7 +102,13 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
 
 
 def _input_and_output(run: TraceIndex, last: Line) -> list[Line]:
-    """Return only the compared requests of a wrong computation. No message or fault explains it."""
+    """Return only the compared requests of a wrong computation. No message or fault explains it.
+
+    Example:
+        + the test → mck: Query(-1) → Config(num=2, shards=[1 (5 times), 2 (5 times)])
+        + the test → mck: Leave(1) → Done()
+          mck answers the test's Query(-1) with Config(num=3, shards=[0 (5 times), 2 (5 times)])
+    """
     series = [[call] for call in conflicting_answers.compared_calls(run)]
     return Narrator(run, series, [last]).lines()
 
@@ -159,7 +165,13 @@ def _chosen_calls(run: TraceIndex, hit_ids: Collection[int]) -> _ChosenCalls:
 
 
 def _has_nothing_to_compare(run: TraceIndex, exact: Collection[Call]) -> bool:
-    """Whether a failure has no answer, value or fault to start from. Its check may have counted the ongoing calls."""
+    """Whether a failure has no answer, value or fault to start from. Its check may have counted the ongoing calls.
+
+    Example:
+          s1: faulty disk: 0.1 s slower
+        + s1 → p3: AppendEntries(term=11), one of several calls of AppendEntries
+          the test fails
+    """
     return not (exact or run.wrong_call or run.subject.values or run.focus.halted)
 
 
@@ -167,6 +179,11 @@ def _without_ongoing_methods(run: TraceIndex, followed: list[Call], ongoing: Col
     """Leave out the calls of a value's path whose caller still repeats that method. The ongoing call stands for them.
 
     The Pings around a view all stay, because their numbers differ.
+
+    Example:
+          pb-1 → pb-2: Forward(Put("k", "first")), 304 times → {"OK":false}
+        - pb-1 → pb-2: Forward(Put("k", "first")) → {"OK":false}
+          the test fails; ck-1 has waited for Put("k", "first")
     """
     if run.subject.view is not None:
         return followed
@@ -194,6 +211,10 @@ def _last_log_lines(run: TraceIndex) -> list[Line]:
     """If messages were not recorded, show the last line that each server has logged. Nothing else shows its state.
 
     Replicas log the same, so each text is shown once. After a crash, the failure's message already has the log.
+
+    Example:
+        + vs-1 writes: view 3: primary pb-2, backup none
+          vs-1 answers the test's GetView() with View(3, "pb-2", "")
     """
     if run.header.complete or run.focus.halted:
         return []

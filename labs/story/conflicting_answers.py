@@ -24,7 +24,12 @@ def compared_calls(run: TraceIndex) -> list[Call]:
 
 
 def _request_of_the_test(run: TraceIndex, began: int, tries: Sequence[Call]) -> Call | None:
-    """Return the test's own request at index `began`. For a change, the clerk's tries say the same if there are any."""
+    """Return the test's own request at index `began`. For a change, the clerk's tries say the same if there are any.
+
+    Example:
+        + the test → vs-1: GetView() → View(0, "", "")
+          vs-1 answers the test's GetView() with View(1, "", "")
+    """
     event = run.events[began]
     if event.kind != "request":
         return None
@@ -35,7 +40,13 @@ def _request_of_the_test(run: TraceIndex, began: int, tries: Sequence[Call]) -> 
 
 
 def _tries_of_wrong_answer(run: TraceIndex) -> list[Call]:
-    """Return the tries of the failing operation. For a read with a single, punctual try, the last line says it all."""
+    """Return the tries of the failing operation. For a read with a single, punctual try, the last line says it all.
+
+    Example:
+          kv-0: paused
+        + ck-old-2 → kv-0: Get("new") → delayed
+          ck-old-2 gets "" from kv-0 for Get("new")
+    """
     if run.focus.asked is None or run.focus.is_hang or run.subject.is_computation:
         return []
     tries = _tries_to_show(run, run.focus.asked)
@@ -68,6 +79,11 @@ def _refused_but_executed(run: TraceIndex, tries: Sequence[Call]) -> Call | None
     """Return a try of a write that a server may have executed although it has refused it.
 
     Either the server has passed this try on, or it has answered the last try without passing that on, as if it knew it.
+
+    Example:
+        + ck-new → pb-2: Put("a", "111") → NotPrimary()
+          ck-new → pb-2: Put("a", "111") → Done()
+          ck-old gets "1" from pb-1 for Get("a")
     """
     last = tries[-1]
     refused = [call for call in tries if call.returned_at and call.status != last.status]
@@ -91,6 +107,11 @@ def _earlier_with_same_ids(run: TraceIndex, tries: Sequence[Call]) -> Call | Non
     """Return the last request of an earlier operation that has the same ids as this write.
 
     A server takes the write for a repeat of that one, and answers without executing it.
+
+    Example:
+        + ck-1 → pb-1: Append(client=1667968305, seq=1, "k", "a") → Done()
+          ck-1 → pb-1: Append(client=1667968305, seq=1, "k", "b") → Done()
+          ck-1 gets "a" from pb-1 for Get("k")
     """
     if not tries:
         return None

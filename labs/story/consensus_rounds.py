@@ -68,6 +68,11 @@ def _deciding_proposal(run: TraceIndex, sent: ValuesSent, proposing_method: str,
     """Return the last answered proposal of a value before its decision, or else the first call with the value.
 
     Earlier proposals of the value have failed, and later ones only repeat the decision.
+
+    Example:
+        + px-2: Accept(seq=0, "lost") → px-0: held back; px-1: no link
+        + px-0: Accept(seq=0, "won") → px-1: Accepted(); px-2: no link
+          px-2 answers the test's Status(0) with Decided("lost")
     """
     carriers = [call for call, values in sent.items() if value in values]
     if not value:  # in any other method, "" may be just an unused field
@@ -83,6 +88,11 @@ def _first_contradiction(run: TraceIndex, sent: ValuesSent, proposing_method: st
     """Return the first answered proposal after `first` that has another value.
 
     Its proposer should have adopted the earlier value. The wrong decision itself may come many ballots later.
+
+    Example:
+          px-0 → px-1,2: Accept(N=7, V="x") → Done()
+        + px-0 → px-1,2: Accept(N=9, V="y") → Done()
+          px-0 → px-1,2: Accept(N=19, V="y") → Done()
     """
     for call, values in sent.items():
         is_later = run.equal_to(call)[0].sent_at > first.sent_at
@@ -95,6 +105,11 @@ def _last_report(run: TraceIndex, calls: Sequence[Call], first: Call, rival: Cal
     """Return the last call between two proposals whose reply has reported the value of the first one.
 
     It shows until when the acceptors knew the value, and whether the rival's proposer was told of it.
+
+    Example:
+          px-4 → px-1,3: Accept(seq=0, "new") → Accepted()
+        + px-1 → px-3: Recall() → Memory(accepted=["new"])
+          px-0 → px-1,2: Accept(seq=0, "old") → Accepted()
     """
     right_values = set(disputed_values_in(first.request, run.subject)) - {""}
     for call in reversed(calls):
@@ -109,6 +124,10 @@ def preparation(run: TraceIndex, proposal: Call, calls: Sequence[Call]) -> Call 
     """Return the proposer's previous request to its group, such as the Prepare before an Accept.
 
     The replies to it show what the proposer knew when it chose its value.
+
+    Example:
+        + px-0: Prepare(wanted=[0]) → px-1: Promise(accepted=[]); px-2: no link
+          px-0: Accept(seq=0, "won") → px-1: Accepted(); px-2: no link
     """
     earlier = [call for call in calls if call.src == proposal.src and call.sent_at < proposal.sent_at]
     return last_of(call for call in earlier if call.method != proposal.method and run.is_agreement(call))
@@ -120,6 +139,11 @@ def _news_for_reporters(
     """For each peer that the failure names, return the message that has last brought it the value that it reports.
 
     A peer that has proposed its value itself needs none.
+
+    Example:
+          px-3 → px-2,4: Accept(seq=0, "new") → Accepted()
+        + px-3 → px-1: Accept(seq=0, "new") → Abstained()
+          px-1 answers the test's Status(0) with Decided("new")
     """
     arrived = [call for call in calls if call.arrived_at]
     reporters = run.subject.asked, *run.subject.servers

@@ -99,6 +99,10 @@ def _is_an_old_change(events: Sequence[Event], subject: Subject, asked: int | No
     """Whether the failure is about an earlier request, such as a Join, whose reply was right but whose effect was not.
 
     The reply to such a request contains no data, so it cannot show the failure.
+
+    Example:
+        - px-0 answers the test's Status(3) with Forgotten()
+        + the test fails; px-0 had answered Status(3) with Forgotten()
     """
     if asked is None or events[asked].kind == "call":
         return False

@@ -88,6 +88,11 @@ def meanwhile_lines(run: TraceIndex) -> list[Line]:
     """Return one line for the changes that the test has asked for during the episode, unless they have their own.
 
     The stopped message does harm because these changes have overtaken it.
+
+    Example:
+          kv-100-0 → kv-100-1: Accept(seq=12, Get("2")) → delayed
+        + meanwhile, the test asks for Move(shard=0, gid=101), Append("3", "writer:4 "), …
+          ck-1 gets "" from kv-100-0 for Get("2")
     """
     have_own_line = run.focus.asked, *run.focus.compared
     steps = [at for at in run.episode if run.is_a_change(at) and at not in have_own_line]
@@ -138,7 +143,13 @@ def _faults_of_servers(run: TraceIndex) -> list[StateSpan]:
 
 
 def _has_hit_story(span: StateSpan, servers: Collection[str], calls: Collection[Call]) -> bool:
-    """Whether a fault has hit the memory or disk of one of the story's `servers`, or has delayed its `calls`."""
+    """Whether a fault has hit the memory or disk of one of the story's `servers`, or has delayed its `calls`.
+
+    Example:
+        + kv-0: paused until 3.2853 s
+          ck-old-2 → kv-0: Get("new") → delayed
+          ck-old-2 gets "" from kv-0 for Get("new")
+    """
     (server,) = span.target
     if server not in servers:
         return False
@@ -156,6 +167,11 @@ def _lasts_until_failure(run: TraceIndex, span: StateSpan, servers: Collection[s
     """Whether one of the story's `servers` is still down at the end, or a replica of the one with the wrong answer.
 
     That replica is in no line, but its absence explains why another server has answered.
+
+    Example:
+        + kv-0: killed
+        + kv-1: paused
+          ck-1 gets an answer from kv-2 for Put("a", "3")
     """
     if span.end is not None:
         return False
@@ -173,6 +189,11 @@ def calls_after_restarts(run: TraceIndex, faults: Sequence[StateSpan], calls: Co
 
     After a quick restart, only this call can tell the coordinator that the server has lost its memory. After a long
     death, the coordinator has noticed anyway. Then the call counts only if the server takes part in the story again.
+
+    Example:
+          pb-2: killed and restarted
+        + pb-2 → vs: Ping(viewnum=0) → View(2, "pb-1", "pb-2")
+          reader-a gets "old" from pb-2 for Get("a")
     """
     first_calls = []
     for span in faults:
@@ -247,6 +268,11 @@ def _hides_real_calls(run: TraceIndex, cut: StateSpan, lines: Sequence[Line]) ->
     """Whether, in real processes, a cut is in force at one of the `lines`, for a server or for a clerk of that line.
 
     A real call on a cut link leaves no event, so no line of a message can show the cut.
+
+    Example:
+        + cut until 1.2000 s: pb-1 → pb-2
+          ck-1 → pb-1: Write("a", "new") → Done()
+          ck-2 gets "" from pb-2 for Get("a")
     """
     if run.header.world != "process":
         return False

@@ -33,7 +33,13 @@ def unfinished_calls(run: TraceIndex) -> list[Call]:
 
 
 def _is_known_to_servers(run: TraceIndex, call: Call, chain: Sequence[Call]) -> bool:
-    """Whether a clerk asks for the view or the like, and a server of the chain gets the same reply. Once is enough."""
+    """Whether a clerk asks for the view or the like, and a server of the chain gets the same reply. Once is enough.
+
+    Example:
+          pb-1 → vs: Ping(viewnum=3), 97 times → View(4, "pb-2", "pb-1")
+        - ck-old → vs: GetView(), 12 times → View(4, "pb-2", "pb-1")
+          ck-old → pb-2: Append("k", "O"), 12 times → no reply
+    """
     if call.src in run.servers or run.topic(call) != "neither" or call.reply is None:
         return False
     return any(other.src in run.servers and other.reply and other.reply.body == call.reply.body for other in chain)
@@ -43,7 +49,13 @@ def _is_known_to_servers(run: TraceIndex, call: Call, chain: Sequence[Call]) -> 
 
 
 def _follow_chain(run: TraceIndex) -> list[Call]:
-    """Return the ongoing calls of the first callers, then those of the servers that they reach, and so on."""
+    """Return the ongoing calls of the first callers, then those of the servers that they reach, and so on.
+
+    Example:
+        + ck-1 → pb-1: Read("a"), 99 times → {"OK":false}
+        + pb-1 → pb-2: Forward(Key="b"), 99 times → {"OK":false}
+        - pb-3 → vs: Ping("pb-3", 2), 99 times → Done()
+    """
     ended_or_old = [call for call in run.calls if not run.is_under_way(call)]
     by_caller = group_calls(ended_or_old, lambda call: call.src_group)
     first_callers = _first_callers(run)
@@ -67,7 +79,12 @@ def _follow_chain(run: TraceIndex) -> list[Call]:
 
 
 def _first_callers(run: TraceIndex) -> list[str]:
-    """Return the clerks or servers at which the chain begins. If an instance is undecided, any peer may propose."""
+    """Return the clerks or servers at which the chain begins. If an instance is undecided, any peer may propose.
+
+    Example:
+        + px-0 → px-4: Decide(), 299 times → no link
+          the test fails; px-3 had answered Status(8) with Pending()
+    """
     callers = [run.subject.asked] if run.waits_since else sorted(run.named or run.servers)
     if run.subject.instance is not None:
         callers += sorted(run.servers)
@@ -115,7 +132,13 @@ def _repeating_or_waiting(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
 
 
 def _caller_lives(run: TraceIndex, call: Call) -> bool:
-    """Whether the process that has made a call still runs at the end."""
+    """Whether the process that has made a call still runs at the end.
+
+    Example:
+        - px-4 → px-3: Decide(), which has not ended
+          px-4: killed
+          the test fails; px-3 had answered Status(8) with Pending()
+    """
     return run.died_at.get(call.src, -1) < call.sent_at
 
 
@@ -134,7 +157,12 @@ def repeats_until_end(run: TraceIndex, calls: Sequence[Call]) -> bool:
 
 
 def _answered_if_any(calls: Sequence[Call]) -> Sequence[Call]:
-    """Prefer the calls with a reply. If some get through, the network is not the cause, and a refusal says more."""
+    """Prefer the calls with a reply. If some get through, the network is not the cause, and a refusal says more.
+
+    Example:
+        + s1 → p3: RequestVote(term=2), one of 26 calls → Vote(term=2)
+        - s1 → p5: RequestVote(term=2) → no reply
+    """
     return [call for call in calls if call.reply] or calls
 
 
@@ -145,7 +173,12 @@ def _on_subject_if_repeated(run: TraceIndex, calls: Sequence[Call]) -> Sequence[
 
 
 def _last_ended(calls: Sequence[Call]) -> Call:
-    """Return the last call with a result, or else the very last. A random loss is no result."""
+    """Return the last call with a result, or else the very last. A random loss is no result.
+
+    Example:
+        + ck-1 → kv-0: Append("k", "x 1 2 y"), one of 10 calls → no reply within 1 s
+        - ck-1 → kv-0: Append("k", "x 1 2 y"), the last try, which is still open
+    """
     return last_of(call for call in calls if not call.lost and not call.is_open) or calls[-1]
 
 
@@ -153,6 +186,10 @@ def _same_request_to_others(run: TraceIndex, call: Call) -> list[Call]:
     """Return one call for each other server to which the caller repeats this request. They show that none helps.
 
     For an answered question that is not about the subject, such as a Query, one server stands for all.
+
+    Example:
+          s1 → p5: AppendEntries(term=2), 5 times → no reply
+        + s1 → p2,3,4: AppendEntries(term=2), 5 times → no reply
     """
     if call.reply is not None and run.topic(call) == "neither":
         return []

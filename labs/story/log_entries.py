@@ -24,6 +24,11 @@ def log_entries(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
 
     Two entries show that the operation lost its first instance, or that it is in the log twice. The first method to
     carry the operation is taken to propose it. A copy of the data that contains its value is no entry of it.
+
+    Example:
+          the test → rsm-1: Submit("operation 0") → Place(index=0)
+        + rsm-1 → rsm-0,2: Accept(seq=0, "operation 0") → Accepted()
+          rsm-2 answers the test's Submit("operation 1") with Place(index=0)
     """
     agreements = [call for call in calls if run.is_agreement(call) and run.topic(call) != "data"]
     proposals = [call for call in agreements if call.method == agreements[0].method]
@@ -40,6 +45,12 @@ def competing_proposal(run: TraceIndex, proposal: Call, value: str) -> list[Call
     """If the last proposal in this instance lacks the value, return it and the round that has prepared it.
 
     The value has then lost its last place in the log, and nobody has proposed it again.
+
+    Example:
+          kv-0 → kv-1: Accept(seq=1, Append("k", "0 ")) → Accepted()
+          kv-1: disk fault: lost, and replaced by an empty disk
+        + kv-1 → kv-2: Prepare(wanted=[1]) → Promise(accepted=[])
+        + kv-1 → kv-2: Accept(seq=1, Get("k")) → Accepted()
     """
     if not _instances(proposal):
         return []
@@ -64,6 +75,12 @@ def entries_of_changes(run: TraceIndex) -> list[Call]:
     """Return the entries of each compared change that is in the log twice, or that got there after its answer.
 
     A single entry before the answer is the normal case, and explains nothing.
+
+    Example:
+          mck-1 → sm-0: Join(2) → Done(), but the reply is lost
+        + sm-1 → sm-0: Accept(seq=4, Join(2)) → Accepted()
+          mck-1 → sm-1: Join(2) → Done()
+        + sm-1 → sm-0: Accept(seq=8, Join(2)) → Accepted()
     """
     calls = []
     for began in run.focus.compared:
@@ -111,7 +128,13 @@ def entries_about_shard(run: TraceIndex, calls: Sequence[Call], period: range) -
 
 
 def _last_configuration(entries: Sequence[Call]) -> Call | None:
-    """Return the last entry with a configuration. It shows which shards the group believes to own."""
+    """Return the last entry with a configuration. It shows which shards the group believes to own.
+
+    Example:
+        + kv-100-0 → kv-100-1,2: Accept(seq=0, NextConfig(num=1)) → Accepted()
+          ck-1 → kv-100-0: Append("k", "D") → Done(), but the reply is lost
+          ck-2 gets "DD" from kv-100-0 for Get("k")
+    """
     for call in reversed(entries):
         if has_configuration(call.request):
             return call
@@ -122,6 +145,11 @@ def _last_steps_of_move(run: TraceIndex, entries: Sequence[Call]) -> list[Call]:
     """In a hang, return the last entry with the shard's data, and the last other one about it, such as a deletion.
 
     They show how far the move has got. The operations of clients on the shard are no steps of a move.
+
+    Example:
+          kv-100-0 → kv-101-1: Give(num=3, shard=0, {"2":"2"}) → Settled()
+        + kv-101-1 → kv-101-2: Accept(seq=15, Part(num=3, shard=0, {"2":"2"})) → Accepted()
+          the test fails; ck-old has waited for Get("2")
     """
     of_shard = [call for call in entries if run.subject.shard in numbers_named(content(call.request), "shard")]
     steps = [call for call in of_shard if not any(keys_in(content(call.request)))]
@@ -129,7 +157,13 @@ def _last_steps_of_move(run: TraceIndex, entries: Sequence[Call]) -> list[Call]:
 
 
 def _data_that_undoes_write(run: TraceIndex, entries: Sequence[Call]) -> Call | None:
-    """Return the last entry after the last write that installs a copy of the data without that write."""
+    """Return the last entry after the last write that installs a copy of the data without that write.
+
+    Example:
+          kv-101-1 → kv-101-2: Accept(seq=10, Put("2", "new")) → Accepted()
+        + kv-101-0 → kv-101-1,2: Accept(seq=11, Part(num=3, shard=0, {"2":"old"})) → Accepted()
+          ck-1 gets "old" from kv-101-0 for Get("2")
+    """
     write = last_of(call for call in entries if run.topic(call) == "subject" and run.values_in(call))
     if write is None:
         return None

@@ -15,7 +15,13 @@ from labs.traces.message_bodies import is_truncated
 
 
 def describe_missed_writes(run: TraceIndex) -> list[Line]:
-    """Return a line for each value that a client has written, but that the server with the wrong answer never got."""
+    """Return a line for each value that a client has written, but that the server with the wrong answer never got.
+
+    Example:
+          kv-1 → kv-0: Accept(seq=1, Put("a", "2")) → no link
+        + until now, no message with "2" has reached kv-0
+          ck-old gets "1" from kv-0 for Get("a")
+    """
     key = run.subject.key
     if run.wrong_call is None or not run.has_all_messages or not key:
         return []

@@ -26,6 +26,10 @@ def with_their_rounds(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
     """Add the other calls of each broadcast, so that the reader can count the votes.
 
     If a broadcast was repeated, show each further replica only once.
+
+    Example:
+        + sm1-0 → sm1-1: Accept(seq=0, Query(-1)) → Accepted()
+          sm1-0 → sm1-2: Accept(seq=0, Query(-1)) → Accepted()
     """
     others: dict[tuple[Hashable, str], Call] = {}
     for call in in_order(calls):
@@ -69,6 +73,11 @@ def _possible_repeats(run: TraceIndex, call: Call) -> list[Call]:
 
     Usually a different request in between does not end a series. But if the test plays a server, the order of its Pings
     matters: Ping(2) after Ping(0) is no repeat of an earlier Ping(2).
+
+    Example:
+          the test → vs-1: Ping("pb-2", 2) → View(2, "pb-1", "pb-2")
+          the test → vs-1: Ping("pb-2", 0) → View(2, "pb-1", "pb-2")
+        + the test → vs-1: Ping("pb-2", 2), 20 times → View(2, "pb-1", "pb-2")
     """
     is_played = call.speaker != call.src
     if is_played:

@@ -43,6 +43,11 @@ def _newest_role(run: TraceIndex, course: Course | None, calls: Collection[Call]
     """Return the last change at a coordinator, such as a view service. Without one, return the last new leader.
 
     Return None if one of the story's `calls` has got a reply from the coordinator since, which shows the same.
+
+    Example:
+        + vs: view 3: primary pb-2, backup none
+          ck-new → pb-2: Put("a", "111") → Done()
+          ck-old gets "1" from pb-1 for Get("a")
     """
     table = build_table_history(run.header, run.events, course)
     if not table:
@@ -66,6 +71,10 @@ def _owner_lines(events: Sequence[Event], shard: int, began: int) -> list[Line]:
     """Return the shard's first move since the story `began`, and its last one.
 
     The first shows where the written value had to go, and the last shows who must answer at the end.
+
+    Example:
+        + configuration 3 gives shard 0 to group 101; 100 had it
+          ck-2 gets "old" from kv-100-1 for Get("2")
     """
     handovers = _handovers(events, shard)
     if not handovers:

@@ -43,7 +43,13 @@ def _stuck_server(run: TraceIndex) -> str | None:
 
 
 def _inputs_that_do_not_repeat(run: TraceIndex, server: str | None, ongoing: Sequence[Call]) -> list[Call]:
-    """Return the client's last try and the stuck server's inputs, except for methods that are still repeated."""
+    """Return the client's last try and the stuck server's inputs, except for methods that are still repeated.
+
+    Example:
+        + pb-1 → pb-2: Transfer(2, {}) → lost
+        + ck-1 → pb-2: Read("a") → {"OK":false}
+          the test fails; ck-1 has waited for Get("a")
+    """
     inputs = without_none(last_of(run.failing_tries))
     if server is not None:
         inputs += last_calls_by_method(run, server, range(run.focus.end))
@@ -55,6 +61,11 @@ def _changes_behind_hang(run: TraceIndex) -> list[Call]:
     """If no key is in dispute, return the test's last changes. The test waits for their effect.
 
     Requests that the check has compared say this more exactly. But for an instance these are only calls of Status.
+
+    Example:
+        + the test → px-1: Start(seq=12, "z") → Done()
+        + the test → px-2: Start(seq=13, "z") → Done()
+          the test fails, because the peers free no memory
     """
     if run.subject.key:
         return []
@@ -81,6 +92,10 @@ def _earlier_step(run: TraceIndex, asking: Call) -> Call | None:
     """Return the last request of another method that a caller has got about the shard or instance for which it asks.
 
     The caller's answer to it may be the reason why the other side has moved on.
+
+    Example:
+        + kv-102-0 → kv-101-0: Has(Shard=2, Num=9) → Done()
+          kv-101-0 → kv-102-0: Fetch(Shard=2, Num=9), 9 times → {"OK":false}
     """
     name = "instance" if run.is_agreement(asking) else "shard"
     numbers = numbers_named(content(asking.request), name)
@@ -96,7 +111,12 @@ def _earlier_step(run: TraceIndex, asking: Call) -> Call | None:
 
 
 def _is_same_move(one: Call, other: Call) -> bool:
-    """Whether one request has all numbers of the other. Another move of the shard is in another configuration."""
+    """Whether one request has all numbers of the other. Another move of the shard is in another configuration.
+
+    Example:
+        - kv-102-0 → kv-101-0: Has(Shard=2, Num=11) → Done()
+          kv-101-0 → kv-102-0: Fetch(Shard=2, Num=9), 9 times → {"OK":false}
+    """
     return _numbers(one) <= _numbers(other) or _numbers(other) <= _numbers(one)
 
 
@@ -108,6 +128,10 @@ def _abandoned_requests(run: TraceIndex, ongoing: Sequence[Call]) -> list[Call]:
     """For each server that answers an ongoing call, return the last request to it that was lost and never sent again.
 
     The server may refuse because it still waits for that request.
+
+    Example:
+        + kv-100-0 → kv-102-0: Give(Shard=8, Num=2) → lost
+          kv-101-0 → kv-102-0: Fetch(Shard=2, Num=9), 9 times → {"OK":false}
     """
     refusing = {call.dst_group for call in ongoing if call.reply and not run.is_lookup(call)}
     incoming = [call for call in run.between_servers if call.dst_group in refusing and call.crosses_groups]
@@ -121,6 +145,11 @@ def answered_too_late(run: TraceIndex) -> Call | None:
     """Return the last try of the waiting client that a server has answered slowly, after the next try had begun.
 
     The servers then work, but the client gives up too early.
+
+    Example:
+        + ck → kv-100-0: Swap("G", "L") → Refused() after 1.663 s, but ck gave up after 0.7 s
+          ck → kv-100-0: Swap("G", "L"), 95 times → Refused()
+          the test fails; ck has waited for Swap("G", "L")
     """
     overdue = None
     for call, following in pairwise(run.failing_tries):

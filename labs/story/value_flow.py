@@ -47,7 +47,13 @@ def value_flow_calls(run: TraceIndex) -> list[Call]:
 
 
 def _paths_in_a_hang(run: TraceIndex) -> list[Call]:
-    """Return how far a waiting write has got. Between groups, a hang is about the shard, and not about one value."""
+    """Return how far a waiting write has got. Between groups, a hang is about the shard, and not about one value.
+
+    Example:
+          the test → rsm-0: Submit("1 0") → Place(index=5)
+        + rsm-0 → rsm-2: Accept(seq=5, "1 0") → Accepted()
+          the test fails; rsm-1 had answered GetApplied() with Applied(["0 0", …, "0 4"])
+    """
     if run.subject.shard is not None:
         return []
     calls = []
@@ -72,6 +78,11 @@ def _has_twin(run: TraceIndex, call: Call, shown: Sequence[Call]) -> bool:
 
     Each replica of a group may send the same shard, and one copy is enough. If a write came between the two calls, both
     stay, because the second should have differed.
+
+    Example:
+        - kv-100-0 → kv-101-1: Give(num=3, shard=0, {"2":"old"}) → Settled()
+          kv-100-2 → kv-101-1: Give(num=3, shard=0, {"2":"old"}) → Settled()
+          ck-1 gets "old" from kv-101-0 for Get("2")
     """
     for other in shown:
         is_of_other_replica = other.src != call.src and other.src_group == call.src_group
@@ -118,6 +129,12 @@ def _is_outdated(run: TraceIndex, value: str) -> bool:
     """Whether a value is that of an earlier Put, which a later Put has replaced or which the wrong answer still has.
 
     Such a value was right at first, so its early travels explain nothing. It can do harm only after the last write.
+
+    Example:
+          ck-old → kv-0: Put("a", "1") → Done()
+        - kv-0 → kv-1,2: Accept(seq=0, Put("a", "1")) → Accepted()
+          ck-new → kv-1: Put("a", "2") → Done()
+          ck-old gets "1" from kv-0 for Get("a")
     """
     puts = [written for at, written in run.writes.items() if run.events[at].method == "put"]
     if value not in puts or value == run.writes[run.last_write]:
@@ -132,6 +149,11 @@ def _news_for_wrong_replica(run: TraceIndex, carriers: Sequence[Call], value: st
 
     It shows whether the replica has missed the decision, or has got it and ignored it. With shards, the wrong answer
     often comes from another group, and then the moves of the shard explain more.
+
+    Example:
+          kv-1 → kv-2: Accept(seq=1, Put("a", "2")) → Accepted()
+        + kv-1 → kv-0: Accept(seq=1, Put("a", "2")) → no link
+          ck-old gets "1" from kv-0 for Get("a")
     """
     if run.wrong_call is None or run.subject.shard is not None:
         return None
@@ -149,6 +171,11 @@ def _forwards(run: TraceIndex, carriers: Sequence[Call]) -> list[Call]:
     """Return the calls that passed the operation on, on its first hop and on its last.
 
     Of each hop, these are the first call that arrived and the `attempts`, because each of them may have been executed.
+
+    Example:
+          the test → s1: Submit("second") → 2
+        + s1 → p2: AppendEntries(prev_log_index=1, ["second"]) → no reply
+          the test fails
     """
     calls = []
     for hop in first_and_last(_hops(run, carriers, "subject")):
@@ -161,6 +188,11 @@ def _first_transfer(run: TraceIndex, carriers: Sequence[Call]) -> Call | None:
     """Return the call in which a value first travelled as part of the data. It shows that the sender still had it.
 
     A transfer is often refused at first. So take the first call that got the same yes or no as the last one.
+
+    Example:
+          ck-1 → pb-1: Put("a", "old") → Done()
+        + pb-1 → pb-2: Transfer(viewnum=2, {"a":"old"}) → delayed, and pb-1 gives up
+          reader-a gets "old" from pb-2 for Get("a")
     """
     hop = first_of(_hops(run, carriers, "data"))
     if hop is None:
@@ -175,6 +207,12 @@ def _data_between_tries(run: TraceIndex, began: int) -> Call | None:
     """If a group got the write at index `began` twice, return the last data of any shard that it got in between.
 
     That data comes with a table of executed requests, which may have replaced the group's own.
+
+    Example:
+          ck-1 → kv-100-0: Write("a", "D") → Done(), but the reply is lost
+        + kv-101-0 → kv-100-0: Give(Shard=3, Seen={"17":4}) → Done()
+          ck-1 → kv-100-0: Write("a", "D") → Done()
+          ck-1 gets "DD" for Get("a")
     """
     if run.subject.shard is None:
         return None

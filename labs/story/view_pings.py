@@ -39,12 +39,25 @@ def _first_appearance(run: TraceIndex, calls: Sequence[Call]) -> int:
 
 
 def _last_of_each_server(pings: Sequence[Call]) -> list[Call]:
-    """Return each server's last Ping. They show who was alive, and who had acknowledged the view before."""
+    """Return each server's last Ping. They show who was alive, and who had acknowledged the view before.
+
+    Example:
+        + the test → vs-1: Ping("pb-1", 1), 8 times → View(1, "pb-1", "")
+          the test → vs-1: Ping("pb-1", 1) → View(2, "pb-1", "")
+          vs-1 answers the test's GetView() with View(2, "pb-1", "")
+    """
     return last_of_each(pings, lambda call: call.speaker)[-MAX_PINGS:]
 
 
 def _different_pings(pings: Sequence[Call]) -> list[Call]:
-    """Return the last of each run of equal Pings of a server. They show why the view should have changed or stayed."""
+    """Return the last of each run of equal Pings of a server. They show why the view should have changed or stayed.
+
+    Example:
+          the test → vs-1: Ping("pb-2", 0) → View(2, "pb-1", "pb-2")
+        + the test → vs-1: Ping("pb-1", 2), 16 times → View(2, "pb-1", "pb-2")
+        + the test → vs-1: Ping("pb-2", 2) → View(2, "pb-1", "pb-2")
+          vs-1 answers the test's GetView() with View(2, "pb-1", "pb-2")
+    """
     different = []
     for of_server in group_calls(pings, lambda call: call.speaker).values():
         for _, equal in groupby(of_server, key=lambda call: call.identity):
@@ -57,6 +70,11 @@ def _last_played_restart(pings: Sequence[Call]) -> Call | None:
     """Return the last Ping with which the test has played a restart: number 0, after a higher number.
 
     No real server has restarted, so the story has no line of a fault for it. Its effect may show many views later.
+
+    Example:
+        + the test → vs-1: Ping("pb-1", 0) → View(3, "pb-2", "")
+          the test → vs-1: Ping("pb-1", 4), 2 times → View(4, "pb-2", "pb-1")
+          vs-1 answers the test's GetView() with View(5, "pb-2", "")
     """
     previous_numbers: dict[str, int] = {}
     restart = None
