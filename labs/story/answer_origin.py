@@ -138,4 +138,4 @@ def _call_for_the_answer(run: TraceIndex, wrong: Call, answered_at: int) -> Call
     ]
     relevant = [call for call in meanwhile if not run.is_lookup(call) and run.topic(call) != "other"]
     with_key = [call for call in relevant if run.names_the_key(call)]
-    return last_of(log_entries(run, with_key)) or last_of(with_key) or last_of(relevant)
+    return last_of(log_entries(run, with_key)) or last_of(relevant)

@@ -93,7 +93,7 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
     else:
         lines = _evidence(run, verdict, course, last)
     if lines:
-        lines += [line for line in fault_evidence.program_lines(run) if line.time <= last.time]
+        lines += fault_evidence.program_lines(run)
     lines.sort(key=lambda line: (line.event, line.time))
     if lines or focus.asked is not None:  # "the test fails" alone is no story
         lines.append(last)
@@ -119,7 +119,7 @@ def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last:
     hit_ids = {verdict.decisive_call_id, *(fault.call for fault in needed)}
     chosen = _chosen_calls(run, hit_ids)
     faults = fault_evidence.server_faults(run, _servers_of_story(run, chosen.all, last), chosen.all)
-    calls = chosen.all + fault_evidence.calls_after_restarts(run, faults, chosen.all)
+    calls = chosen.all + fault_evidence.calls_after_restarts(run, faults)
     lines = [
         *fault_evidence.server_lines(run, faults, calls),
         *fault_evidence.meanwhile_lines(run),
@@ -152,7 +152,7 @@ class _ChosenCalls(NamedTuple):
 def _chosen_calls(run: TraceIndex, hit_ids: Collection[int]) -> _ChosenCalls:
     """Collect the calls of all four kinds of evidence. `hit_ids` are those of the needed faults."""
     hit = [call for call in run.calls if call.stopped or call.request.id in hit_ids]
-    exact = [*hit, *fault_evidence.retries(run, hit), *conflicting_answers.compared_calls(run)]
+    exact = [*hit, *conflicting_answers.compared_calls(run)]
     followed = value_flow_calls(run)
     ongoing = []
     if run.focus.is_hang:

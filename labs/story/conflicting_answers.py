@@ -34,7 +34,7 @@ def _request_of_the_test(run: TraceIndex, began: int, tries: Sequence[Call]) -> 
     if event.kind != "request":
         return None
     request = run.by_id[event.id]
-    if tries and request.is_a_change and run.has_all_messages:
+    if tries and request.is_a_change:
         return None
     return request
 

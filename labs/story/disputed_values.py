@@ -6,6 +6,7 @@ values of single writes: those that the check has compared, or else those at whi
 
 from collections.abc import Sequence
 
+from labs.story.call_lists import last_of, without_none
 from labs.support.text import first_difference
 from labs.traces.events import Event, Subject
 
@@ -55,21 +56,16 @@ def _missing_between_reads(events: Sequence[Event], stated: Sequence[int], key: 
 def _values_from_subject(events: Sequence[Event], subject: Subject, asked: int | None, is_hang: bool) -> list[str]:
     """Return the values in dispute if the check has compared no writes.
 
-    These are the values that the failure names. If it names none, or only the stale value that a Get has returned, add
-    the last value that was written up to the failing operation. In a hang, add the value that the waiting operation
-    writes instead.
+    These are the values that the failure names. If a wrong answer names none, it is the last value that was written up
+    to the failing operation. In a hang, add the value that the waiting operation writes.
     """
     writes = _writes(events, subject.key)
     values = _named_values(subject, list(dict.fromkeys(writes.values())))
-    if is_hang:
-        if asked in writes:
-            values.append(writes[asked])
+    if is_hang and asked in writes:
+        return [*values, writes[asked]]
+    if values or is_hang:
         return values
-    is_only_the_result = events[-1].kind == "answer" and values == [events[-1].body]
-    earlier = [value for at, value in writes.items() if asked is None or at <= asked]
-    if earlier and (not values or is_only_the_result):
-        values.append(earlier[-1])
-    return values
+    return without_none(last_of(value for at, value in writes.items() if asked is None or at <= asked))
 
 
 def _named_values(subject: Subject, written: Sequence[str]) -> list[str]:

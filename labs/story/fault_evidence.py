@@ -5,8 +5,8 @@ A run may have hundreds of faults. The story has:
 1. Each fault that the failure needs, and the message that a sweep has stopped, whatever they are about.
 2. For each server that appears in the story, its last death and its last fault of the disk. A pause counts only if it
    has delayed a call of the story, or lasts until the end.
-3. The first call of a restarted server, with which it learns its role.
-4. All faults and changes during a sweep's episode.
+3. The first call of a server after a quick restart, with which it learns its role.
+4. The cuts of links and the test's changes during a sweep's episode.
 5. In real processes, the cuts of links.
 
 A fault of a single message needs no line of its own, because the line of the message says what became of it. In the
@@ -16,7 +16,7 @@ simulation, the same holds for a cut.
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from labs.story.call_lists import first_of, last_of, without_none
+from labs.story.call_lists import first_of, without_none
 from labs.story.call_outcomes import SIMULTANEOUS_SECONDS, Call
 from labs.story.lines import Line, LineKind
 from labs.story.operation_lines import operation_text
@@ -34,32 +34,6 @@ INCIDENT: Final = ""
 """The state of a span that stands for a single fault of a disk, which has no duration."""
 
 # --- by experiment ---------------------------------------------------------------------------------------------------
-
-
-def retries(run: TraceIndex, hit: Sequence[Call]) -> list[Call]:
-    """If a fault has hit a clerk's call about the key, or for a change such as a Join, return the clerk's last try.
-
-    The fault does harm through the retry, which may be executed a second time.
-    """
-    last_tries = []
-    for call in hit:
-        began = _operation_of(run, call)
-        if began is None or began == run.focus.asked or call.stopped:
-            continue
-        is_of_clerk = run.events[began].kind == "call"
-        matters = run.topic(call) == "subject" if is_of_clerk else run.is_a_change(began)
-        if matters:
-            last_tries += without_none(last_of(run.tries(began)))
-    return last_tries
-
-
-def _operation_of(run: TraceIndex, call: Call) -> int | None:
-    """Return the index of the last operation that the caller began, or the last request that it got, before a call."""
-    for at in reversed(range(call.sent_at)):
-        event = run.events[at]
-        if (event.kind == "call" and event.src == call.src) or (event.kind == "request" and event.dst == call.src):
-            return at
-    return None
 
 
 def mark_needed_faults(run: TraceIndex, lines: Sequence[Line], needed: Sequence[RandomFault]) -> list[Line]:
@@ -118,14 +92,12 @@ def program_lines(run: TraceIndex) -> list[Line]:
 
 
 def server_faults(run: TraceIndex, servers: Collection[str], calls: Collection[Call]) -> list[StateSpan]:
-    """Return the last fault of each kind that matters for each server, and all faults of an episode, in order."""
-    faults = _faults_of_servers(run)
+    """Return the last fault of each kind that matters for each server, in order."""
     last = {}
-    for span in faults:
+    for span in _faults_of_servers(run):
         if _has_hit_story(span, servers, calls) or _lasts_until_failure(run, span, servers):
             last[span.target, span.state] = span
-    chosen = [span for span in faults if span in last.values() or _is_of_episode(run, span)]
-    return sorted(chosen, key=lambda span: span.begin)
+    return sorted(last.values(), key=lambda span: span.begin)
 
 
 def _faults_of_servers(run: TraceIndex) -> list[StateSpan]:
@@ -179,16 +151,11 @@ def _lasts_until_failure(run: TraceIndex, span: StateSpan, servers: Collection[s
     return server in servers or (run.wrong_call is not None and server in run.groups.group(run.wrong_call.dst))
 
 
-def _is_of_episode(run: TraceIndex, span: StateSpan) -> bool:
-    """Whether a fault has begun while a sweep had stopped a message. The sweep has caused it on purpose."""
-    return span.state != INCIDENT and span.begin in run.episode and span.target[0] in run.servers
+def calls_after_restarts(run: TraceIndex, faults: Sequence[StateSpan]) -> list[Call]:
+    """Return the call with which each quickly restarted server has asked a coordinator for its role.
 
-
-def calls_after_restarts(run: TraceIndex, faults: Sequence[StateSpan], calls: Collection[Call]) -> list[Call]:
-    """Return the call with which each restarted server has asked a coordinator, such as a view service, for its role.
-
-    After a quick restart, only this call can tell the coordinator that the server has lost its memory. After a long
-    death, the coordinator has noticed anyway. Then the call counts only if the server takes part in the story again.
+    Only this call can tell the coordinator, such as a view service, that the server has lost its memory. After a long
+    death, the coordinator has noticed anyway.
 
     Example:
           pb-2: killed and restarted
@@ -199,11 +166,8 @@ def calls_after_restarts(run: TraceIndex, faults: Sequence[StateSpan], calls: Co
     for span in faults:
         if span.state != "dead" or span.end is None:
             continue
-        (server,) = span.target
-        is_quick = not run.is_long_after(span.end, run.events[span.begin])
-        takes_part_again = any(call.sent_at > span.end and server in (call.src, call.dst) for call in calls)
-        if is_quick or takes_part_again:
-            first_calls += without_none(_first_call_to_coordinator(run, server, span.end))
+        if not run.is_long_after(span.end, run.events[span.begin]):
+            first_calls += without_none(_first_call_to_coordinator(run, span.target[0], span.end))
     return first_calls
 
 
@@ -262,6 +226,17 @@ def cut_lines(run: TraceIndex, lines: Sequence[Line]) -> list[Line]:
         else:
             changes.append([span])
     return [_line_of_cuts(run, cuts) for cuts in changes[-MAX_CUTS:]]
+
+
+def _is_of_episode(run: TraceIndex, cut: StateSpan) -> bool:
+    """Whether a link between servers was cut while a sweep had stopped a message. The sweep has done it on purpose.
+
+    Example:
+          kv-100-0 → kv-100-1: Accept(seq=12, Get("2")) → delayed
+        + cut: kv-100-0 ↔ kv-101-0
+          ck-1 gets "" from kv-100-0 for Get("2")
+    """
+    return cut.begin in run.episode and cut.target[0] in run.servers
 
 
 def _hides_real_calls(run: TraceIndex, cut: StateSpan, lines: Sequence[Line]) -> bool:

@@ -5,7 +5,8 @@ In a hang, the client waits for a server, which waits for another one, and so on
 1. Begin with the client that waits. If there is none, begin with the servers that the failure names, or with all.
 2. Take the *ongoing* calls of that caller: those that it repeats until the end, and those for which it still waits.
    One call stands for all that have the same method, go to the same group, and get the same yes or no.
-3. Go on with each server that these calls reach. A group of replicas counts as one server.
+3. Go on with each server that these calls reach. A group of replicas counts as one server. Its calls within the
+   group count only if it is *silent*: if a call to it gets no reply or a late one, or the test waits for its answer.
 
 A server outside the chain is left out, however busy it is. `stuck_server` adds the earlier messages that explain why
 the chain does not move.
@@ -95,6 +96,10 @@ def _silent_at_first(run: TraceIndex, first_callers: Sequence[str]) -> set[str]:
     """Return those of the first callers whose agreements may be the cause of the hang.
 
     That is all of them, except for a group of replicas that has answered the test's polls.
+
+    Example:
+        - sm-1 → sm-0,2: Learn(first=74), 25 times → Learned(values=[])
+          the test fails; sm-0 had answered Min() with Number(0)
     """
     if run.waits_since:
         return {run.groups.group_or_server(name) for name in first_callers}
@@ -167,7 +172,13 @@ def _answered_if_any(calls: Sequence[Call]) -> Sequence[Call]:
 
 
 def _on_subject_if_repeated(run: TraceIndex, calls: Sequence[Call]) -> Sequence[Call]:
-    """Prefer the calls about the subject, if they repeat. A server may ask for several shards in turn."""
+    """Prefer the calls about the subject, if they repeat. A server may ask for several shards in turn.
+
+    Example:
+        - kv-100-0 → kv-101-0: Offer(num=2, shard=9), 1184 times → Settled()
+        + kv-100-0 → kv-101-0: Offer(num=2, shard=5), 1184 times → Settled()
+          the test fails, and its subject is shard 5
+    """
     on_subject = [call for call in calls if run.topic(call) in ("subject", "data")]
     return on_subject if repeats_until_end(run, on_subject) else calls
 

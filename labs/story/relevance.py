@@ -19,7 +19,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
-from common.protocol import DoneUpTo, Join, Leave, Query
+from common.protocol import Join, Leave, Query
 from labs.story.abbreviate_messages import is_count, is_id, parts_of
 from labs.traces.event_text import NamedMessage, content, format_value
 from labs.traces.events import Event, Subject
@@ -108,8 +108,7 @@ def _by_number(messages: list[Event], subject: Subject) -> Topic:
         named: set[int] = set()
         for message in messages:
             named |= numbers_named(content(message), name)
-        is_declared_done = messages[0].method == DoneUpTo.__name__ and number < max(named, default=0)
-        if number in named or is_declared_done:
+        if number in named:
             return "subject"
         if named:
             return "other"

@@ -18,7 +18,7 @@ from typing import Final
 from labs.story.call_lists import first_of, group_calls, last_of, last_of_each, without_none
 from labs.story.call_outcomes import Call
 from labs.story.log_entries import entries_about_shard
-from labs.story.relevance import has_configuration, has_empty_table, is_get_request
+from labs.story.relevance import has_configuration, is_get_request
 from labs.story.trace_index import TraceIndex
 from labs.traces.events import HARNESS
 
@@ -185,7 +185,7 @@ def _is_sent_to_backup(run: TraceIndex, call: Call, server: str) -> bool:
 
 
 def _are_heartbeats(run: TraceIndex, same_kind: Sequence[Call]) -> bool:
-    """Whether the last call repeats an earlier one and has no data, not even an empty table, and no call was late.
+    """Whether the last call repeats an earlier one and is not about the subject, and no call was late.
 
     Example:
           pb-1 → pb-2: Transfer(viewnum=2, {"k":"D"}) → Accepted()
@@ -195,8 +195,7 @@ def _are_heartbeats(run: TraceIndex, same_kind: Sequence[Call]) -> bool:
     last = same_kind[-1]
     if run.topic(last) != "neither" or len(run.equal_to(last)) == 1:
         return False
-    has_table = any(has_empty_table(message) for message in last.messages)
-    return not has_table and not any(run.is_late(call) for call in same_kind)
+    return not any(run.is_late(call) for call in same_kind)
 
 
 def _last_of_kind(run: TraceIndex, same_kind: Sequence[Call], period: range) -> list[Call]:

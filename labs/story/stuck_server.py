@@ -24,8 +24,6 @@ from labs.traces.event_text import content, scalars
 
 def stuck_server_inputs(run: TraceIndex, ongoing: Sequence[Call]) -> list[Call]:
     """Return the four kinds of call that the head of this module lists."""
-    if run.subject.view is not None:  # `view_pings` has all inputs of a view service
-        return []
     server = _stuck_server(run)
     return [
         *_inputs_that_do_not_repeat(run, server, ongoing),
@@ -99,7 +97,7 @@ def _earlier_step(run: TraceIndex, asking: Call) -> Call | None:
     """
     name = "instance" if run.is_agreement(asking) else "shard"
     numbers = numbers_named(content(asking.request), name)
-    if not numbers or run.is_lookup(asking):
+    if not numbers:
         return None
     for call in reversed(run.between_servers):
         is_incoming = call.dst_group == asking.src_group and call.crosses_groups

@@ -16,8 +16,6 @@ FAILURE_WINDOW_SECONDS: Final = 1.0
 _QUOTED: Final = re.compile(
     r""""[^"\n]*"|(?<!\w)'([^'\n]*)'(?!\w)|[`\u201c\u2018]([^`\u201d\u2019\n]*)[`\u201d\u2019]"""
 )
-_INSTANCE: Final = re.compile(r"\b(?:instance |Status\()(\d+)")
-_SHARD: Final = re.compile(r"\bshard (\d+)")
 
 
 def guess_subject(verdict: Event, events: Sequence[Event]) -> Subject:
@@ -33,16 +31,11 @@ def guess_subject(verdict: Event, events: Sequence[Event]) -> Subject:
         without_key = message.replace(f'("{key}"', "", 1)
         return Subject(operation.src, key=key, values=_quoted(without_key))
     values = tuple(value for value in _quoted(message) if value and value not in names)
-    return Subject(shard=_number(_SHARD, message), instance=_number(_INSTANCE, message), servers=servers, values=values)
+    return Subject(servers=servers, values=values)
 
 
 def _words(text: str) -> list[str]:
     return re.split(r"[^\w-]+", text)
-
-
-def _number(pattern: re.Pattern[str], message: str) -> int | None:
-    match = pattern.search(message)
-    return int(match[1]) if match else None
 
 
 def _in_double_quotes(message: str) -> str:
@@ -60,15 +53,8 @@ def _in_double_quotes(message: str) -> str:
 
 
 def _quoted(message: str) -> tuple[str, ...]:
-    """Return the values that are in double quotes in a message.
-
-    If there are more than two, leave out those that stand both before and after ", expected" or ", but".
-    """
-    values = tuple(dict.fromkeys(re.findall(r'"([^"]*)"', message)))
-    sides = re.split(r", (?:expected|but) ", message, maxsplit=1)
-    if len(values) <= 2 or len(sides) < 2:
-        return values
-    return tuple(value for value in values if not all(f'"{value}"' in side for side in sides))
+    """Return the values that are in double quotes in a message."""
+    return tuple(dict.fromkeys(re.findall(r'"([^"]*)"', message)))
 
 
 def _operation(message: str, events: Sequence[Event], end: float) -> Event | None:

@@ -30,7 +30,7 @@ from labs.traces.event_text import content
 from labs.traces.events import HARNESS
 
 MAX_VALUES_IN_A_HANG: Final = 2
-"""In a hang, only the last values in dispute are followed. The very last is the one that the waiting client writes."""
+"""In a hang, only the last values in dispute are followed."""
 
 
 def value_flow_calls(run: TraceIndex) -> list[Call]:
@@ -67,17 +67,16 @@ def _paths_and_origin(run: TraceIndex) -> list[Call]:
     origin = origin_of_wrong_answer(run)
     calls = []
     for value in run.subject.values:
-        calls += [call for call in _path(run, value) if not _has_twin(run, call, origin)]
+        calls += [call for call in _path(run, value) if not _has_twin(call, origin)]
     for began in run.writes:
         calls += without_none(_data_between_tries(run, began))
     return [*calls, *entries_of_changes(run), *origin]
 
 
-def _has_twin(run: TraceIndex, call: Call, shown: Sequence[Call]) -> bool:
+def _has_twin(call: Call, shown: Sequence[Call]) -> bool:
     """Whether the story already has the same call from another replica of the caller's group.
 
-    Each replica of a group may send the same shard, and one copy is enough. If a write came between the two calls, both
-    stay, because the second should have differed.
+    Each replica of a group may send the same shard, and one copy is enough.
 
     Example:
         - kv-100-0 → kv-101-1: Give(num=3, shard=0, {"2":"old"}) → Settled()
@@ -87,15 +86,7 @@ def _has_twin(run: TraceIndex, call: Call, shown: Sequence[Call]) -> bool:
     for other in shown:
         is_of_other_replica = other.src != call.src and other.src_group == call.src_group
         is_same = other.request.body == call.request.body and other.outcome == call.outcome
-        if is_of_other_replica and is_same and not _has_write_between(run, call, other):
-            return True
-    return False
-
-
-def _has_write_between(run: TraceIndex, earlier: Call, later: Call) -> bool:
-    for began in run.writes:
-        last_try = last_of(run.tries(began))
-        if last_try and earlier.sent_at < last_try.sent_at < later.sent_at:
+        if is_of_other_replica and is_same:
             return True
     return False
 
@@ -126,7 +117,7 @@ def _carriers(run: TraceIndex, value: str) -> list[Call]:
 
 
 def _is_outdated(run: TraceIndex, value: str) -> bool:
-    """Whether a value is that of an earlier Put, which a later Put has replaced or which the wrong answer still has.
+    """Whether a value is that of an earlier Put, which a later Put has replaced.
 
     Such a value was right at first, so its early travels explain nothing. It can do harm only after the last write.
 
@@ -137,11 +128,7 @@ def _is_outdated(run: TraceIndex, value: str) -> bool:
           ck-old gets "1" from kv-0 for Get("a")
     """
     puts = [written for at, written in run.writes.items() if run.events[at].method == "put"]
-    if value not in puts or value == run.writes[run.last_write]:
-        return False
-    is_replaced = value != puts[-1]
-    is_in_wrong_answer = bool(value) and value in str(run.events[-1].body)
-    return is_replaced or is_in_wrong_answer
+    return value in puts and value not in (puts[-1], run.writes[run.last_write])
 
 
 def _news_for_wrong_replica(run: TraceIndex, carriers: Sequence[Call], value: str) -> Call | None:

@@ -22,7 +22,7 @@ MAX_PINGS: Final = 6
 
 def pings_around_view(run: TraceIndex) -> list[Call]:
     """Return the Pings that explain the view in dispute."""
-    calls = [call for call in run.calls if call.dst == run.subject.asked and not run.is_under_way(call)]
+    calls = [call for call in run.calls if call.dst == run.subject.asked]
     pings = [call for call in calls if call.src in run.servers or call.speaker != call.src]
     appeared_at = _first_appearance(run, calls)
     before = _last_of_each_server([call for call in pings if call.sent_at < appeared_at])

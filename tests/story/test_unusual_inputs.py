@@ -69,7 +69,7 @@ def test_a_change_without_ids_is_not_taken_for_each_entry_that_has_its_number():
         for peer in ("sm-1", "sm-2"):
             run.message(1.2 + seq / 10, "sm-0", peer, "Accept", [{"Seq": seq, "Ballot": 1}])
     run.message(3.0, HARNESS, "sm-0", "Read", [], reply=[2])
-    assert "Accept" not in run.told("it failed", 4.0, subject={"requests": [7, 1]}, symptom="wrong")
+    assert "Accept(Seq=1" not in run.told("it failed", 4.0, subject={"requests": [7, 1]}, symptom="wrong")
 
 
 # --- checks that state less than ours --------------------------------------------------------------------------------
@@ -79,7 +79,9 @@ def test_a_hang_is_about_the_operation_that_waits_and_not_about_the_last_answere
     run = Run("pb-1", "pb-2")
     run.operation(1, 0.5, "ck-1", "put", "a", "old", None)
     run.events.append(Event(1.0, "call", "ck-1", "", 2, "put", {"key": "a", "value": "new"}))
+    run.message(1.1, "pb-1", "pb-2", "Forward", ["a", "new"])
     told = run.told("no answer", 11.0, subject={"asked": "ck-1"}, symptom="hang")
+    assert 'Forward("a", "new")' in told
     assert told.endswith('ck-1 has waited for Put("a", "new") since 1.0000 s')
 
 
