@@ -3,8 +3,8 @@
 These lines are the *story*. Every line repeats recorded events. Nothing here guesses the faulty line of the solution.
 The *subject* is what the failure is about: a key, a shard, an instance or a view, and the values in dispute.
 
-A story is the union of what a few dozen rules choose. Each rule is a function, and its docstring has the reason and an
-example. An example is a shortened story, in which `+` marks a line that the rule adds, and `-` one that it keeps out.
+A story is the union of what a few dozen rules choose. Each rule is a function, and its docstring has the reason. An
+example is a shortened story, in which `+` marks a line that the rule adds, and `-` one that it keeps out.
 The rules do not compete for room, and nothing is added to fill the screen.
 
 To work out the story of a trace by hand, follow these steps. The head of each module lists its rules.

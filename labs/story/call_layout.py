@@ -83,7 +83,13 @@ class CallLayout:
         return not any(first.sent_at < at < call.sent_at for at in self._other_lines_at)
 
     def _overtaken_deliveries(self) -> list[Delivery]:
-        """Return the slow deliveries during which the story has another line, or another message arrives."""
+        """Return the slow deliveries during which the story has another line, or another message arrives.
+
+        Example:
+              a → b: Elect(1) → the reply is delayed
+              a → b: Elect(2) → Done()
+            + b's reply to the first Elect arrives at a: Done()
+        """
         lines_at = self._other_lines_at + [calls[0].sent_at for calls in self.broadcasts]
         slow = []
         for call in self.calls:

@@ -43,7 +43,13 @@ def _writes(events: Sequence[Event], key: str) -> dict[int, str]:
 
 
 def _missing_between_reads(events: Sequence[Event], stated: Sequence[int], key: str) -> list[str]:
-    """If a check has compared two Gets, return the first appended value that the wrong one lacks."""
+    """If a check has compared two Gets, return the first appended value that the wrong one lacks.
+
+    Example:
+        + ck-1: Append("a", "lost ")
+          ck-1: Get("a"), answered with "lost kept "
+          ck-1 gets "kept " for Get("a")
+    """
     results = {event.id: event.body for event in events if event.kind == "answer" and isinstance(event.body, str)}
     reads = [results[events[at].id] for at in stated if events[at].method == "get" and events[at].id in results]
     if len(reads) < 2:
@@ -69,7 +75,13 @@ def _values_from_subject(events: Sequence[Event], subject: Subject, asked: int |
 
 
 def _named_values(subject: Subject, written: Sequence[str]) -> list[str]:
-    """Return the written values that the subject names. If it names two longer texts, return those that differ."""
+    """Return the written values that the subject names. If it names two longer texts, return those that differ.
+
+    Example:
+        + ck-1: Append("a", "two ")
+        - ck-1: Append("a", "three ")
+          ck-1 gets "one three " for Get("a"), and the test expected "one two three "
+    """
     named = [value for value in written if value in subject.values]
     if len(subject.values) == 2 and len(named) != 2:
         one, other = subject.values

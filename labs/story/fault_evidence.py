@@ -37,7 +37,12 @@ INCIDENT: Final = ""
 
 
 def mark_needed_faults(run: TraceIndex, lines: Sequence[Line], needed: Sequence[RandomFault]) -> list[Line]:
-    """Mark the line of each needed fault. If a fault has no line yet, add one."""
+    """Mark the line of each needed fault. If a fault has no line yet, add one.
+
+    Example:
+          pb-1 → pb-2: Forward("a", "new") → lost
+        + ^ The test passes without this: Forward from pb-1 to pb-2 is lost.
+    """
     marked = list(lines)
     for fault in needed:
         place = first_of(place for place, line in enumerate(marked) if _shows(line, fault))

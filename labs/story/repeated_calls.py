@@ -45,7 +45,13 @@ def with_repeats(
     ongoing_requests = {call.identity for call in ongoing}
 
     def stands_alone(call: Call) -> bool:
-        """Whether a call matters as a single event, so that it must not vanish in a count."""
+        """Whether a call matters as a single event, so that it must not vanish in a count.
+
+        Example:
+            - the test → vs-1: GetView(), 6 times → View(0, "", "")
+            + the test → vs-1: GetView() → View(0, "", "")
+              vs-1 answers the test's GetView() with View(1, "", "")
+        """
         if call in exact:
             return True
         if call.identity in ongoing_requests:  # in a hang, the count is the evidence

@@ -134,6 +134,10 @@ class TraceIndex:
 
         It is the last try to return, and its reply must have the result. A clerk may also answer from a cache, and then
         no server is to blame.
+
+        Example:
+            - ck-2 gets "cached" from pb-2 for Get("a")
+            + ck-2 gets "cached" for Get("a")
         """
         ended = self.answered_at.get(operation.id)
         if ended is None or not self.header.complete:
@@ -183,6 +187,10 @@ class TraceIndex:
         """Whether a call was made so shortly before the failure that it need not have ended.
 
         A call that a server named by the failure is handling does not count, because it may be the cause.
+
+        Example:
+            - px-0: Decide(seq=7) → px-1: has not arrived
+              px-1 answers the test's Max() with Number(1), 2 ms later
         """
         if not call.is_open or call.request.t <= self.events[-1].t - LATE_THRESHOLD_SECONDS:
             return False
@@ -230,6 +238,10 @@ def _subject_of_messages(trace: Sequence[Event], focus: Focus) -> Subject:
     """Return the subject by which calls are judged. If the failure is about Min or Done, it has no instance.
 
     Done values travel with the messages of all instances, so a message about another instance may be the cause.
+
+    Example:
+        + px-1 → px-0: Decide(Seq=8, Done=6) → Done()
+          px-0 answers the test's Min() with Number(7), which is wrong for instance 1
     """
     methods = {focus.subject.request, *(trace[at].method for at in focus.compared)}
     if methods & {Min.__name__, DoneUpTo.__name__}:
