@@ -62,16 +62,19 @@ def _missing_between_reads(events: Sequence[Event], stated: Sequence[int], key: 
 def _values_from_subject(events: Sequence[Event], subject: Subject, asked: int | None, is_hang: bool) -> list[str]:
     """Return the values in dispute if the check has compared no writes.
 
-    These are the values that the failure names. If a wrong answer names none, it is the last value that was written up
-    to the failing operation. In a hang, add the value that the waiting operation writes.
+    These are the values that the failure names. A plain `assert` may name none, or only the stale value that a Get has
+    returned. Then add the last value that was written up to the failing operation. In a hang, add the value that the
+    waiting operation writes instead.
     """
     writes = _writes(events, subject.key)
     values = _named_values(subject, list(dict.fromkeys(writes.values())))
     if is_hang and asked in writes:
         return [*values, writes[asked]]
-    if values or is_hang:
+    is_only_the_result = events[-1].kind == "answer" and values == [events[-1].body]
+    if is_hang or (values and not is_only_the_result):
         return values
-    return without_none(last_of(value for at, value in writes.items() if asked is None or at <= asked))
+    last_written = last_of(value for at, value in writes.items() if asked is None or at <= asked)
+    return [*values, *without_none(last_written)]
 
 
 def _named_values(subject: Subject, written: Sequence[str]) -> list[str]:

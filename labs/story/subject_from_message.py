@@ -16,6 +16,8 @@ FAILURE_WINDOW_SECONDS: Final = 1.0
 _QUOTED: Final = re.compile(
     r""""[^"\n]*"|(?<!\w)'([^'\n]*)'(?!\w)|[`\u201c\u2018]([^`\u201d\u2019\n]*)[`\u201d\u2019]"""
 )
+_INSTANCE: Final = re.compile(r"\b(?:instance |Status\()(\d+)")
+_SHARD: Final = re.compile(r"\bshard (\d+)")
 
 
 def guess_subject(verdict: Event, events: Sequence[Event]) -> Subject:
@@ -31,7 +33,19 @@ def guess_subject(verdict: Event, events: Sequence[Event]) -> Subject:
         without_key = message.replace(f'("{key}"', "", 1)
         return Subject(operation.src, key=key, values=_quoted(without_key))
     values = tuple(value for value in _quoted(message) if value and value not in names)
-    return Subject(servers=servers, values=values)
+    return Subject(shard=_number(_SHARD, message), instance=_number(_INSTANCE, message), servers=servers, values=values)
+
+
+def _number(pattern: re.Pattern[str], message: str) -> int | None:
+    """Return the shard or the instance that a message names. Without it, a story would mix all of them.
+
+    Example:
+        + px-0 → px-1: Accept(seq=3, "x") → Accepted()
+        - px-0 → px-1: Accept(seq=4, "x") → Accepted()
+          the test fails with: instance 3 is "x" at px-0, but "y" at px-1
+    """
+    match = pattern.search(message)
+    return int(match[1]) if match else None
 
 
 def _words(text: str) -> list[str]:

@@ -104,6 +104,24 @@ def test_a_plain_assertion_on_appended_values_follows_the_one_that_is_missing():
     ]
 
 
+def test_a_plain_assertion_that_names_an_instance_or_a_shard_is_about_it():
+    run = Run("px-0", "px-1")
+    for seq in (3, 4):
+        run.message(seq, "px-0", "px-1", "Accept", [{"Seq": seq, "N": 1, "V": "x"}])
+    told = run.told('instance 3 is "x" at px-1, but "y" at px-0', 5.0, symptom="wrong")
+    assert ("Seq=3" in told, "Seq=4" in told) == (True, False)
+    run.told("px-1 does not serve shard 7", 5.0, symptom="wrong")
+    assert run.heading == "What happened to shard 7"
+
+
+def test_a_plain_assertion_that_quotes_only_the_stale_value_shows_the_last_write():
+    run = Run("pb-1")
+    run.operation(1, 1.0, "ck-1", "put", "a", "old", None)
+    run.operation(2, 2.0, "ck-1", "put", "a", "new", None)
+    run.operation(3, 3.0, "ck-2", "get", "a", None, "old")
+    assert 'Put("a", "new")' in run.told("the Get gave 'old'", 3.1, symptom="wrong")
+
+
 def test_a_message_that_names_a_clerk_is_about_the_operation_of_that_clerk():
     run = lost_write(None)
     run.operation(3, 3.05, "ck-3", "get", "a", None, "new")
