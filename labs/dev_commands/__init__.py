@@ -93,10 +93,10 @@ def run(workers: int | None, seeds: int, quick: bool, paths: Sequence[Path] = ()
         advice = "Add --full, or check their marks." if quick else "Check their marks."
         console.print(Text(f"pytest selected no test in {', '.join(map(str, dropped))}. {advice}", "red"))
         failed.append("selection")
-    if failed:
-        console.print(Text(f"lab check: {', '.join(failed)} failed", "red"))
-        return EXIT_FAILED
     scope = f", with the {'quick ' if quick else ''}tests in {', '.join(map(str, tests))}" if paths else ""
+    if failed:
+        console.print(Text(f"lab check: {', '.join(failed)} failed{scope}", "red"))
+        return EXIT_FAILED
     console.print(Text(f"lab check: all passed{scope}", "green"))
     return EXIT_PASSED
 

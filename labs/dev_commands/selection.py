@@ -1,10 +1,11 @@
 """Choose the tests that `lab check PATH...` runs. All results are relative to the project's folder.
 
-labs/story, or a file in it     tests/story
-lab2_kvpaxos                    tests/lab2_kvpaxos, and the graded tests of that package
-a folder or a file of tests     itself
-a helper of tests               the tests in its folder
-anything else                   see `TESTED_IN`, or else tests/project
+* `labs/story`, or a file in it: `tests/story`.
+* `lab2_kvpaxos`: `tests/lab2_kvpaxos`, and the graded tests of that package.
+* A folder or a file of tests: itself.
+* A helper of tests: the tests in its folder.
+
+`TESTED_IN` adds further folders. If nothing fits, the tests are those in `tests/project`.
 """
 
 from collections.abc import Collection, Iterable
@@ -19,16 +20,20 @@ from labs.support.paths import root
 TESTS: Final = Path("tests")
 TESTED_IN: Final = {
     "*.md": "docs",
-    "lab?_*/README.md": "stages",
+    "lab?_*/README.md": "editions stages",
+    "labs/layout.py": "docs live releases",
+    "labs/legacy_imports.py": "releases",
+    "labs/store.py": "docs live releases",
+    "labs/testing.py": "docs releases",
     "examples/*": "examples",
-    "tests/graded/*": "lab_helpers",
-    "tests/graded/*/mistakes": "solutions",
+    "examples/*/mistakes": "solutions",
+    "tests/graded": "editions lab_helpers",
     "tests/graded/*/go": "go",
-    "tests/graded/eecs491": "editions",
-    "tests/graded/mit2015": "editions",
+    "tests/graded/*/mistakes": "solutions",
+    "tests/graded/*/start": "stages starter",
     "tests/schedules": "simulation",
 }
-"""Patterns of files and folders, each with a folder in `tests` that tests them although it has another name."""
+"""Patterns of files and folders, each with the folders in `tests` that test them although they have other names."""
 
 
 def folders_of_tests() -> list[Path]:
@@ -57,6 +62,8 @@ def _checked_labs() -> list[Lab]:
 
 def _in_project(path: Path) -> Path:
     """Return a path from the command line as seen from the project's folder. Raises `BadUsage`."""
+    if "::" in path.name:
+        raise BadUsage(f"lab check takes files and folders. To run one test, use: .venv/bin/pytest {path}")
     if not path.exists():
         raise BadUsage(f"there is no file or folder {path}. Name a path in the checkout, such as labs/story")
     if not path.resolve().is_relative_to(root().resolve()):
@@ -71,10 +78,11 @@ def _tests_of(path: Path) -> list[Path]:
         return [TESTS, *folders]
     if path.match("test_*.py") and path.parent in folders:
         return [path]
-    tests = [TESTS / name for pattern, name in TESTED_IN.items() if _matches(path, pattern)]
-    if path.suffix != ".md":
-        tests += [folder for folder in folders if path.is_relative_to(folder) or folder.is_relative_to(path)]
-        tests += _tests_of_package(path, folders)
+    tests = [folder for folder in folders if path.is_relative_to(folder) or folder.is_relative_to(path)]
+    tests += _tests_of_package(path, folders)
+    for pattern, names in TESTED_IN.items():
+        if _matches(path, pattern):
+            tests += [TESTS / name for name in names.split()]
     return tests or [TESTS / "project"]
 
 

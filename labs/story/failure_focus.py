@@ -98,7 +98,8 @@ def _stated_operations(events: Sequence[Event], verdict: RunVerdict) -> list[int
 def _is_an_old_change(events: Sequence[Event], subject: Subject, asked: int | None) -> bool:
     """Whether the failure is about an earlier request, such as a Join, whose reply was right but whose effect was not.
 
-    The reply to such a request contains no data, so it cannot show the failure.
+    Such a request is recognised by a reply without fields, like `Done()`, which cannot show the failure. So the last
+    line only mentions it. This also applies to a read whose reply has no fields.
 
     Example:
         - px-0 answers the test's Status(3) with Forgotten()

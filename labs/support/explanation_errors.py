@@ -16,7 +16,7 @@ from typing import Final
 NOTE: Final = "Explaining this failure hit a bug in the harness, not in your code."
 TRACEBACK_FILE: Final = "explanation-error.txt"
 STRICT_VARIABLE: Final = "LAB_STRICT"
-"""If this environment variable is set, as in our own tests, the exceptions are not caught."""
+"""If this environment variable is 1, as in our own tests, the exceptions are not caught."""
 
 
 @contextmanager
@@ -25,7 +25,7 @@ def caught(keep: Callable[[str], object]) -> Iterator[None]:
     try:
         yield
     except Exception:
-        if os.environ.get(STRICT_VARIABLE):
+        if os.environ.get(STRICT_VARIABLE) == "1":
             raise
         keep(traceback.format_exc())
 

@@ -77,9 +77,12 @@ def test_only_the_quick_check_leaves_tests_out(flags, quick, check):
         ("tests/project/test_help.py", "tests/project/test_help.py"),
         ("tests/project/test_help.py labs/doctor.py", "tests/project"),
         ("lab1_pbservice/pbservice/core.py", "tests/graded/lab1 tests/lab1_pbservice"),
-        ("lab1_pbservice/README.md", "tests/docs tests/stages"),
-        ("tests/graded/lab2/mistakes", "tests/graded/lab2 tests/lab_helpers tests/solutions"),
+        ("lab1_pbservice/README.md", "tests/docs tests/editions tests/graded/lab1 tests/lab1_pbservice tests/stages"),
+        ("labs/handout/student.md", "tests/docs tests/handout"),
+        ("labs/store.py", "tests/docs tests/live tests/releases"),
+        ("tests/graded/lab2/mistakes", "tests/editions tests/graded/lab2 tests/lab_helpers tests/solutions"),
         ("tests/graded/mit2015", "tests/editions tests/lab_helpers"),
+        ("examples/raft/mistakes", "examples/raft tests/examples tests/solutions"),
         ("examples/raft", "examples/raft tests/examples"),
         ("docs/tools README.md", "tests/docs"),
         (".ci setup.cfg labs/cli", "tests/project"),
@@ -99,12 +102,21 @@ def test_each_package_of_the_harness_has_tests_of_its_own():
     assert others == {"cli", "dev_commands"}
 
 
+def test_each_row_of_the_table_fits_a_path_and_names_folders_of_tests():
+    for pattern, names in selection.TESTED_IN.items():
+        assert any(ROOT.glob(pattern)), pattern
+        assert {Path("tests", name) for name in names.split()} <= set(selection.folders_of_tests())
+
+
 def test_a_path_starts_at_the_current_folder(check, monkeypatch):
     monkeypatch.chdir(ROOT / "labs/story")
     assert paths_in(check(".", "../report")[1][-1]) == ["tests/report", "tests/story"]
 
 
-@pytest.mark.parametrize(("path", "message"), [("story", "such as labs/story"), ("..", "not in the checkout")])
+@pytest.mark.parametrize(
+    ("path", "message"),
+    [("story", "such as labs/story"), ("..", "not in the checkout"), ("tests/go/test_kit.py::test_x", "bin/pytest")],
+)
 def test_a_wrong_path_is_refused(path, message, check):
     with pytest.raises(BadUsage, match=message):
         check(path)
