@@ -10,8 +10,9 @@ The rules do not compete for room, and nothing is added to fill the screen.
 To work out the story of a trace by hand, follow these steps. The head of each module lists its rules.
 
 1. Find the failing operation, the subject and the moment of the failure (`failure_focus`). Ignore all later events.
-2. Take the calls that a needed fault has hit or a sweep has stopped (`fault_evidence`), and the clerks' calls for the
-   operations that the check has compared or that wrote a value in dispute (`conflicting_answers`).
+2. Take the calls that a needed fault has hit or a sweep has stopped, with their retries (`fault_evidence`). Add the
+   clerks' calls for the operations that the check has compared or that wrote a value in dispute
+   (`conflicting_answers`).
 3. Add the calls for the first of these kinds of failure that fits:
 
    - A server crashes or loops: the last message that reached it, and the test's last changes (`server_inputs`).

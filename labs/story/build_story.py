@@ -152,7 +152,7 @@ class _ChosenCalls(NamedTuple):
 def _chosen_calls(run: TraceIndex, hit_ids: Collection[int]) -> _ChosenCalls:
     """Collect the calls of all four kinds of evidence. `hit_ids` are those of the needed faults."""
     hit = [call for call in run.calls if call.stopped or call.request.id in hit_ids]
-    exact = [*hit, *conflicting_answers.compared_calls(run)]
+    exact = [*hit, *fault_evidence.retries(run, hit), *conflicting_answers.compared_calls(run)]
     followed = value_flow_calls(run)
     ongoing = []
     if run.focus.is_hang:

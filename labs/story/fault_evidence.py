@@ -3,6 +3,7 @@
 A run may have hundreds of faults. The story has:
 
 1. Each fault that the failure needs, and the message that a sweep has stopped, whatever they are about.
+   If such a fault has hit a clerk's call, the clerk's last try follows.
 2. For each server that appears in the story, its last death and its last fault of the disk. A pause counts only if it
    has delayed a call of the story, or lasts until the end.
 3. The first call of a server after a quick restart, with which it learns its role.
@@ -16,7 +17,7 @@ simulation, the same holds for a cut.
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from labs.story.call_lists import first_of, without_none
+from labs.story.call_lists import first_of, last_of, without_none
 from labs.story.call_outcomes import SIMULTANEOUS_SECONDS, Call
 from labs.story.lines import Line, LineKind
 from labs.story.operation_lines import operation_text
@@ -34,6 +35,37 @@ INCIDENT: Final = ""
 """The state of a span that stands for a single fault of a disk, which has no duration."""
 
 # --- by experiment ---------------------------------------------------------------------------------------------------
+
+
+def retries(run: TraceIndex, hit: Sequence[Call]) -> list[Call]:
+    """If a fault has hit a clerk's call about the key, or for a change such as a Join, return the clerk's last try.
+
+    The fault does harm through the retry, which may be executed a second time.
+
+    Example:
+          ck-1 → kv-1: Get("a") → lost
+        + ck-1 → kv-0: Get("a") → Value("")
+          ck-1 gets "11" from kv-1 for Get("a")
+    """
+    last_tries = []
+    for call in hit:
+        began = _operation_of(run, call)
+        if began is None or began == run.focus.asked or call.stopped:
+            continue
+        is_of_clerk = run.events[began].kind == "call"
+        matters = run.topic(call) == "subject" if is_of_clerk else run.is_a_change(began)
+        if matters:
+            last_tries += without_none(last_of(run.tries(began)))
+    return last_tries
+
+
+def _operation_of(run: TraceIndex, call: Call) -> int | None:
+    """Return the index of the last operation that the caller began, or the last request that it got, before a call."""
+    for at in reversed(range(call.sent_at)):
+        event = run.events[at]
+        if (event.kind == "call" and event.src == call.src) or (event.kind == "request" and event.dst == call.src):
+            return at
+    return None
 
 
 def mark_needed_faults(run: TraceIndex, lines: Sequence[Line], needed: Sequence[RandomFault]) -> list[Line]:

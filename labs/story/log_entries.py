@@ -72,9 +72,9 @@ def _later_in_instance(run: TraceIndex, proposal: Call) -> list[Call]:
 
 
 def entries_of_changes(run: TraceIndex) -> list[Call]:
-    """Return the entries of each compared change that is in the log twice.
+    """Return the entries of each compared change that is in the log twice, or that got there after its answer.
 
-    A single entry is the normal case, and explains nothing.
+    A single entry before the answer is the normal case, and explains nothing.
 
     Example:
           mck-1 → sm-0: Join(2) → Done(), but the reply is lost
@@ -87,8 +87,10 @@ def entries_of_changes(run: TraceIndex) -> list[Call]:
         if run.events[began].kind != "request" or not run.is_a_change(began):
             continue
         tries = [call for call in run.tries(began) if call.arrived_at]
+        if not tries:
+            continue
         entries = _entries_of_request(run, began, tries)
-        if len(entries) > 1:
+        if len(entries) > 1 or any(entry.sent_at > tries[-1].delivered_at for entry in entries):
             calls += entries
     return calls
 

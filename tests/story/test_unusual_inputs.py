@@ -72,6 +72,19 @@ def test_a_change_without_ids_is_not_taken_for_each_entry_that_has_its_number():
     assert "Accept(Seq=1" not in run.told("it failed", 4.0, subject={"requests": [7, 1]}, symptom="wrong")
 
 
+@pytest.mark.parametrize(("proposed_at", "is_shown"), [(1.2, False), (2.0, True)])
+def test_the_only_log_entry_of_a_change_is_shown_if_it_came_after_the_answer(proposed_at, is_shown):
+    run = Run("sm-0", "sm-1", "sm-2")
+    run.message(1.0, HARNESS, "mck", "Leave", [1], 1.5)
+    run.message(1.1, "mck", "sm-0", "Change", [{"GID": 1, "Client": 123456789012}], 1.3)
+    for peer in ("sm-1", "sm-2"):
+        run.message(proposed_at, "sm-0", peer, "Accept", [{"Seq": 1, "V": {"GID": 1, "Client": 123456789012}}])
+        run.message(2.5, "sm-0", peer, "Accept", [{"Seq": 2, "V": "another"}])
+    run.message(3.0, HARNESS, "sm-0", "Read", [], reply=[2])
+    told = run.told("it failed", 4.0, subject={"requests": [run.number, 1]}, symptom="wrong")
+    assert ("Accept(Seq=1" in told) == is_shown
+
+
 # --- checks that state less than ours --------------------------------------------------------------------------------
 
 
@@ -141,6 +154,17 @@ def test_a_story_goes_on_to_the_last_compared_operation():
 
 
 # --- faults ----------------------------------------------------------------------------------------------------------
+
+
+def test_a_needed_fault_of_a_clerks_call_is_followed_by_the_retry():
+    run = Run("pb-1", "pb-2")
+    run.operation(1, 1.0, "ck-1", "get", "a", None, "")
+    run.message(1.001, "ck-1", "pb-1", "Read", ["a"], arrives=-1)
+    fault = {"time": 1.001, "text": "the Read is lost", "is_needed": True, "call": run.number}
+    run.message(1.005, "ck-1", "pb-2", "Read", ["a"])
+    run.operation(2, 2.0, "ck-1", "put", "a", "new", None)
+    run.operation(3, 3.0, "ck-2", "get", "a", None, "")
+    assert "ck-1 → pb-2: Read" in run.told(STALE, 3.1, faults=[fault])
 
 
 def test_a_needed_fault_after_the_wrong_answer_is_left_out():
