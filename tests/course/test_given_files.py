@@ -62,6 +62,7 @@ def test_an_untouched_copy_of_the_skeleton_is_not_graded(course, tmp_path, work)
 
 
 @pytest.mark.parametrize("labs", [["lab2"], ["lab3"], ["lab2", "lab3"]])
+@pytest.mark.sampled
 def test_lab_3_in_python_gets_the_lab_2_that_counts(tmp_path, labs):
     for name in labs:
         starter.new(read_course(""), name, tmp_path / name)

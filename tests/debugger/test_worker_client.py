@@ -37,6 +37,7 @@ def state(snapshot: RunSnapshot, name: str) -> dict[str, str]:
     return dict(server.fields)
 
 
+@pytest.mark.slow
 def test_recording_a_run_does_not_change_it(backend: DebugWorkerClient) -> None:
     recording = backend.record([])
     with SimWorker() as worker:

@@ -134,6 +134,7 @@ def test_the_skeleton_says_what_to_write(mine, tmp_path, package, role, argument
     assert f"is still to be written: {todo}" in done.stderr
 
 
+@pytest.mark.slow
 def test_a_compiler_error_names_the_students_line(mine, tmp_path):
     (mine / "paxos/more.go").write_text('package paxos\n\nimport "net/rpc"\n\nvar _ = rpc.NewServer(missing)\n')
     with pytest.raises(BuildFailed, match=r"mine/paxos/more.go:5:23: "):

@@ -29,6 +29,8 @@ from labs.support.exit_status import BadUsage
 from tests.grade.classes import events, journal, results, right
 from tests.grade.office import READERS, in_this_process
 
+pytestmark = pytest.mark.slow
+
 OUT, PLAN = Path("out"), grader.GradingResources(at_once=1)
 CANVAS = "Student,ID,Section,Lab 1 draft (1),Lab 1 final (2)\nPoints Possible,,,5,20\nA,ann,1,,\nB,bob,1,,\n"
 
@@ -87,7 +89,6 @@ def the_scale():
     return len(tests), whole["max_points"], sum(essential for _, _, essential in tests)
 
 
-@pytest.mark.slow
 def test_only_a_full_regrade_changes_the_maximum(today, capsys):
     lab_grade()
     today[0].points += 4
@@ -102,7 +103,6 @@ def test_only_a_full_regrade_changes_the_maximum(today, capsys):
     assert results(OUT)["ann"]["before"] == 100
 
 
-@pytest.mark.slow
 def test_limits_and_seconds_are_each_remembered(monkeypatch):
     monkeypatch.setattr(grader.Grader, "_why_one_by_one", lambda _: "")  # it would prepare the sandbox
     monkeypatch.setattr(grader, "RunningJob", running := Mock(wraps=grader.RunningJob))
@@ -130,7 +130,6 @@ def test_the_better_old_result_gets_the_new_points(today):
     assert points()["ann"] == the_scale()[1] == 99
 
 
-@pytest.mark.slow
 def test_a_whole_lab_of_a_release_keeps_its_scale_until_a_full_regrade(today, lab1, capsys):
     """That release had 24 and 56 tests, no essential ones, and did not record how they were selected."""
     suites = [[test for test in lab1 if test.suite == name] for name in ("viewservice", "pbservice")]
@@ -261,7 +260,6 @@ def late_work(name, roster=None):
     return grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, roster and Path("class.csv")))
 
 
-@pytest.mark.slow
 def test_work_that_is_no_longer_there_keeps_its_grade_unless_it_was_another_students(capsys):
     lab_grade()
     assert late_work("bob") == late_work("cem") == 0
@@ -317,7 +315,6 @@ def test_a_part_of_a_lab_does_not_have_the_name_of_the_lab(lab1, labs, keyword, 
         "\ufeffID;Add;Reason\r\nann;-10,0;late\r\n\r\nbob; \u221210 % ;late\r\n",
     ],
 )
-@pytest.mark.sampled
 def test_corrections_come_from_a_file(text):
     lab_grade("id,team\nann,red\nbob,red\ncem,\n")
     Path("late.csv").write_text(text)
@@ -337,7 +334,6 @@ def test_corrections_come_from_a_file(text):
         ("bob,-1,5,late", "line 3: there are more cells than columns"),
     ],
 )
-@pytest.mark.sampled
 def test_a_wrong_row_of_corrections_changes_no_grade(row, complaint):
     lab_grade()
     Path("late.csv").write_text(f"student,add,reason\nann,-1,late\n{row}\n")
@@ -358,7 +354,6 @@ def test_only_the_cause_of_a_failure_stops_a_regrade_and_not_its_text(today, mon
     assert points()["ann"] == (100 if cause else 0)
 
 
-@pytest.mark.slow
 def test_students_who_swap_teams_get_the_files_of_their_new_teams():
     (right(Path("class/bob")) / "blue.txt").touch()
     lab_grade("id,team\nann,red\nbob,blue\ncem,red\ndan,blue\n")
@@ -367,7 +362,6 @@ def test_students_who_swap_teams_get_the_files_of_their_new_teams():
 
 
 @pytest.mark.parametrize("late_first", [False, True])
-@pytest.mark.slow
 def test_after_a_team_is_split_each_gets_their_own_work_or_needs_attention(late_first):
     lab_grade("id,team\nann,red\nbob,red\n")
     late_work("bob")
@@ -382,7 +376,6 @@ def test_after_a_team_is_split_each_gets_their_own_work_or_needs_attention(late_
     assert [file.parts[2] for file in OUT.glob("submissions/*/*/late.py")] == ["bob"]
 
 
-@pytest.mark.slow
 def test_a_team_with_two_works_from_different_calls_needs_attention():
     (right(Path("class/bob")) / "own.txt").touch()
     lab_grade("id,team\nann,red\nbob,\ncem,\n")
@@ -406,7 +399,6 @@ def test_a_dry_run_notices_late_work_without_a_row(capsys):
     assert "zoe is not graded: roster.csv has no row for this submission" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_a_student_who_is_no_longer_listed_does_not_hold_back_the_late_work_of_the_team():
     lab_grade("id,team\nann,red\nbob,red\ncem,red\n")
     late_work("ann", "id,team\nann,red\nbob,red\n")

@@ -52,7 +52,7 @@ def graded(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "out"
 
 
-@pytest.mark.command("grade")
+@pytest.mark.slow
 def test_each_submission_gets_the_expected_points(graded: Path) -> None:
     found = {name: (each["points"], each["outcome"]) for name, each in results(graded).items()}
     assert found == {

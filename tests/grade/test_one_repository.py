@@ -62,6 +62,7 @@ def journal():
     return Journal(inherited_course(), Path("out"))
 
 
+@pytest.mark.slow
 def test_the_next_lab_is_no_new_hand_in_and_changes_nobodys_time(office):
     clones = [ANN, Path("class/bo")]
     for top in clones:
@@ -92,6 +93,7 @@ def test_a_late_change_to_a_source_is_late(office, name):
     assert column() == ["8"]
 
 
+@pytest.mark.slow
 def test_a_correction_by_staff_stays_when_the_student_moves_on_and_gets_a_partner(office):
     solve()
     office.lab(GRADE)
@@ -127,6 +129,7 @@ def test_a_lab_that_is_moved_away_and_back_keeps_its_grade(office):
     assert (column(), journal().runs) == (["10"], {"ann": 1})
 
 
+@pytest.mark.slow
 def test_late_work_can_be_collected_after_everybody_has_switched_to_a_given_lab(office):
     clones = [ANN, Path("class/bo")]
     for top in clones:
@@ -166,6 +169,7 @@ def test_a_lab_is_switched_on_only_to_grade_it_even_if_git_has_undone_the_switch
     assert (target / LAB2 / "__init__.py").exists() == (LAB2 in usable)
 
 
+@pytest.mark.slow
 def test_a_late_change_to_a_shared_module_is_named_and_the_punctual_work_is_offered(office):
     solve()
     office.lab(GRADE)
@@ -177,6 +181,7 @@ def test_a_late_change_to_a_shared_module_is_named_and_the_punctual_work_is_offe
     assert (column(), journal().ledger.students["ann"].number) == (["10"], 1)
 
 
+@pytest.mark.slow
 def test_earlier_late_work_is_offered_too(office):
     solve()
     office.lab(GRADE)

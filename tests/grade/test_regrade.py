@@ -119,7 +119,7 @@ def test_a_submission_that_never_loaded_does_not_stop_a_regrade(tmp_path):
     assert results(tmp_path / "out")["carol"]["before"] == 0
 
 
-@pytest.mark.command("regrade")
+@pytest.mark.command("grade", "regrade")
 def test_some_tests_of_one_student_run_again(graded: Path) -> None:
     correct_bob(graded)
     untouched = [graded / "students" / "alice.html", graded / "gradescope" / "alice.json"]

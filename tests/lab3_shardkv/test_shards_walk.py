@@ -158,6 +158,7 @@ def _small_parts(monkeypatch: pytest.MonkeyPatch) -> None:
     "seeds", [range(first, first + FIRST_WALKS) for first in range(0, WALKS, FIRST_WALKS)], ids=str
 )
 @pytest.mark.sampled
+@pytest.mark.slow
 def test_at_most_one_group_serves_a_shard_and_its_owner_gets_it(seeds: range) -> None:
     moves = sum(walk(seed).world.moves for seed in seeds)
     assert moves > 20 * len(seeds) / 10, "hardly any shards have moved, so these walks test nothing"

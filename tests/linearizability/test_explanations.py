@@ -96,6 +96,7 @@ def assert_true(verdict, history):
 
 
 @pytest.mark.parametrize("make", [spoiled_operations, spoiled_micro_operations])
+@pytest.mark.sampled
 def test_the_operations_that_are_shown_contradict_each_other(make, effort):
     names = Counter()
     for seed in range(300 * effort):
@@ -111,6 +112,7 @@ def test_the_operations_that_are_shown_contradict_each_other(make, effort):
 
 
 @pytest.mark.parametrize("small", [counterexample.MAX_PROOF_OPERATIONS, 0])
+@pytest.mark.sampled
 def test_an_explanation_is_true_if_many_answers_are_wrong(small, effort, monkeypatch):
     monkeypatch.setattr(counterexample, "MAX_PROOF_OPERATIONS", small)
     refuted = 0

@@ -29,6 +29,8 @@ from labs.support.run_folders import RunLock
 from labs.traces.events import FILE, Event, Header, read
 from labs.traces.history import History
 
+pytestmark = pytest.mark.slow
+
 HERE = Path(__file__).parent
 TOY = Suite("toy", "toy", "toy_lab", "Toy servers", Path())
 
@@ -191,7 +193,6 @@ def test_a_slow_check_of_the_sandbox_counts_only_on_a_calm_machine(bench: Bench,
         ("server", signal.SIGTERM, True, "failed"),
     ],
 )
-@pytest.mark.slow
 def test_a_killed_server_is_excused_if_the_machine_may_be_the_cause(
     bench: Bench, victim: str, number: int, busy: bool, status: str
 ) -> None:
@@ -297,7 +298,6 @@ def test_an_inconclusive_test_is_repeated(bench: Bench) -> None:
     assert (report.status, report.starved) == ("inconclusive", in_processes.MAX_STARVED_RUNS - 1)
 
 
-@pytest.mark.slow
 def test_until_confident_repeats_a_test_until_there_is_a_decision(bench: Bench) -> None:
     report = bench.run(passes, until_confident=True)
     assert (report.status, report.runs, report.decision) == ("passed", 31, "reliable")
@@ -456,7 +456,6 @@ def test_the_large_trace_of_a_test_that_passed_is_deleted(bench: Bench, monkeypa
     assert (bench.folder / "test_x" / FILE).exists()
 
 
-@pytest.mark.slow
 def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path) -> None:
     runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=HERE, record=False))
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY, "test_x")
@@ -496,7 +495,6 @@ def test_files_also_count_if_the_harness_fails_after_the_test(tmp_path: Path, mo
     assert [path.name for path in tmp_path.rglob("*") if path.is_file()] == ["deleted.txt"]
 
 
-@pytest.mark.slow
 def test_the_import_does_not_count_towards_the_time_of_the_first_test(tmp_path: Path) -> None:
     (tmp_path / "slow_lab").mkdir()
     (tmp_path / "slow_lab/__init__.py").touch()

@@ -44,6 +44,7 @@ def grade_in(out):
 
 
 @only_linux
+@pytest.mark.slow
 def test_conda_gets_the_same_sandbox(tmp_path, monkeypatch):
     usual = layers.probe.__wrapped__(tmp_path)
     monkeypatch.setattr(layers, "python_path", lambda: IMITATION)
