@@ -185,7 +185,7 @@ def test_the_textbook_solution_is_not_handed_out_with_the_reference(tmp_path: Pa
 @pytest.mark.slow
 def test_a_repository_contains_no_commands_for_staff(repository: Path) -> None:
     here, there = ({file.parent.name for file in root.glob("labs/*/__init__.py")} for root in (ROOT, repository))
-    assert there == here - {"benchmark", "grade", "handout", "mistakes"}
+    assert there == here - {"benchmark", "dev_commands", "grade", "handout", "mistakes"}
     shown = lab_of(repository, "--help")
     assert re.findall(r"^  ([a-z]+)  ", shown.stdout, re.MULTILINE) == [
         *("test", "show", "new", "pack", "update"),
