@@ -30,11 +30,11 @@ NO_TESTS_SELECTED: Final = 5
 """An exit status of pytest."""
 
 
-def steps(workers: int | None, seeds: int, quick: bool, tests: Sequence[Path]) -> dict[str, list[str]]:
-    """Return the command of each step of `lab check`, by the step's name.
+def static_checks() -> dict[str, list[str]]:
+    """Return the commands for lint and types, by the names of their steps.
 
-    Lint and types always cover the whole project. With their caches they take a few seconds, and a changed signature
-    breaks its callers in other packages. The tests come last, because pytest's summary is the most interesting line.
+    They always cover the whole project. With their caches they take a few seconds, and a changed signature breaks its
+    callers in other packages.
     """
     commands = {
         "lint": ["ruff", "check", "."],
@@ -46,13 +46,16 @@ def steps(workers: int | None, seeds: int, quick: bool, tests: Sequence[Path]) -
     for file in sorted([*root().glob("examples/*/mypy.ini"), *root().glob("tests/graded/*/solution/mypy.ini")]):
         settings = file.relative_to(root())
         commands[f"types of {settings.parent}"] = ["mypy", "--config-file", str(settings)]
+    return commands
+
+
+def pytest_command(workers: int | None, seeds: int, quick: bool, tests: Sequence[Path]) -> list[str]:
+    """Return the command that runs these tests."""
     if workers is None:  # quick tests compute all the time, but tests with real servers also wait
         workers = round(available_resources.cores()) + (1 if quick else 3)
     pytest = f"pytest -q -rfEs --durations 20 --durations-min 3 --junit-xml {JUNIT_FILE} -n {workers} --dist worksteal"
-    commands["tests"] = [*pytest.split(), "--world", "both", "--seeds", str(seeds), *map(str, tests)]
-    if quick:
-        commands["tests"].append("--quick")
-    return commands
+    command = [*pytest.split(), "--world", "both", "--seeds", str(seeds), *map(str, tests)]
+    return [*command, "--quick"] if quick else command
 
 
 def untested(tests: Sequence[Path], results: Path) -> list[Path]:
@@ -71,7 +74,7 @@ def untested(tests: Sequence[Path], results: Path) -> list[Path]:
 def run(workers: int | None, seeds: int, quick: bool, paths: Sequence[Path] = ()) -> int:
     """Check the files and folders in `paths`, or else the whole project. Return the exit status. Raises `BadUsage`.
 
-    All steps run, even after one has failed.
+    All steps run, even after one has failed. The tests come last, because pytest's summary matters most.
     """
     _prepare("check")
     tests = selection.tests_for(paths or [root()])
@@ -80,14 +83,12 @@ def run(workers: int | None, seeds: int, quick: bool, paths: Sequence[Path] = ()
     _install(console, "requirements-dev.txt")
     results = root() / JUNIT_FILE
     results.unlink(missing_ok=True)
-    commands = steps(workers, seeds, quick, tests)
-    pytest = commands.pop("tests")
     # In a new checkout, mypy needs half a minute on one core. Meanwhile, let pytest compile the test files to bytecode,
     # or else each of its workers would compile all of them.
     with _start(["pytest", "--collect-only", *map(str, tests)], subprocess.DEVNULL) as compiling:
-        failed = [name for name, words in commands.items() if _run_step(console, name, words) != 0]
+        failed = [name for name, words in static_checks().items() if _run_step(console, name, words) != 0]
         compiling.kill()
-    if _run_step(console, "tests", pytest) not in (0, NO_TESTS_SELECTED):
+    if _run_step(console, "tests", pytest_command(workers, seeds, quick, tests)) not in (0, NO_TESTS_SELECTED):
         failed.append("tests")
     elif dropped := untested(tests, results):
         advice = "Add --full, or check their marks." if quick else "Check their marks."

@@ -44,9 +44,10 @@ def folders_of_tests() -> list[Path]:
 
 def tests_for(paths: Iterable[Path]) -> list[Path]:
     """Return the folders and files with the tests of these paths, none of them inside another. Raises `BadUsage`."""
+    folders = folders_of_tests()
     tests: set[Path] = set()
     for path in paths:
-        tests.update(_tests_of(_in_project(path)))
+        tests.update(_tests_of(_in_project(path), folders))
     return sorted(each for each in tests if not is_inside(each, tests - {each}))
 
 
@@ -71,8 +72,7 @@ def _in_project(path: Path) -> Path:
     return path.resolve().relative_to(root().resolve())
 
 
-def _tests_of(path: Path) -> list[Path]:
-    folders = folders_of_tests()
+def _tests_of(path: Path, folders: Collection[Path]) -> list[Path]:
     is_shared_helper = path.parent == TESTS and path.suffix == ".py"
     if is_shared_helper or path in (Path(), TESTS, Path("labs")):
         return [TESTS, *folders]

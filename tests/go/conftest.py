@@ -1,8 +1,0 @@
-import pytest
-
-from tests.programs import need
-
-
-@pytest.fixture(scope="session")
-def compiler():
-    need("go")
