@@ -76,7 +76,8 @@ def test_the_sandbox_never_asks_in_the_submission(mine, shim, monkeypatch):
 
 
 @pytest.mark.slow
-def test_grading_without_the_sandbox_never_asks_in_the_submission(compiler, mine, shim, tmp_path):
+@pytest.mark.needs("go")
+def test_grading_without_the_sandbox_never_asks_in_the_submission(mine, shim, tmp_path):
     shim(f'[ -f go.mod ] && touch {tmp_path}/asked; exec {installation.find().root}/bin/go "$@"')
     (mine / "viewservice/more.go").write_text("package viewservice\n\nvar x = y\n")
     words = "grade", "mine", "--lab", "viewservice::test_first_primary", "--no-sandbox", "--out", "out"
@@ -86,7 +87,8 @@ def test_grading_without_the_sandbox_never_asks_in_the_submission(compiler, mine
 
 
 @pytest.mark.slow
-def test_a_build_has_the_go_of_the_folder_and_the_cache_of_go_env(compiler, mine, shim, tmp_path, monkeypatch):
+@pytest.mark.needs("go")
+def test_a_build_has_the_go_of_the_folder_and_the_cache_of_go_env(mine, shim, tmp_path, monkeypatch):
     real = installation.find()
     shim(f'[ -f .go-version ] && exec {real.root}/bin/go "$@"')
     (mine / ".go-version").touch()
@@ -97,7 +99,8 @@ def test_a_build_has_the_go_of_the_folder_and_the_cache_of_go_env(compiler, mine
     assert Path(build_submission(commands(COURSE, mine)[PACKAGE], tmp_path / "builds").folder, "lab-server").is_file()
 
 
-def test_a_broken_cache_is_blamed_neither_on_the_code_nor_on_the_version(compiler, mine, tmp_path, monkeypatch):
+@pytest.mark.needs("go")
+def test_a_broken_cache_is_blamed_neither_on_the_code_nor_on_the_version(mine, tmp_path, monkeypatch):
     monkeypatch.setenv("GOCACHE", str(mine / "go.mod/cache"))
     with pytest.raises(NotBuilt, match="build cache"):
         build_submission(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")

@@ -40,7 +40,7 @@ from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
 from labs.testing import ServerStopped
 
-pytestmark = pytest.mark.usefixtures("compiler")
+pytestmark = pytest.mark.needs("go")
 
 HERE = Path(__file__).parent
 COURSE = read_course("")
@@ -48,7 +48,7 @@ PACKAGE = "lab2_kvpaxos"
 
 
 @pytest.fixture(scope="module")
-def toy(compiler, tmp_path_factory):
+def toy(tmp_path_factory):
     return build_submission(commands(COURSE, HERE / "toy")[PACKAGE], tmp_path_factory.mktemp("builds"))
 
 

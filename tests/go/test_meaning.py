@@ -15,7 +15,7 @@ from labs.go import go_build, installation
 from tests import simulating
 from tests.go.test_sources import submission
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("compiler")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("go")]
 
 COURSE = read_course("")
 PACKAGE = "lab1_pbservice"

@@ -23,7 +23,7 @@ from labs.simulation.choices import LOCK_PREFIX
 from tests import simulating
 from tests.go.restless import races
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("go")]
 
 RESTLESS = Path(__file__).parent / "restless"
 PACKAGE = "lab1_pbservice"
@@ -34,7 +34,7 @@ SOURCES = (
 
 
 @pytest.fixture(scope="module", params=["installed", "other"], autouse=True)
-def version(request, compiler):
+def version(request):
     with pytest.MonkeyPatch.context() as patch:
         if request.param == "other":
             if not (other := os.environ.get("LAB_OTHER_GO")):

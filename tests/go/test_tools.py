@@ -17,7 +17,7 @@ import pytest
 from tests import commands
 from tests.commands import LAB, LIMIT, ROOT, lab, refused
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("compiler")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("go")]
 
 RESTLESS, SOLUTION = (Path(__file__).parent / name for name in ("restless", "solution"))
 COUNTER = f"{RESTLESS}/races.py::test_counter"

@@ -9,7 +9,7 @@ from labs.go import go_submission
 from labs.go.go_build import BUILD_TAGS
 from tests.go.test_kit import COURSE, HERE, run
 
-pytestmark = [pytest.mark.usefixtures("compiler"), pytest.mark.slow]
+pytestmark = [pytest.mark.needs("go"), pytest.mark.slow]
 
 STUBS = b"""
 var LabAdvance func(int64)
