@@ -2,10 +2,11 @@
 
 * `labs/story`, or a file in it: `tests/story`.
 * `lab2_kvpaxos`: `tests/lab2_kvpaxos`, and the graded tests of that package.
-* A folder or a file of tests: itself.
+* A folder or a file of tests in `tests`: itself.
 * A helper of tests: the tests in its folder.
 
-`TESTED_IN` adds further folders. If nothing fits, the tests are those in `tests/project`.
+`TESTED_IN` adds further folders. If nothing fits, the tests are those in `tests/project`. Some of the result
+is always in `tests`, because only then pytest loads `tests/conftest.py`, which defines our options and marks.
 """
 
 from collections.abc import Collection, Iterable
@@ -76,7 +77,7 @@ def _tests_of(path: Path, folders: Collection[Path]) -> list[Path]:
     is_shared_helper = path.parent == TESTS and path.suffix == ".py"
     if is_shared_helper or path in (Path(), TESTS, Path("labs")):
         return [TESTS, *folders]
-    if path.match("test_*.py") and path.parent in folders:
+    if path.match("test_*.py") and path.parent in folders and path.is_relative_to(TESTS):
         return [path]
     tests = [folder for folder in folders if path.is_relative_to(folder) or folder.is_relative_to(path)]
     tests += _tests_of_package(path, folders)

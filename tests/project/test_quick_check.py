@@ -84,6 +84,7 @@ def test_only_the_quick_check_leaves_tests_out(flags, quick, check):
         ("tests/graded/mit2015", "tests/editions tests/lab_helpers"),
         ("examples/raft/mistakes", "examples/raft tests/examples tests/solutions"),
         ("examples/raft", "examples/raft tests/examples"),
+        ("examples/raft/test_kvraft.py", "examples/raft tests/examples"),
         ("docs/tools README.md", "tests/docs"),
         (".ci setup.cfg labs/cli", "tests/project"),
         ("tests/commands.py", "examples/raft examples/transactions tests"),
@@ -100,6 +101,13 @@ def test_each_package_of_the_harness_has_tests_of_its_own():
     packages = [file.parent for file in ROOT.glob("labs/*/__init__.py")]
     others = {each.name for each in packages if selection.tests_for([each]) != [Path("tests", each.name)]}
     assert others == {"cli", "dev_commands"}
+
+
+def test_the_tests_of_each_path_make_pytest_load_our_options():
+    outside = [folder for folder in selection.folders_of_tests() if not folder.is_relative_to("tests")]
+    assert outside
+    for path in (each for folder in outside for each in (ROOT / folder, *(ROOT / folder).iterdir())):
+        assert any(each.is_relative_to("tests") for each in selection.tests_for([path])), path
 
 
 def test_each_row_of_the_table_fits_a_path_and_names_folders_of_tests():
