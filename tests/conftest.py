@@ -59,7 +59,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Func
 def _sample_of(item: pytest.Function) -> object:
     """Return the group of tests of which the quick check takes only the first, or None if this test is in no group."""
     if grading_info_of(item.function):
-        main_folders = [lab.tests for lab in built_in_labs() if not lab.optional]
+        main_folders = [lab.tests for lab in built_in_labs() if not lab.optional and not lab.tutorial]
         return None if item.path.parent in main_folders else item.path
     return item.function if item.get_closest_marker("sampled") else None
 

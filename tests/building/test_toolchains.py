@@ -95,8 +95,8 @@ def test_a_missing_compiler_leaves_one_student_without_a_grade_until_it_is_insta
 
 
 @pytest.mark.slow
+@pytest.mark.needs("go")
 def test_a_compiler_error_is_one_message():
-    need("go")
     lab("new", "lab1", "mine", "--language", "go", folder=Path())
     Path("mine/viewservice/more.go").write_text("package viewservice\n\nvar x = y\n")
     done = lab("test", "viewservice", "--submission", "mine", "--out", "run", "-n", 4, folder=Path(), status=1)
@@ -107,8 +107,8 @@ def test_a_compiler_error_is_one_message():
 
 
 @pytest.mark.slow
+@pytest.mark.needs("go")
 def test_go_with_embedded_data_is_built_in_the_sandbox_for_all_workers():
-    need("go")
     lab("new", "lab1", "mine", "--language", "go", folder=Path())
     Path("mine/viewservice/data.txt").touch()
     Path("mine/viewservice/more.go").write_text('package viewservice\nimport _ "embed"\n//go:embed *.txt\nvar x string')
