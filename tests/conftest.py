@@ -22,7 +22,7 @@ import pytest
 
 from common.main import new_event_loop
 from labs.cluster.grading import grading_info_of
-from labs.course import built_in_labs
+from labs.course import read_course
 from labs.runner.order import long_first
 from labs.runner.pytest_plugin import variant_of
 from labs.simulation import worker_pool
@@ -59,7 +59,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Func
 def _sample_of(item: pytest.Function) -> object:
     """Return the group of tests of which the quick check takes only the first, or None if this test is in no group."""
     if grading_info_of(item.function):
-        main_folders = [lab.tests for lab in built_in_labs() if not lab.optional and not lab.tutorial]
+        main_folders = [lab.tests for lab in read_course("").main_labs]
         return None if item.path.parent in main_folders else item.path
     return item.function if item.get_closest_marker("sampled") else None
 
