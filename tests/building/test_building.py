@@ -26,7 +26,6 @@ from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
 from tests.building.projects import write
-from tests.programs import need
 
 COURSE = read_course("")
 MAKES = "cat source > server && chmod +x server"
@@ -146,8 +145,8 @@ def test_the_grader_keeps_folders_and_sees_which_generated_file_is_old(archive):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("cc")
 def test_an_error_among_pages_of_warnings_is_shown_with_the_students_path(build):
-    need("cc")
     noise = [f"void f{number}(void) {{ int unused; }}\n" for number in range(400)]
     files = {"src/a.c": "".join([*noise[:200], "int x = misspelt;\n", *noise[200:]])}
     with pytest.raises(BuildFailed, match=r"\nmine/src/a.c:201:9: error: .*misspelt") as failure:
@@ -164,8 +163,8 @@ def test_an_error_among_pages_of_warnings_is_shown_with_the_students_path(build)
         ("cc a.c", {"a.c": "#include <absent.h>\n"}),
     ],
 )
+@pytest.mark.needs("make", "cc")
 def test_what_the_machine_lacks_is_no_verdict(script, files):
-    need("make", "cc")
     with pytest.raises(NotBuilt, match=r"because of this machine: .*absent"):
         build_submission(submission(script, files))
 

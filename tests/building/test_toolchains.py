@@ -15,7 +15,6 @@ from labs.course import read_course
 from labs.presubmit import checks
 from tests.building.projects import PROJECTS, TEST, C, project, write
 from tests.commands import lab
-from tests.programs import need
 
 COURSE = read_course("")
 COMPILES = "-pthread -o server view.c first.c"
@@ -60,8 +59,8 @@ def test_code_that_does_not_build_is_packed_with_a_warning(capsys):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("cc")
 def test_the_student_learns_at_home_that_a_sanitizer_cannot_be_graded():
-    need("cc")
     write("mine", f"cc -fsanitize=address {COMPILES}", "./run", C | {"run": '#!/bin/sh\nexec ./server "$@"'})
     assert (
         "server is built with a sanitizer"
@@ -70,16 +69,16 @@ def test_the_student_learns_at_home_that_a_sanitizer_cannot_be_graded():
 
 
 @pytest.mark.slow
+@pytest.mark.needs("cc")
 def test_pack_finds_what_only_the_sandbox_refuses(capsys):
-    need("cc")
     write("mine", f"cc {COMPILES}", "./run", C | {"run": '#!/bin/sh\n"$(pwd)/server" "$@"\n'})
     packed(status=1)
     assert "would fail in grading" in capsys.readouterr().out
 
 
 @pytest.mark.slow
+@pytest.mark.needs("cc")
 def test_a_missing_compiler_leaves_one_student_without_a_grade_until_it_is_installed():
-    need("cc")
     for name, build in {"named": f"newcc {COMPILES}", "inside": f"sh -c 'newcc {COMPILES}'", "wrong": "false"}.items():
         write(f"class/{name}", build, "./server", C)
     points, said = grade("class", status=3)
