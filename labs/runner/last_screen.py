@@ -37,6 +37,8 @@ MIN_STORY_WIDTH: Final = 40
 """The story of a failure gets at least this many columns."""
 RESERVED_ROWS: Final = 2
 """The rows that stay free for the shell's prompt, or for the line of `--watch`."""
+DETAILS_FILE: Final = ".details.txt"
+"""The file in a run's folder with all details of the failure, in colour. Only a run under `--watch` writes it."""
 
 
 def gets_ctrl_c(console: Console) -> bool:
@@ -147,8 +149,17 @@ class LastScreen:
         if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
             self._print([*head, Text(failure_text.INDENT + line), *page, Text(f"replay  {failure.replay}", "bold")])
             return
-        self._print(failure_text.format_others(console, self._failed))
+        others = failure_text.format_others(console, self._failed)
         whole = failure_text.format_full(console, failure, self._is_simplified)
+        if self._options.watched:
+            with console.capture() as details:
+                self._print([Text(attempt.title, "bold"), *whole, *self._failure_commands(failure), *others])
+            with suppress(OSError):  # for example, the disk is full. The results are still shown
+                (self._run.folder / DETAILS_FILE).write_text(details.get(), encoding="utf-8")
+            room = console.height - RESERVED_ROWS - self._height(head[1:])
+            self._print([*head, *failure_text.format_shortened(console, failure, room)])
+            return
+        self._print(others)
         foot = [*self._explanation_error(), *page, *self._failure_commands(failure)]
         room = console.height - RESERVED_ROWS - self._height([*head[1:], *foot])
         if console.is_terminal and self._height(whole) > room:
