@@ -169,5 +169,6 @@ def _of_trace(file: Path, folder: Path) -> ReportedTest:
             # `catches` is the hint for the failure. Traces of earlier releases have it only in their header.
             from_header = "" if failed_in_fixture(last.text) else header.catches
             reported.failure.catches = str(body.get("catches", from_header))
+            reported.failure.rules = [str(rule) for rule in body.get("rules", [])]
             reported.hang_report = _read_text(file.parent / hang_report.FILE)
     return reported

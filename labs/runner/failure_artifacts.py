@@ -43,6 +43,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
         folder=folder,
         where="" if finding.cause == "crash" else line_of_test(item, finding.frames),
         catches=translate_hint("go" if outcome.go else "python", item.hint_for(finding)),
+        rules=item.rules_for(finding),
         logs={} if message_shows_place else log_tails(outcome.logs),
         hang_report="" if outcome.runaway else hang_report.summary(outcome.stuck),
         cause=finding.cause,
@@ -90,6 +91,7 @@ def verdict_of(
     finding = failure.finding
     verdict.where = failure.where
     verdict.catches = failure.catches
+    verdict.rules = failure.rules
     verdict.subject = finding.subject
     verdict.symptom = finding.symptom
     verdict.proof = list(finding.proof)

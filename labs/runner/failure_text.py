@@ -9,7 +9,7 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.scoring.failure_headlines import headline, without_traceback
-from labs.scoring.results import CATCHES_PREFIX, Attempt, Failure
+from labs.scoring.results import HINT_PREFIX, Attempt, Failure
 from labs.support.paths import display_path, root
 
 INDENT: Final = "  "
@@ -94,7 +94,8 @@ def _name(attempt: Attempt) -> str:
 
 
 def _hint(console: Console, failure: Failure) -> list[Text]:
-    return _rows(console, f"{CATCHES_PREFIX} {failure.catches}", "italic") if failure.catches else []
+    hint = f"{HINT_PREFIX} {failure.catches}" if failure.catches else ""
+    return [*_rows(console, "\n".join(failure.rules)), *_rows(console, hint, "italic")]
 
 
 def _section(console: Console, lines: list[str]) -> list[Text]:

@@ -53,7 +53,7 @@ class GradedItem:
     @property
     def hint(self) -> str:
         """The text that says which mistakes the test catches. It cites only rules that this course has."""
-        return self._in_this_course(Hint(self.grade.catches, self.grade.rules))
+        return str(self._in_this_course(Hint(self.grade.catches, self.grade.rules)))
 
     @property
     def is_generated(self) -> bool:
@@ -71,11 +71,19 @@ class GradedItem:
         return "storm" in self.name or "attack" in self.name
 
     def hint_for(self, finding: Finding) -> str:
+        """Return the hint that fits a failure, or ""."""
+        return self._advice(finding).catches
+
+    def rules_for(self, finding: Finding) -> list[str]:
+        """Return a line for each rule that the failed check is about, the most specific first."""
+        return [f"Rule {rule}" for rule in self._advice(finding).rules]
+
+    def _advice(self, finding: Finding) -> Hint:
         """Return the rules of the check that has failed, after the test's "Catches" if that fits. It may be empty."""
         # If a server has stopped, blocks or refuses a call, no check has failed, and a rule would mislead.
         is_check = finding.symptom in ("wrong", "hang") and finding.error != CallRefused.__name__
         if finding.cause in ("not loaded", "not built", "crash") or not is_check:
-            return ""
+            return Hint()
         catches, rules = self._planned_hint(finding)
         check_rules = tuple(rule for rule in finding.subject.rules if rule not in self.dropped_rules)
         if check_rules and self.grade.rules:
@@ -100,11 +108,11 @@ class GradedItem:
         is_planned = self.grade.symptom == finding.symptom
         return not is_planned and (finding.symptom == "hang" or bool(finding.subject.values))
 
-    def _in_this_course(self, hint: Hint) -> str:
-        """Return a hint as text, without the rules that the course has dropped."""
+    def _in_this_course(self, hint: Hint) -> Hint:
+        """Return a hint without the rules that the course has dropped."""
         # A test that is reused from another lab has no `grade.rules`. Its hints cite that lab's rules, so omit them.
         rules = hint.rules if self.grade.rules else ()
-        return str(Hint(hint.catches, tuple(rule for rule in rules if rule not in self.dropped_rules)))
+        return Hint(hint.catches, tuple(rule for rule in rules if rule not in self.dropped_rules))
 
     @property
     def key(self) -> str:

@@ -247,6 +247,7 @@ class ProcessRunner:
             failure.episode = item.episode
             if status == "failed":
                 failure.catches = translate_hint(program.language, item.hint_for(failure.finding))
+                failure.rules = item.rules_for(failure.finding)
             original_paths = self._launcher.original_paths
             failure.message = original_paths(failure.message)
             failure.finding = with_server_error(failure.finding, failure.message)

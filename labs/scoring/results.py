@@ -31,7 +31,7 @@ STATUSES_WORST_FIRST: Final[tuple[Status, ...]] = ("error", "failed", "inconclus
 _WORST_REPEAT_FIRST: Final[tuple[RepeatStatus, ...]] = ("failed", "inconclusive", "passed", "")
 
 SEED_SEARCH_HINT: Final = "Real processes do not repeat exactly. To look for a seed that fails every time:"
-CATCHES_PREFIX: Final = "This test catches:"
+HINT_PREFIX: Final = "Hint:"
 MAX_TOTAL_LOG_LENGTH: Final = 30_000
 """A failure keeps at most this many characters of all servers' logs together.
 
@@ -54,7 +54,7 @@ class Failure(msgspec.Struct):
     where: str = ""
     """The line of the test that failed, as `at file:line: text`."""
     catches: str = ""
-    """The mistakes that the test is there to catch. Empty if they do not fit this failure."""
+    """The hint: a mistake that is known to cause such a failure, or "". Earlier releases added the rules' numbers."""
     logs: dict[str, str] = {}
     """The last lines of the servers' logs, by server. Only servers that wrote something themselves are included."""
     hang_report: str = msgspec.field(default="", name="stuck")
@@ -81,6 +81,8 @@ class Failure(msgspec.Struct):
     """The exception that ended the run. It is empty if there was none, for example after a failed build."""
     steps: int = 0
     """The length of a simulated run, in steps of the event loop."""
+    rules: list[str] = []
+    """The rules that the failed check is about, the most specific first, each as a line such as "Rule B3: …"."""
 
     def tidy(self) -> None:
         """Shorten long texts, and make control characters visible, because servers may have written them."""
@@ -100,9 +102,9 @@ class Failure(msgspec.Struct):
     def text(self) -> str:
         """Return the whole failure as plain text."""
         logs = [f"--- {name}\n{tail}" for name, tail in self.logs.items()]
-        catches = f"{CATCHES_PREFIX} {self.catches}" if self.catches else ""
+        hint = f"{HINT_PREFIX} {self.catches}" if self.catches else ""
         search = f"{SEED_SEARCH_HINT} {self.search}" if self.search else ""
-        parts = [self.message, self.where, catches, self.hang_report, *logs]
+        parts = [self.message, self.where, *self.rules, hint, self.hang_report, *logs]
         parts += [self.rerun_note, f"files:  {self.folder}", f"replay: {self.replay}", search]
         return "\n".join(part for part in parts if part)
 

@@ -106,6 +106,8 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     """A hint on which mistakes cause this failure. None in traces of earlier releases: see `Header.catches` there."""
     faults: list[RandomFault] = []
     """The random faults that the search for a simpler run has kept, in order of time. Empty without a search."""
+    rules: list[str] = []
+    """The rules that the failed check is about, the most specific first, one line for each."""
 
     # The names that these fields had in earlier releases.
     parting = property(lambda self: self.decisive_fault)

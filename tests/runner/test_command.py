@@ -406,7 +406,7 @@ def test_a_failure_in_the_simulation_is_told_by_its_simplest_run(lab: Lab, tmp_p
     shown = (tmp_path / "run" / "report.html").read_text()
     assert "What happened" in shown
     lab("show", f"{files}/trace.jsonl", "--no-open")
-    assert "This test catches:" in (tmp_path / files / "trace.html").read_text()
+    assert "Rule " in (tmp_path / files / "trace.html").read_text()
 
 
 @pytest.mark.slow
@@ -422,7 +422,7 @@ def test_one_failure_is_shown_in_full_and_those_of_later_stages_wait(lab: Lab, t
         done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / world, status=1)
         assert re.findall("(?m)^(?:First failure|Next): (.*)", done.stdout) == ["First primary"] * 2
         assert done.stdout.count("Traceback") == 1
-        assert "This test catches" not in done.stdout  # no test is written for a crash
+        assert "Hint:" not in done.stdout  # no test is written for a crash
         assert "Other failures" not in done.stdout
         assert done.stdout.count("replay  ") == 1
 

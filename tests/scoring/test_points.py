@@ -101,7 +101,7 @@ def test_lab_test_shows_the_limit_and_the_rule(tmp_path):
     done = lab("test", tmp_path / "test_own.py", "--world=sim", "--seeds=1", "-n1", "-v", "--out", tmp_path / "run")
     result = json.loads((tmp_path / "run" / "result.json").read_text())
     assert (result["points"], result["max_points"], result["limits"]) == (5, 10, [LIMIT])
-    for text in "Survives (essential)", "5/10", LIMIT, "a single copy. See rule A2 of the assignment.":
+    for text in "Survives (essential)", "5/10", LIMIT, "Rule A2", "Hint: a single copy.":
         assert text in " ".join(done.stdout.split())
 
 

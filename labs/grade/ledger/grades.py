@@ -62,7 +62,7 @@ class TestGrade(TestResult, kw_only=True):
     where: str = ""
     """The line of the test that failed."""
     catches: str = ""
-    """If the test failed: the mistakes that it catches, and the rules of the assignment that it checks."""
+    """If the test failed: the hint, if one fits the failure."""
     logs: dict[str, str] = msgspec.field(default_factory=dict)
     """The last lines of the servers' logs, by server."""
     ran: bool = True
@@ -76,6 +76,8 @@ class TestGrade(TestResult, kw_only=True):
     """If the test failed on this machine: the path of its run's report in the output folder."""
     diagram: bytes = b""
     """The diagram of the failure, in the private format of `labs.report.saved_diagrams`."""
+    rules: list[str] = msgspec.field(default_factory=list)
+    """If the test failed: the rules that the failed check is about, one line for each."""
 
     @property
     def hidden(self) -> bool:
@@ -99,7 +101,7 @@ class TestGrade(TestResult, kw_only=True):
         """Return only the title and the result, with this message."""
         # The time is left out, too. A server could leak a secret number by waiting for that many seconds.
         texts = dict.fromkeys(("where", "catches", "replay", "search", "report"), "")
-        return msgspec.structs.replace(self, message=message, logs={}, diagram=b"", seconds=0.0, **texts)
+        return msgspec.structs.replace(self, message=message, logs={}, rules=[], diagram=b"", seconds=0.0, **texts)
 
 
 class Correction(msgspec.Struct):
@@ -408,6 +410,7 @@ def _ran(attempts: list[Attempt]) -> TestGrade:
         part=attempts[0].part,
         where=failure.where if failure else "",
         catches=failure.catches if failure else "",
+        rules=failure.rules if failure else [],
         logs=failure.logs if failure else {},
     )
 
