@@ -9,7 +9,7 @@ from labs.cli.root_command import lab
 from labs.cli.shared_options import EXISTING_FILE, hidden_patience
 from labs.cli.subcommands import chosen_course, course_options
 from labs.course import Course, activate_course
-from labs.runner.options import FOLDER, NEW_FILE, with_options
+from labs.runner.options import FOLDER, NEW_FILE, TestOptions, with_options
 from labs.support import paths
 from labs.support.exit_status import EXIT_PASSED, BadUsage
 
@@ -68,25 +68,24 @@ def shrink(course: Course, **options: Any) -> int:
 
 def _with_shown_failure(course: Course, options: dict[str, Any]) -> tuple[Course, dict[str, Any]]:
     """Return the course and the options that repeat the latest failure. Options that the user has typed stay."""
-    from labs.debugger.auto_shrink import SCHEDULE_FILE
-    from labs.runner.shown_failure import ShownFailure
+    from labs.debugger import shown_run
+    from labs.runner.selection import select_one
 
-    shown = ShownFailure.latest()
+    record, shown = shown_run.latest_failure()
+    if record.course and record.course != str(course.file):
+        course = activate_course(Path(record.course))
     source_of = click.get_current_context().get_parameter_source
     typed = {name: options[name] for name in options if source_of(name) == click.core.ParameterSource.COMMANDLINE}
-    simplest = Path(shown.folder, SCHEDULE_FILE)
-    is_same_run = typed.keys().isdisjoint({"seed", "episode", "patience"})
-    saved = {
-        "test": shown.test,
-        "seed": shown.seed,
-        "episode": shown.episode or None,
-        "patience": shown.patience,
-        "submission": Path(shown.submission) if shown.submission else None,
-        "schedule": simplest if is_same_run and simplest.is_file() else None,
-    }
-    if shown.course and shown.course != str(course.file):
-        course = activate_course(Path(shown.course))
-    return course, options | saved | typed
+    saved = {"submission": Path(record.submission) if record.submission else None, "patience": record.patience}
+    options = options | saved | typed
+    settings = TestOptions(course=course, submission=options["submission"], patience=options["patience"])
+    test = select_one(course, str(course.locate(shown.test)))
+    runs = shown_run.runs_of(record, shown, test, settings)
+    if typed.keys().isdisjoint({"seed", "episode", "patience"}):
+        run = shown_run.still_failing(test, runs, settings)
+    else:
+        run = runs[0]._replace(schedule=None)
+    return course, options | run._asdict() | {"test": test.target} | typed
 
 
 @lab.command()

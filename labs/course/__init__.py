@@ -151,6 +151,13 @@ class Course:
         """Return the packages of other labs that a package may import."""
         return tuple(lab.package for lab in self.used_labs(package)[1:])
 
+    def suites_below(self, suite: Suite) -> list[Suite]:
+        """Return the course's suites whose services this suite's service uses, directly or not, the lowest first."""
+        found = [suite]
+        for upper in found:  # the list grows meanwhile
+            found += [lower for lower in self.suites if lower.name in upper.uses and lower not in found]
+        return [lower for lower in self.suites if lower in found[1:]]
+
     def find_suites(self, name: str) -> tuple[Suite, ...]:
         """Return the suites of a lab, a package or a checkpoint, or the one suite with this name. Raises `BadUsage`."""
         checkpoints = self.settings.checkpoints
@@ -404,3 +411,15 @@ def _check_names(course: Course) -> None:
         if unknown := set(lab.builds_on) - course.known.keys():
             name = next(iter(unknown))
             raise BadUsage(f"{file} builds on {name!r}, which is not in the course. {suggestion(name, course.known)}")
+        if not is_built_in(lab):  # one of ours may use a suite of a lab that the course has replaced
+            _check_uses(course, lab)
+
+
+def _check_uses(course: Course, lab: Lab) -> None:
+    """Raise `BadUsage` if a suite `uses` one that does not exist."""
+    names = [suite.name for known in course.known.values() for suite in known.suites]
+    for suite in lab.suites:
+        for name in suite.uses:
+            if name not in names:
+                file = lab.folder / MANIFEST_FILE
+                raise BadUsage(f"{file}: {suite.name} uses {name!r}, which is no suite. {suggestion(name, names)}")

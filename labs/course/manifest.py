@@ -12,6 +12,7 @@ from types import ModuleType
 from typing import Annotated, Any, Final, TypeVar
 
 import msgspec
+from msgspec.structs import asdict
 
 from labs.course.file_imports import load_module
 from labs.course.helper_imports import suite_files
@@ -41,6 +42,8 @@ class Suite:
     """The rules that every wrong answer of this service may break, in whichever test."""
     liveness: tuple[str, ...] = ()
     """The rules that demand an answer."""
+    uses: tuple[str, ...] = ()
+    """The names of the suites whose services this one is built on."""
 
     @property
     def files(self) -> tuple[Path, ...]:
@@ -59,6 +62,7 @@ class _SuiteTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_
     title: str
     safety: tuple[str, ...] = ()
     liveness: tuple[str, ...] = ()
+    uses: tuple[str, ...] = ()
 
 
 ParameterValue = bool | int | float | str
@@ -136,7 +140,7 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     def suites(self) -> tuple[Suite, ...]:
         """The lab's suites, in the order in which students solve them."""
         return tuple(
-            Suite(each.name, self.name, self.package, each.title, self.tests, self.edition, each.safety, each.liveness)
+            Suite(lab=self.name, package=self.package, folder=self.tests, edition=self.edition, **asdict(each))
             for each in self.suite_tables
         )
 

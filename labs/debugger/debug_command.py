@@ -13,7 +13,7 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.course import Course
-from labs.debugger.schedule_files import Schedule, job_of, run
+from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, job_of, run
 from labs.debugger.session import CommandRefused, DebugSession
 from labs.debugger.shell import NO_GO_VARIABLES_MESSAGE, Shell
 from labs.debugger.worker_client import DebugWorkerClient
@@ -113,9 +113,10 @@ def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -
     outcome = session.timeline.outcome
     console.print(Text(f"{debugged.item.suite.name}: {debugged.item.grade.title}", "bold"))
     verdict = Text("passes", "green") if outcome.status == "passed" else Text(f"has {outcome.status}", "red")
+    schedule = debugged.schedule
     console.print(
         Text.assemble(
-            f"seed {debugged.seed} ",
+            f"a saved run of seed {debugged.seed} " if schedule else f"seed {debugged.seed} ",
             verdict,
             f" after {outcome.virtual_seconds:.3f} s, {len(session.timeline)} moments, {outcome.messages} messages",
         )
@@ -126,9 +127,8 @@ def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -
         console.print(Text(debugged.item.with_episode(NOT_TRIGGERED_NOTE)))
     elif debugged.item.episode or outcome.played:
         console.print(Text(debugged.item.with_episode("", outcome.triggered, outcome.played).strip()))
-    go_warning = debugged.schedule.about_go(outcome) if debugged.schedule else ""
-    if go_warning:
-        console.print(Text(go_warning, "yellow"))
+    if schedule and outcome.digest != schedule.digest:
+        console.print(Text(schedule.about_go(outcome) or CHANGED_RUN_NOTE, "yellow"))
     if outcome.go:
         console.print(Text(NO_GO_VARIABLES_MESSAGE))
     hint = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""

@@ -6,7 +6,7 @@ from typing import Final
 from rich.console import Console
 
 from labs.course import Course
-from labs.debugger.schedule_files import Schedule, describe_counts, listing
+from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, describe_counts, listing
 from labs.runner.failure_artifacts import failure_of, save_artifacts
 from labs.runner.options import TestOptions
 from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
@@ -40,7 +40,7 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
     elif schedule.about_go(outcome):
         console.print("\nThis is not the run that was saved.")
     else:
-        console.print("\nThis is not the run that was saved: the servers, the test or the harness have changed.")
+        console.print(f"\n{CHANGED_RUN_NOTE}")
     if go_warning := schedule.about_go(outcome):
         console.print(go_warning)
     failure = failure_of(item, outcome, replay="", folder="")

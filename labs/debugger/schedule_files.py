@@ -32,6 +32,7 @@ from labs.support.text import pluralize
 
 MAX_CHOICES_SHOWN: Final = 40
 """At most this many choices of a run are shown."""
+CHANGED_RUN_NOTE: Final = "This is not the run that was saved: the servers, the test or the harness have changed."
 VERSION: Final = 1
 """The version of the format of `Schedule`. Increase it when a field changes its meaning or is removed."""
 

@@ -15,9 +15,11 @@
 * `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `seed_budget`.
 * `failure_artifacts`: Describes a failed run, and saves its logs, trace and history.
 * `display`: The terminal while the tests run. `progress_file` supplies the state of running tests.
-* `last_screen`: The end of a run, with the figures of `points_summary` and the rows of `failure_text`.
-* `result_changes`: What was fixed or newly fails since the last run.
-* `shown_failure`: Saves the failure of the last screen for plain `lab debug` and `lab shrink`.
+* `last_screen`: The end of a run. It has the figures of `points_summary`, the row of `stage_progress`, the rows of
+  `failure_text` and the commands of `next_steps`. `screen_rows` shares the terminal among them.
+* `open_failures`: The record of each test's last result, and of the failures that are not fixed yet.
+* `code_versions`: Tells that record whether the code has changed.
+* `lower_services`: After a failure, checks the services that the failing one uses.
 * `hang_warning`: Explains an essential test that has hung, so that the user need not wait for its second run.
 * `captured_output`: What the servers wrote, for `lab test -s`.
 * `watch_mode`: `lab test --watch` runs the tests again after each change.

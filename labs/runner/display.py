@@ -28,6 +28,7 @@ from labs.runner.graded_item import GradedItem
 from labs.runner.hang_warning import HangWarning
 from labs.runner.in_simulation import SeedsInterrupted
 from labs.runner.last_screen import FinishedRun, LastScreen, Simplifier, gets_ctrl_c
+from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.runner.parametrization import blank_attempts
 from labs.runner.points_summary import STATUS_COLOURS
@@ -77,6 +78,9 @@ class Reporter:
         """`items` are the tests that will run. `save` writes `result.json`, and `report` writes the HTML report."""
         self._options = options
         self._items = items
+        self._record = Record(options)
+        for item in items:  # now, because the user may edit the code while the tests run
+            self._record.code(item)
         self._announced: Attempt | None = None
         """The failure that has been printed before the end of the run."""
         self._unwritten_lines: set[str] = set()
@@ -342,7 +346,7 @@ class Reporter:
         """Explain one failure, write the report, and print the last screen."""
         attempts = [each for each in self._with_skipped() if each.suite not in self.unbuilt]
         run = FinishedRun(self.folder, attempts, time.monotonic() - self._started, self.interrupted)
-        screen = LastScreen(self.console, self._options, self._items, run)
+        screen = LastScreen(self.console, self._options, self._items, run, self._record)
         if failures_in_order(attempts):
             with suppress(KeyboardInterrupt):
                 self._explain(screen)
@@ -371,6 +375,8 @@ class Reporter:
             status.update("writing the report")
             with screen.catching_errors():
                 self._report(self)
+            with screen.catching_errors():
+                screen.check_lower_services(status.update)
 
 
 def _was_killed(report: pytest.TestReport) -> bool:

@@ -1,5 +1,6 @@
 """A failure as rows of the terminal: in full, shortened to the room that is left, or as an entry of a list."""
 
+import re
 import textwrap
 from collections.abc import Sequence
 from pathlib import Path
@@ -8,6 +9,7 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
+from labs.runner.screen_rows import Room
 from labs.scoring.failure_headlines import headline, without_traceback
 from labs.scoring.results import HINT_PREFIX, Attempt, Failure
 from labs.support.paths import display_path, root
@@ -20,6 +22,11 @@ MAX_ROWS_PER_OTHER_FAILURE: Final = 3
 """Each of them gets at most this many rows. One is too few: the end of a message often names the cause."""
 MIN_MESSAGE_ROWS: Final = 3
 """A message keeps this many rows, however small the terminal is."""
+MIN_WAITING_ROWS: Final = 4
+"""This many rows of a hang's report come before the story."""
+MIN_STORY_ROWS: Final = 4
+"""The end of a story is shown only if it gets this many rows."""
+_STORY_TIME: Final = re.compile(r" *\d+\.\d+  ")
 
 
 def notice(attempt: Attempt, label: str = "First failure") -> Text:
@@ -30,34 +37,59 @@ def notice(attempt: Attempt, label: str = "First failure") -> Text:
 
 def format_full(console: Console, failure: Failure, is_simplified: bool) -> list[Text]:
     """Return the message of a failure with all its details. Without a story, these are the ends of the logs."""
-    rows = [*_rows(console, failure.message), *_rows(console, failure.where, "dim"), *_hint(console, failure)]
+    rows = [*_rows(console, failure.message), *_rows(console, failure.where, "dim")]
+    rows += [*_rows(console, "\n".join(failure.rules)), *_hint(console, failure)]
     if failure.hang_report:
         rows += [Text(), *_rows(console, failure.hang_report)]
-    rows += _section(console, failure.story)
-    if not failure.story:
-        for name, tail in failure.logs.items():
-            rows += _section(console, [f"{name} wrote", tail])
+    rows += [*_section(console, failure.story), *_logs(console, failure)]
     rows += [*_section(console, failure.table), *_rows(console, failure.rerun_note)]
     if is_simplified:
         rows += _rows(console, f"This is a simpler run than that of seed {failure.seed}, whose message differs.", "dim")
     return [*rows, Text(f"files   {display_path(Path(failure.folder))}")]
 
 
-def format_shortened(console: Console, failure: Failure, room: int) -> list[Text]:
-    """Return the message, with the details that fit into `room` rows. The last row points to the rest."""
-    room = max(room - 1, MIN_MESSAGE_ROWS)
-    summary = without_traceback(failure.message)
-    rows = _rows(console, summary)
-    # The report of a hang has the lines at which the servers wait.
-    rows += _rows(console, failure.hang_report)[: max(0, room - len(rows))]
-    hint, story = _hint(console, failure), _section(console, failure.story)
-    alternatives = [*hint, *story], story, story[1:], hint  # the story's first row is empty
-    rows += next((details for details in alternatives if len(rows) + len(details) <= room), [])
-    if len(rows) > room:  # the end of a traceback has the line and the error
-        at_start = room // 3
-        at_end = room - at_start - 1
-        rows[at_start:-at_end] = [Text(f"{INDENT}…")]
-    return [*rows, Text(f"{INDENT}Scroll up for all details.", "dim")]
+def format_shortened(console: Console, failure: Failure, room: Room, commands: list[Text]) -> list[Text]:
+    """Return the parts of a failure that fit into the room, followed by `commands` if they fit, too.
+
+    The parts get their rows in the order of their importance. That differs from their order on the screen.
+    """
+    all_waits = _rows(console, failure.hang_report)  # the lines at which the servers wait
+    whole_story = _section(console, failure.story)[1:]
+    rule = room.take(_rows(console, "".join(failure.rules[:1])))
+    for_waits = min(len(all_waits), MIN_WAITING_ROWS)
+    message = room.take_all(_cut_middle(_rows(console, without_traceback(failure.message)), room.rows - for_waits))
+    waits = room.take_first(all_waits[:for_waits])
+    story = room.take(whole_story)
+    hint = room.take(_hint(console, failure))
+    commands = room.take(commands)
+    waits += room.take_first(all_waits[len(waits) :])
+    story = story or room.take(_end_of_story(whole_story, room.rows))
+    where = room.take(_rows(console, failure.where, "dim"))
+    other_rules = room.take(_rows(console, "\n".join(failure.rules[1:]))) if rule else []
+    logs = room.take(_logs(console, failure))
+    table = room.take(_section(console, failure.table))
+    return [*message, *where, *rule, *other_rules, *hint, *waits, *story, *logs, *table, *commands]
+
+
+def _cut_middle(message: list[Text], rows: int) -> list[Text]:
+    """Shorten a message to this many rows. Its end stays, because there a traceback has the line and the error."""
+    rows = max(rows, MIN_MESSAGE_ROWS)
+    if len(message) <= rows:
+        return message
+    at_start = rows // 2
+    at_end = rows - at_start - 1
+    return [*message[:at_start], Text(f"{INDENT}…"), *message[-at_end:]]
+
+
+def _end_of_story(story: list[Text], rows: int) -> list[Text]:
+    """Return the last rows of a story that is too long, below a line that says so. Return none if too few fit."""
+    if not story or rows < MIN_STORY_ROWS:
+        return []
+    end = story[1 - rows :]
+    while len(end) > 1 and not _STORY_TIME.match(end[0].plain):  # do not begin within a line that was wrapped
+        del end[0]
+    earlier_rows = len(story) - len(end) - 1
+    return [Text(f"{INDENT}What happened last (the details have {earlier_rows} earlier rows):", "bold"), *end]
 
 
 def format_others(console: Console, failed: Sequence[Attempt]) -> list[Text]:
@@ -94,8 +126,13 @@ def _name(attempt: Attempt) -> str:
 
 
 def _hint(console: Console, failure: Failure) -> list[Text]:
-    hint = f"{HINT_PREFIX} {failure.catches}" if failure.catches else ""
-    return [*_rows(console, "\n".join(failure.rules)), *_rows(console, hint, "italic")]
+    return _rows(console, f"{HINT_PREFIX} {failure.catches}", "italic") if failure.catches else []
+
+
+def _logs(console: Console, failure: Failure) -> list[Text]:
+    """Return the ends of the servers' logs, unless the failure has a story."""
+    logs = {} if failure.story else failure.logs
+    return [row for name, tail in logs.items() for row in _section(console, [f"{name} wrote", tail])]
 
 
 def _section(console: Console, lines: list[str]) -> list[Text]:

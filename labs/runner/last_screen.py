@@ -1,32 +1,34 @@
 """The end of `lab test`: the progress, what has changed, one failure, and the next command.
 
-These always fit the terminal. If the failure's details do not fit, too, they are printed above.
+If all this does not fit the terminal, the details of the failure are printed first. Below them follows a short screen,
+in which the failure's evidence gets its rows before the commands do.
 """
 
 import os
-import shlex
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import Final
+from typing import Final, get_args
 
 from rich.console import Console
 from rich.text import Text
 
-from labs.course.submission import check_runnable
-from labs.runner import failure_text, points_summary, result_changes
+from labs.runner import failure_text, points_summary, stage_progress
 from labs.runner.graded_item import GradedItem
+from labs.runner.lower_services import LowerServices
+from labs.runner.next_steps import NextSteps
+from labs.runner.open_failures import Change, Record
 from labs.runner.options import TestOptions
+from labs.runner.screen_rows import Room, side_by_side
 from labs.runner.selection import are_whole_labs, select, whole_original_labs
-from labs.runner.shown_failure import ShownFailure
 from labs.scoring.failure_headlines import headline, unimplemented_headline
-from labs.scoring.results import SEED_SEARCH_HINT, Attempt, Failure, by_test, failures_in_order, remarks, summarise
+from labs.scoring.results import Attempt, Failure, TestResult, by_test, failures_in_order, remarks, summarise
 from labs.story.attach_to_failure import explain
 from labs.support import explanation_errors
 from labs.support.exit_status import BadUsage
-from labs.support.paths import command, display_path
+from labs.support.paths import display_path
 
 Simplifier = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
@@ -36,9 +38,11 @@ The arguments are the id of the test, its failure, and a function that shows the
 MIN_STORY_WIDTH: Final = 40
 """The story of a failure gets at least this many columns."""
 RESERVED_ROWS: Final = 2
-"""The rows that stay free for the shell's prompt, or for the line of `--watch`."""
+"""The rows that stay free for the shell's prompt, or for the lines of `--watch`."""
 DETAILS_FILE: Final = ".details.txt"
 """The file in a run's folder with all details of the failure, in colour. Only a run under `--watch` writes it."""
+NAMED_CHANGES: Final[tuple[Change, ...]] = ("fixed", "newly failing")
+"""The tests with these changes are listed by their titles."""
 
 
 def gets_ctrl_c(console: Console) -> bool:
@@ -61,16 +65,21 @@ class FinishedRun:
 
 
 class LastScreen:
-    """Prepares and prints the end of a run of the tests `items`."""
+    """Prepares and prints the end of a run of the tests `items`. It adds the run's results to the record."""
 
-    def __init__(self, console: Console, options: TestOptions, items: Sequence[GradedItem], run: FinishedRun) -> None:
+    def __init__(
+        self, console: Console, options: TestOptions, items: Sequence[GradedItem], run: FinishedRun, record: Record
+    ) -> None:
         self._console = console
         self._options = options
-        self._items = items
+        self._items = {item.id: item for item in items}
         self._run = run
+        self._record = record
+        self._steps = NextSteps(options, record)
         self._failed = failures_in_order(run.attempts)
-        self._changes = result_changes.record(options, run.attempts, run.folder)
+        self._changes = record.add_results((self._item(attempts[0]), attempts) for attempts in by_test(run.attempts))
         self._is_simplified = False
+        self._lower: LowerServices | None = None
         first = self._failed[0].failure if self._failed else None
         self._failure_folder = Path(first.folder) if first else run.folder
         """The folder of the shown failure's original run. A simpler run is in a subfolder."""
@@ -106,28 +115,25 @@ class LastScreen:
                 attempt.failure = failure = simpler or failure
         finally:
             progress("explaining the failure")
-            self._remember(attempt, failure)
+            self._record.add_shown(self._item(attempt), attempt)
             width = max(MIN_STORY_WIDTH, self._console.width - len(failure_text.INDENT))
             with self.catching_errors():
                 attempt.failure = explain(failure, self._options.course, width)
 
-    def _remember(self, attempt: Attempt, failure: Failure) -> None:
-        options, item = self._options, self._item(attempt)
-        shown = ShownFailure(
-            course=str(options.course.file or ""),
-            submission=os.path.abspath(options.submission) if options.submission else "",
-            test=item.target,
-            seed=failure.seed,
-            episode=failure.episode,
-            patience=options.patience,
-            folder=failure.folder,
-            search="" if attempt.world == "sim" else item.search(options),
-        )
-        with suppress(OSError):  # for example, the disk is full. The results are still shown
-            shown.write(self._run.folder)
+    def check_lower_services(self, progress: Callable[[str], object]) -> None:
+        """Find out whether the services below the one that has failed work."""
+        attempt = self._failed[0]
+        failure = attempt.failure
+        assert failure
+        is_explained = failure.finding.server_error or failure.cause in ("not loaded", "not built", "crash")
+        if attempt.status != "failed" or is_explained or self._options.is_grading:
+            return
+        self._lower = LowerServices(self._options, self._item(attempt).suite, self._record)
+        if not self._run.interrupted:
+            self._lower.simulate_first_stages(progress)
 
     def _item(self, attempt: Attempt) -> GradedItem:
-        return next(item for item in self._items if item.id == attempt.item_id)
+        return self._items[attempt.item_id]
 
     def show(self) -> None:
         """Print the screen."""
@@ -136,91 +142,124 @@ class LastScreen:
         if self._failed:
             self._show_failure(self._failed[0])
         else:
-            self._print([*self._effort(), self._counts(), *self._progress(), *self._next_stage()])
-
-    def _show_failure(self, attempt: Attempt) -> None:
-        console, failure = self._console, attempt.failure
-        assert failure
-        title = Text.assemble(("Next: ", "bold red"), (attempt.title, "bold"))
-        head = [Text(), self._counts(), *self._progress(), Text(), *title.wrap(console, console.width)]
-        page = self._unfinished_before(attempt) or self._page(attempt.lab, attempt.stage)
-        if self._item(attempt).is_generated:  # its failure can come from any stage
-            page = []
-        if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
-            self._print([*head, Text(failure_text.INDENT + line), *page, Text(f"replay  {failure.replay}", "bold")])
-            return
-        others = failure_text.format_others(console, self._failed)
-        whole = failure_text.format_full(console, failure, self._is_simplified)
-        if self._options.watched:
-            with console.capture() as details:
-                self._print([Text(attempt.title, "bold"), *whole, *self._failure_commands(failure), *others])
-            with suppress(OSError):  # for example, the disk is full. The results are still shown
-                (self._run.folder / DETAILS_FILE).write_text(details.get(), encoding="utf-8")
-            room = console.height - RESERVED_ROWS - self._height(head[1:])
-            self._print([*head, *failure_text.format_shortened(console, failure, room)])
-            return
-        self._print(others)
-        foot = [*self._explanation_error(), *page, *self._failure_commands(failure)]
-        room = console.height - RESERVED_ROWS - self._height([*head[1:], *foot])
-        if console.is_terminal and self._height(whole) > room:
-            self._print([Text(), Text(attempt.title, "bold"), *whole])
-            whole = failure_text.format_shortened(console, failure, room)
-        self._print([*head, *whole, *foot])
-
-    def _explanation_error(self) -> list[Text]:
-        file = self._failure_folder / explanation_errors.TRACEBACK_FILE
-        if not file.exists():
-            return []
-        return [Text(f"{explanation_errors.NOTE} Traceback: {display_path(file)}", "yellow")]
+            self._print([*self._effort(), *self._status(), *(self._open_failures() or self._after_passing())])
 
     def _print(self, lines: list[Text]) -> None:
         for line in lines:
             self._console.print(line, soft_wrap=True)  # a command with line breaks could not be copied
 
-    def _height(self, lines: list[Text]) -> int:
-        return sum(1 + max(0, line.cell_len - 1) // self._console.width for line in lines)
+    # --- a failure ---------------------------------------------------------------------------------------------------
 
-    # --- progress ----------------------------------------------------------------------------------------------------
+    def _show_failure(self, attempt: Attempt) -> None:
+        console, failure = self._console, attempt.failure
+        assert failure
+        head = [*self._status(), Text(), *self._title(attempt)]
+        if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
+            foot = [*self._unfinished_before(attempt), *self._page(attempt), *self._replay(failure)]
+            self._print([Text(), *head, Text(failure_text.INDENT + line), *foot])
+            return
+        others = failure_text.format_others(console, self._failed)
+        whole = failure_text.format_full(console, failure, self._is_simplified)
+        searches = self._steps.searches(self._item(attempt), failure, attempt.world)
+        commands = [*self._tools(failure), *self._replay(failure), *searches]
+        foot = [*self._warnings(attempt), *self._page(attempt), *commands]
+        details = [*others, Text(), *self._status(), Text(), Text(attempt.title, "bold"), *whole, *foot]
+        if self._options.watched:
+            self._save(details[1:])
+        elif not console.is_terminal or self._room().fits([*head, *whole, *foot]):
+            self._print([*others, Text(), *head, *whole, *foot])
+            return
+        else:
+            self._print(details)
+        self._print([Text(), *self._short_screen(attempt, failure, searches)])
 
-    def _by_lab(self) -> dict[str, list[list[Attempt]]]:
-        """Return the attempts at each test, by lab."""
-        labs: dict[str, list[list[Attempt]]] = {}
-        for attempts in by_test(self._run.attempts):
-            labs.setdefault(attempts[0].lab, []).append(attempts)
-        return labs
+    def _short_screen(self, attempt: Attempt, failure: Failure, searches: list[Text]) -> list[Text]:
+        """Return as much as fits the terminal. Under `--watch`, keys replace most commands."""
+        room, is_watched = self._room(), self._options.watched
+        status = room.take_all(self._short_status())
+        title = room.take_all(self._title(attempt))
+        warnings = room.take_all(self._warnings(attempt))
+        tools = [*self._tools(failure), Text("Scroll up for all details.", "dim")]
+        tools = [] if is_watched else room.take_all(side_by_side(tools, self._console.width))
+        commands = searches or ([] if is_watched else self._replay(failure))
+        evidence = failure_text.format_shortened(self._console, failure, room, commands)
+        page = room.take(self._page(attempt))
+        gap = room.take([Text()])
+        return [*status, *gap, *title, *evidence, *warnings, *page, *tools]
 
-    @cached_property
-    def _total_label(self) -> str:
-        return "total" if are_whole_labs(self._options.course, self._items) else "total of these tests"
+    def _room(self) -> Room:
+        return Room(self._console.height - RESERVED_ROWS, self._console.width)
 
-    def _show_tables(self) -> None:
-        options = self._options
-        # If tests are repeated, always show the table, because it has their pass rates.
-        if options.table or options.until_confident or options.repeat is not None:
-            for lab, tests in self._by_lab().items():
-                self._console.print(points_summary.table_of_tests(lab, tests, self._total_label))
+    def _save(self, details: list[Text]) -> None:
+        with self._console.capture() as text:
+            self._print(details)
+        with suppress(OSError):  # for example, the disk is full. The results are still shown
+            (self._run.folder / DETAILS_FILE).write_text(text.get(), encoding="utf-8")
 
-    def _progress(self) -> list[Text]:
-        """Return the points of each lab, the stages of the lab to work on, and the changes."""
-        options, labs = self._options, self._by_lab()
-        scaled = whole_original_labs(options.course, self._items) if options.original and not options.keyword else ()
-        current = self._failed[0] if self._failed else None
-        lines = []
-        for lab, tests in labs.items():
-            results = [summarise(attempts) for attempts in tests]
-            if all(item.is_generated for item in self._items if item.suite.lab == lab):
-                continue  # these have no points, and say nothing about the stages
-            if all(result.status != "skipped" for result in results):  # an unfinished test has lost no points
-                lines += points_summary.points_of_lab(f"{lab} {self._total_label}", results)
-                if lab in scaled:
-                    lines.append(points_summary.out_of_100(lab, results))
-            if len(labs) == 1 or (current and current.lab == lab):
-                lines += points_summary.stages(options.course.known[lab], results, current)
-        for number, line in enumerate(self._changes.splitlines()):
-            lines.append(Text(line))
-            if number:  # a list of titles
-                lines[-1].truncate(self._console.width, overflow="ellipsis")
+    def _title(self, attempt: Attempt) -> list[Text]:
+        title = Text.assemble(("Next: ", "bold red"), (attempt.title, "bold"))
+        return list(title.wrap(self._console, self._console.width))
+
+    def _warnings(self, attempt: Attempt) -> list[Text]:
+        """Return the reasons why the failure's cause may lie elsewhere, or why it has no explanation."""
+        lines = self._unfinished_before(attempt)
+        if self._lower and not lines:
+            lines = self._steps.lower_services(self._lower, attempt.suite, self._console.width)
+        file = self._failure_folder / explanation_errors.TRACEBACK_FILE
+        if file.exists():
+            lines.append(Text(f"{explanation_errors.NOTE} Traceback: {display_path(file)}", "yellow"))
         return lines
+
+    def _unfinished_before(self, failed: Attempt) -> list[Text]:
+        """If a run in real processes was stopped before an earlier stage had finished, lead to that stage."""
+        unfinished = [each for each in self._run.attempts if each.status == "skipped" and each.world == "process"]
+        stage = min((each.stage for each in unfinished if each.lab == failed.lab), default=failed.stage)
+        return self._steps.earlier_stage(failed.lab, stage) if stage < failed.stage else []
+
+    def _page(self, attempt: Attempt) -> list[Text]:
+        """Say where to read about the failure's stage, unless the cause may be in any other."""
+        is_elsewhere = self._unfinished_before(attempt) or (self._lower and self._lower.failure())
+        return [] if is_elsewhere or self._item(attempt).is_generated else self._steps.page(attempt.lab, attempt.stage)
+
+    def _tools(self, failure: Failure) -> list[Text]:
+        return self._steps.tools(failure, self._run.folder)
+
+    def _replay(self, failure: Failure) -> list[Text]:
+        return [Text(f"replay  {failure.replay}", "bold")] if failure.replay else []
+
+    # --- no failure --------------------------------------------------------------------------------------------------
+
+    def _open_failures(self) -> list[Text]:
+        """Describe the first test that has passed now, but whose earlier failure is still open."""
+        passed = [attempt for attempt in self._run.attempts if attempt.status == "passed"]
+        for attempt in sorted(passed, key=lambda attempt: attempt.rank):
+            if lines := self._steps.open_failure(self._item(attempt), attempt.world):
+                return lines
+        return []
+
+    def _after_passing(self) -> list[Text]:
+        """If all tests have passed, and they include all of their last stage, say what comes after that stage."""
+        attempts = [attempt for attempt in self._run.attempts if not self._item(attempt).is_generated]
+        if not attempts or self._options.episode or any(attempt.status != "passed" for attempt in attempts):
+            return []
+        last = self._item(max(attempts, key=lambda attempt: attempt.rank))
+        lab, stage = last.suite.lab, last.position.stage
+        tests = self._tests_of(lab)
+        wanted = {test.id for test in tests if test.position.stage == stage}
+        if not wanted or not wanted <= self._items.keys():
+            return []
+        is_whole_lab = all(test.id in self._items for test in tests)
+        target = lab if is_whole_lab else f"{lab}::{last.stage_name}"
+        race = self._steps.race(last, target, "These tests have not looked for data races. To do that:")
+        if not stage or len(self._by_lab()) > 1:
+            return race
+        return [*race, *self._steps.next_stage(last, tests, is_whole_lab)]
+
+    def _tests_of(self, lab: str, original: bool = False) -> list[GradedItem]:
+        try:
+            return select(self._options.course, [lab], original=original)
+        except BadUsage:  # tests that the user has not asked for have an error
+            return []
 
     def _effort(self) -> list[Text]:
         """Say how hard the simulation has looked for a failure."""
@@ -233,80 +272,88 @@ class LastScreen:
         )
         return [Text(line) for line in (seeds, sweeps) if line]
 
+    # --- progress ----------------------------------------------------------------------------------------------------
+
+    def _status(self) -> list[Text]:
+        """Return the numbers of tests, the points of each lab, the stages of the lab to work on, and the changes."""
+        lines = [self._counts()]
+        for lab, results in self._scored_labs().items():
+            lines += points_summary.points_of_lab(f"{lab} {self._total_label}", results)
+            lines += self._out_of_100(lab, results)
+        lines += [*self._stages, *self._changes_line()]
+        if self._changes.keys() == {"failing as before"}:
+            lines.append(Text("Since the last run: nothing fixed, nothing newly failing."))
+        for change in NAMED_CHANGES:
+            if change in self._changes:
+                lines.append(Text(f"  {change}: {'; '.join(self._changes[change])}"))
+                lines[-1].truncate(self._console.width, overflow="ellipsis")
+        return lines
+
+    def _short_status(self) -> list[Text]:
+        """Like `_status`, in two or three rows."""
+        scores = [self._counts()]
+        for lab, results in self._scored_labs().items():
+            scores.append(points_summary.total_points(f"{lab} {self._total_label}", results))
+        width = self._console.width
+        return [*side_by_side(scores, width), *side_by_side([*self._stages, *self._changes_line()], width)]
+
     def _counts(self) -> Text:
         counts = points_summary.tally([summarise(attempts) for attempts in by_test(self._run.attempts)])
         stopped = ("interrupted: ", "red") if self._run.interrupted else ""
         return Text.assemble(stopped, counts, f" in {self._run.seconds:.1f} s")
 
-    # --- what to do next ---------------------------------------------------------------------------------------------
+    def _changes_line(self) -> list[Text]:
+        news = [change for change in get_args(Change) if change in self._changes and change != "failing as before"]
+        counts = ", ".join(f"{len(self._changes[change])} {change}" for change in news)
+        return [Text(f"Since the last run: {counts}.")] if counts else []
 
-    def _next_stage(self) -> list[Text]:
-        """If all tests have passed, and they include all of their last stage, name the stage after it."""
-        options, attempts = self._options, self._run.attempts
-        last = max(attempts, key=lambda attempt: attempt.rank)
-        have_all_passed = all(attempt.status == "passed" for attempt in attempts)
-        if not have_all_passed or not last.stage or options.episode or len(self._by_lab()) > 1:
+    @cached_property
+    def _stages(self) -> list[Text]:
+        """The state of each stage of the lab to work on."""
+        options, labs = self._options, self._by_lab()
+        if not self._failed and len(labs) > 1:
             return []
-        try:
-            stage_of = {item.id: item.position.stage for item in select(options.course, [last.lab])}
-        except BadUsage:  # tests that the user has not asked for have an error
+        lab = (self._failed or self._run.attempts)[0].lab
+        selected = [item for item in self._items.values() if item.suite.lab == lab and not item.is_generated]
+        if not selected:  # generated scenarios say nothing about the stages
             return []
-        wanted = {test for test, stage in stage_of.items() if stage == last.stage}
-        is_whole_stage = wanted and wanted <= {item.id for item in self._items}
-        if not is_whole_stage:
+        tests = [*selected, *self._tests_of(lab, options.original)]
+        states = stage_progress.states_of_stages(tests, self._record, options.worlds)
+        current = self._failed[0].stage if self._failed and self._item(self._failed[0]) in selected else 0
+        results = [summarise(attempts) for attempts in labs[lab]]
+        return stage_progress.rows(options.course.known[lab], states, current, results, self._console.width)
+
+    def _by_lab(self) -> dict[str, list[list[Attempt]]]:
+        """Return the attempts at each test, by lab."""
+        labs: dict[str, list[list[Attempt]]] = {}
+        for attempts in by_test(self._run.attempts):
+            labs.setdefault(attempts[0].lab, []).append(attempts)
+        return labs
+
+    def _scored_labs(self) -> dict[str, list[TestResult]]:
+        """Return the results of each lab whose points are known. An unfinished test has lost no points."""
+        scored = {}
+        for lab, tests in self._by_lab().items():
+            results = [summarise(attempts) for attempts in tests if not self._item(attempts[0]).is_generated]
+            if results and all(result.status != "skipped" for result in results):
+                scored[lab] = results
+        return scored
+
+    @cached_property
+    def _total_label(self) -> str:
+        graded = [item for item in self._items.values() if not item.is_generated]
+        return "total" if are_whole_labs(self._options.course, graded) else "total of these tests"
+
+    def _out_of_100(self, lab: str, results: list[TestResult]) -> list[Text]:
+        options = self._options
+        if not options.original or options.keyword:
             return []
-        if following := min((stage for stage in stage_of.values() if stage > last.stage), default=0):
-            title = options.course.known[last.lab].stages[following - 1].title
-            line = Text(f"Stage {last.stage} passes. Next is stage {following}: {title}.", "bold green")
-            return [line, *self._page(last.lab, following), self._stage_command(last.lab, following)]
-        lines = [Text(f"Stage {last.stage} passes. It is the last one.", "bold green")]
-        if options.world == "sim" or len(self._items) < len(stage_of):
-            lines.append(Text(f"For your points, use real processes: {self._test_command(last.lab)}"))
-        if self._can_be_simulated():
-            lines.append(Text(f"To search for rarer bugs: {self._test_command(last.lab)} --world sim --for 2m"))
-        return lines
+        is_whole = lab in whole_original_labs(options.course, list(self._items.values()))
+        return [points_summary.out_of_100(lab, results)] if is_whole else []
 
-    def _can_be_simulated(self) -> bool:
-        course, submission = self._options.course, self._options.submission
-        try:
-            if submission is not None:
-                check_runnable(course, submission, self._items[0].suite.package, "sim")
-        except BadUsage:
-            return False
-        return True
-
-    def _unfinished_before(self, failed: Attempt) -> list[Text]:
-        """If a run in real processes was stopped before an earlier stage had finished, lead to that stage."""
-        unfinished = [each for each in self._run.attempts if each.status == "skipped" and each.world == "process"]
-        stage = min((each.stage for each in unfinished if each.lab == failed.lab), default=failed.stage)
-        if stage >= failed.stage:
-            return []
-        line = Text(f"But test stage {stage} first, because it has not finished:", "yellow")
-        return [line, self._stage_command(failed.lab, stage)]
-
-    def _page(self, lab: str, stage: int) -> list[Text]:
-        """Say where to read about a stage, if the submission has the assignment."""
-        page = Path(self._options.submission or "", self._options.course.known[lab].package, "README.md")
-        return [Text(f"read    stage {stage} in {display_path(page)}")] if stage and os.path.isfile(page) else []
-
-    def _stage_command(self, lab: str, stage: int) -> Text:
-        return Text("test    " + self._test_command(f"{lab}::stage{stage}", "world", "sandbox", "reference"), "bold")
-
-    def _test_command(self, target: str, *kept_options: str) -> str:
-        submission = Path(display_path(self._options.submission)) if self._options.submission else None
-        words = replace(self._options, submission=submission).words("submission", "patience", *kept_options)
-        return f"{command()} test {shlex.join([target, *words])}"
-
-    def _failure_commands(self, failure: Failure) -> list[Text]:
-        if self._options.out:  # the plain commands would take `runs/latest`
-            show, debug = f"{command()} show {shlex.quote(display_path(self._run.folder))}", failure.debug
-        else:
-            show, debug = f"{command()} show", f"{command()} debug"
-        lines = [Text(f"diagram {show}")]
-        if failure.debug:
-            lines.append(Text(f"debug   {debug}"))
-        if failure.replay:
-            lines.append(Text(f"replay  {failure.replay}", "bold"))
-        if failure.search:
-            lines += [Text(SEED_SEARCH_HINT), Text(f"search  {failure.search}")]
-        return lines
+    def _show_tables(self) -> None:
+        options = self._options
+        # If tests are repeated, always show the table, because it has their pass rates.
+        if options.table or options.until_confident or options.repeat is not None:
+            for lab, tests in self._by_lab().items():
+                self._console.print(points_summary.table_of_tests(lab, tests, self._total_label))

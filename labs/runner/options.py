@@ -226,6 +226,11 @@ class TestOptions:
         return ("process", "sim") if self.world == "both" else (self.world,)
 
     @property
+    def is_grading(self) -> bool:
+        """Whether `lab grade` has started this run."""
+        return self.builds is not None
+
+    @property
     def lends(self) -> tuple[str, ...] | None:
         """The labs whose reference solutions the submission may build on.
 

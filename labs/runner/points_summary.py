@@ -1,4 +1,4 @@
-"""The figures at the end of `lab test`: the points, the progress by stage, and the table of all tests."""
+"""The figures at the end of `lab test`: the points, and the table of all tests."""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -7,7 +7,6 @@ from typing import Final
 from rich.table import Table
 from rich.text import Text
 
-from labs.course.manifest import Lab
 from labs.scoring.points import ESSENTIAL_RULE, by_suite, cap_explanations, max_points, percent, total
 from labs.scoring.results import Attempt, Status, TestResult, remarks, summarise
 from labs.scoring.server_errors import find_unimplemented
@@ -22,38 +21,18 @@ STATUS_COLOURS: Final[dict[Status, str]] = {
 }
 
 
+def total_points(label: str, results: list[TestResult]) -> Text:
+    """Return the sum of the points, after `label`."""
+    return Text.assemble((f"{label} {total(results):g}/{max_points(results):g} points", "bold"))
+
+
 def points_of_lab(label: str, results: list[TestResult]) -> list[Text]:
     """Return a line with the points of a lab and its suites, and one for each limit by an essential test."""
-    line = Text.assemble((f"{label} {total(results):g}/{max_points(results):g} points", "bold"))
+    line = total_points(label, results)
     scores = [f"{score.suite} {score.points:g}/{score.max_points:g}" for score in by_suite(results)]
     if len(scores) > 1:
         line.append(f" ({', '.join(scores)})")
     return [line, *(Text(f"{limit}.", "yellow") for limit in cap_explanations(results))]
-
-
-def stages(lab: Lab, results: list[TestResult], current: Attempt | None) -> list[Text]:
-    """Return a row for the stage of the failure `current`, one for the stages before it, and one for those after it."""
-    if not lab.stages:
-        return []
-    number = current.stage if current else 0
-    before = [test for test in results if test.stage < number]
-    within = [test for test in results if test.stage == number]
-    after = [test for test in results if test.stage > number]
-    groups = [(" ", before), (">", within), (" ", after)]
-    rows = {f"{mark} {_name_of_stages(lab, tests)}": tally(tests) for mark, tests in groups if tests}
-    width = max(map(len, rows))
-    return [Text.assemble(f"{name:{width}}  ", verdicts) for name, verdicts in rows.items()]
-
-
-def _name_of_stages(lab: Lab, tests: list[TestResult]) -> str:
-    numbers = sorted({test.stage for test in tests})
-    first, last = numbers[0], numbers[-1]
-    if first == last:
-        return f"stage {first}: {lab.stages[first - 1].title}"
-    if len(numbers) == 2:
-        return f"stages {first} and {last}"
-    has_gaps = len(numbers) <= last - first
-    return f"stages {', '.join(map(str, numbers))}" if has_gaps else f"stages {first} to {last}"
 
 
 def out_of_100(lab: str, selected: list[TestResult]) -> Text:

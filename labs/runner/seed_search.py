@@ -1,7 +1,7 @@
 """`lab test --for TIME`: simulate the tests with new seeds, until one fails or the time is over.
 
 The generated scenarios get half of the time. They begin when each ordinary test has had a turn, because a test that
-was written for a bug explains it better.
+was written for a bug explains it better. The runs of open failures come before all others.
 
 After a failure, the same test runs with the same seed once more, as an ordinary `lab test`, which explains the failure.
 """
@@ -14,6 +14,7 @@ from itertools import count, cycle
 from typing import Final
 
 from rich.console import Console
+from rich.text import Text
 
 from labs.cluster.sweep_episode_loop import EpisodeCounts
 from labs.runner import points_summary, run_suites
@@ -21,6 +22,8 @@ from labs.runner.built_programs import simulated_program
 from labs.runner.discovery import warn_once
 from labs.runner.graded_item import GradedItem
 from labs.runner.last_screen import Simplifier
+from labs.runner.next_steps import NextSteps
+from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.runner.order import quick_first
 from labs.simulation.job import SimJob
@@ -48,6 +51,8 @@ def search(options: TestOptions, seconds: float, simplify: Simplifier) -> int:
         return EXIT_INTERRUPTED
     console.print(seed_search.summary())
     if seed_search.failed is None:
+        for line in seed_search.open_failure():
+            console.print(line)
         return EXIT_PASSED
     item, outcome = seed_search.failed
     # With only one seed, a run that cannot be repeated might pass.
@@ -124,6 +129,7 @@ class _SeedSearch:
         self._items = {item.target: item for item in run_suites.selected(options, search=True)}
         packages = dict.fromkeys(item.suite.package for item in self._items.values())
         self._go = {package: simulated_program(options, package, warn_once) for package in packages}
+        self._record = Record(options)
         self._first = options.seeds_from()[0]
         """The first seed."""
         self._newest = self._first
@@ -157,6 +163,9 @@ class _SeedSearch:
         graded_runs = schedule_runs(quick_first(self._options.course, graded), self._first, sweeps, storms)
         first_program = (self._first - 1) * PROGRAMS_PER_SEED + 1
         programs = {test: count(first_program) for test in self._items if test not in graded}
+        for item in self._items.values():
+            for seed, episode in self._record.runs_to_repeat(item):
+                yield item.job(self._options, [seed], go=self._go[item.suite.package], episode=episode)
         for number in count():
             may_generate = number >= len(graded) - len(sweeps)
             test = next_generated(self._seconds, programs) if may_generate else None
@@ -167,6 +176,13 @@ class _SeedSearch:
                 self._newest = max(self._newest, seed)
             item = self._items[test]
             yield item.job(self._options, [seed], go=self._go[item.suite.package])
+
+    def open_failure(self) -> list[Text]:
+        """Say so if one of the tests fails in real processes. The search has not found that failure."""
+        for item in self._items.values():
+            if self._record.failing_world(item) == "process":
+                return NextSteps(self._options, self._record).open_failure(item, "sim")
+        return []
 
     def summary(self) -> str:
         """Say how many runs passed, with which seeds, and which tests did not run."""

@@ -15,7 +15,6 @@ from collections.abc import Collection, Generator, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from itertools import product
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -30,9 +29,10 @@ from labs.course.given_files import files_in
 from labs.course.submission import CONFIG_FILE, has_python
 from labs.processes import process_control
 from labs.processes.shutdown_signals import defer_interrupt
-from labs.runner import result_changes, run_suites
+from labs.runner import run_suites
 from labs.runner.course_overrides import course_tests
 from labs.runner.graded_item import GradedItem
+from labs.runner.open_failures import failing_tests
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order
 from labs.scoring.results import RESULT_FILE, RunResult, failures_in_order
@@ -189,17 +189,6 @@ def _versions(files: Iterable[Path]) -> dict[Path, tuple[int, int]]:
     return versions
 
 
-def failed_last(options: TestOptions, tests: Iterable[GradedItem]) -> set[str]:
-    """Return the ids of the tests that failed when they last ran with these options, also before the watch began."""
-    verdicts = result_changes.load(options)
-    failed = set()
-    for test, world in product(tests, options.worlds):
-        last = verdicts.get(result_changes.key(test.id, world))
-        if last and last.failure and (world == "process" or result_changes.includes_failed_seed(options, last)):
-            failed.add(test.id)
-    return failed
-
-
 def syntax_errors(files: Iterable[Path]) -> Iterator[str]:
     """Describe each syntax error in these files. The code is not executed."""
     for file in sorted(files):
@@ -258,7 +247,7 @@ class _Watcher:
             self._say(str(error), "red")
             self._wait("No test could run.")
             return
-        self._plan = plan(self._tests, failed_last(self._options, self._tests))
+        self._plan = plan(self._tests, failing_tests(self._options))
         self._start(next(self._plan))
 
     def _select_again(self) -> None:

@@ -1,18 +1,14 @@
 """In a handout and a terminal of 80 by 24, each run says what to do next."""
 
-import os
-import pty
 import re
 import shutil
-import subprocess
-import sys
-from contextlib import suppress
 
 import pytest
 
 from labs.handout import handout
 from tests.commands import lab, lab_of, planted
 from tests.stages.solutions import HERE, course_of, write_solution
+from tests.terminal import last_screen
 
 pytestmark = pytest.mark.slow
 
@@ -30,19 +26,7 @@ def project(published, tmp_path):
 
 def screen(project, *words):
     """Simulate tests in a terminal of 80 by 24, and return the rows that stay visible above the prompt."""
-    ours, theirs = pty.openpty()
-    settings = {"PYTHONPATH": str(project), "LAB_COURSE": "", "COLUMNS": "80", "LINES": "24", "TERM": "xterm"}
-    command = [sys.executable, "-P", "-m", "labs", "test", *words, "--world", "sim"]
-    output = b""
-    with subprocess.Popen(command, cwd=project, env=os.environ | settings, stdin=subprocess.DEVNULL, stdout=theirs):
-        os.close(theirs)
-        with suppress(OSError):  # Linux reports the end of a terminal as an error
-            while chunk := os.read(ours, 65536):
-                output += chunk
-    os.close(ours)
-    after_last_erasure = output.decode().rpartition("\x1b[2K")[2]
-    lines = re.sub(r"\x1b\[[\d;?]*\w", "", after_last_erasure).splitlines()
-    return "\n".join([line[start : start + 80] for line in lines for start in range(0, len(line) or 1, 80)][-23:])
+    return last_screen(project, "test", *words, "--world", "sim")
 
 
 def test_the_first_test_needs_little_reading(published):

@@ -1,0 +1,61 @@
+"""The version of the code that decides a test's result. If two runs have the same version, nothing was edited."""
+
+import hashlib
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+
+from labs.course import Course, helper_imports, lab_files
+from labs.course.given_files import files_in
+from labs.course.manifest import Suite
+from labs.runner.graded_item import GradedItem
+from labs.support.paths import HANDOUT_CHECKSUMS, root
+
+
+class CodeVersions:
+    """Reads each file once. So ask for a test's version before the test runs: the user may save a file meanwhile."""
+
+    def __init__(self, course: Course, submission: Path | None) -> None:
+        self._course = course
+        self._submission = submission
+        self._sources: dict[str, dict[Path, Path]] = {}
+        self._hashes: dict[Path, bytes] = {}
+        self._versions: dict[tuple[Suite, Path], str] = {}
+
+    def of(self, test: GradedItem) -> str:
+        """Return a hash of the service's code, of the test's file, and of the handout's release."""
+        key = test.suite, test.file
+        if key not in self._versions:
+            tests = helper_imports.needed_by([test.file], [test.file.parent]) if test.is_own() else [test.file]
+            self._versions[key] = self._hash([*self._files_of(test.suite), *tests, root() / HANDOUT_CHECKSUMS])
+        return self._versions[key]
+
+    def _files_of(self, suite: Suite) -> list[Path]:
+        """Return the sources of a lab, without the folders of the services that use this one.
+
+        So work on `kvpaxos` leaves the results of `paxos` valid.
+        """
+        if suite.package not in self._sources:
+            self._sources[suite.package] = self._find_sources(suite.package)
+        above = {other.name for other in self._course.suites if suite in self._course.suites_below(other)}
+        return [file for name, file in sorted(self._sources[suite.package].items()) if above.isdisjoint(name.parts)]
+
+    def _find_sources(self, package: str) -> dict[Path, Path]:
+        if self._submission:
+            return lab_files.sources(self._course, self._submission, package)
+        files = {}
+        for lab in self._course.used_labs(package):
+            for name, file in files_in(lab.solution / lab.package).items():
+                if lab_files.may_be_source(name):
+                    files[lab.package / name] = file
+        return files
+
+    def _hash(self, files: Iterable[Path]) -> str:
+        total = hashlib.sha256()
+        for file in files:
+            if file not in self._hashes:
+                self._hashes[file] = b""
+                with suppress(OSError):
+                    self._hashes[file] = hashlib.sha256(file.read_bytes()).digest()
+            total.update(self._hashes[file])
+        return total.hexdigest()[:12]

@@ -1,0 +1,139 @@
+"""When a service fails, look at the services that it uses. A key/value service cannot work on a wrong Paxos.
+
+This changes no points and no status. It only adds a few lines to the last screen.
+"""
+
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from itertools import zip_longest
+from typing import Final, NamedTuple
+
+from labs.building import BuildFailed, NotBuilt
+from labs.course.manifest import Suite
+from labs.course.submission import commands, packages
+from labs.go.simulated_program import GoProgram
+from labs.runner.built_programs import simulated_program
+from labs.runner.failure_artifacts import failure_of
+from labs.runner.graded_item import GradedItem, World
+from labs.runner.open_failures import WORLDS, Record
+from labs.runner.options import TestOptions
+from labs.runner.order import in_learning_order
+from labs.runner.selection import select
+from labs.simulation.worker_pool import SimWorker
+from labs.support.exit_status import BadUsage
+
+FIRST_STAGES: Final = 2
+"""This many stages of each lower service are simulated. The later ones are mostly about speed and memory."""
+MAX_SECONDS: Final = 3.0
+"""The time for these simulations. Their results are recorded, so each test runs only once for the same code."""
+
+
+class LowerFailure(NamedTuple):
+    """A test of a lower service that fails with the current code."""
+
+    test: GradedItem
+    world: World
+    headline: str
+
+
+class LowerServices:
+    """The student's own services below one suite."""
+
+    def __init__(self, options: TestOptions, suite: Suite, record: Record) -> None:
+        self._options = options
+        self._record = record
+        self._tests: dict[Suite, list[GradedItem]] = {}
+        """The tests of each lower service in learning order, the lowest service first."""
+        course = options.course
+        own = packages(course, options.submission) if options.submission else course.packages
+        for lower in course.suites_below(suite):
+            if lower.package in own:  # otherwise the reference solution stands in for it
+                with suppress(BadUsage):  # the course has none of its tests
+                    tests = select(course, [lower.name], original=options.original)
+                    self._tests[lower] = in_learning_order(course, tests)
+
+    def failure(self) -> LowerFailure | None:
+        """Return the first known failure of the lowest service that has one."""
+        for tests in self._written().values():
+            for test in tests:
+                if world := self._record.failing_world(test):
+                    return LowerFailure(test, world, self._record.verdict(test, world).headline)
+        return None
+
+    def not_passed(self) -> list[Suite]:
+        """Return the services that have not passed all their tests with the current code."""
+        return [suite for suite, tests in self._written().items() if not all(map(self._record.has_passed, tests))]
+
+    def _written(self) -> dict[Suite, list[GradedItem]]:
+        """Return the tests, without those that reach unwritten code, and without services that are not begun.
+
+        Such code is not the cause, because the upper service would have stopped there, too. A solution of the original
+        course, for example, has no `paxosrsm`.
+        """
+        return {
+            suite: [test for test in tests if not self._is_unwritten(test)]
+            for suite, tests in self._tests.items()
+            if not self._is_unwritten(tests[0])
+        }
+
+    def _is_unwritten(self, test: GradedItem) -> bool:
+        verdicts = (self._record.verdict(test, world) for world in WORLDS)
+        return any(verdict.is_unwritten and verdict.code == self._record.code(test) for verdict in verdicts)
+
+    def simulate_first_stages(self, progress: Callable[[str], object]) -> None:
+        """Simulate the tests that have no result with the current code, until the time is over."""
+        tests = [test for test in self._untried() if self._may_be_the_cause(test)]
+        if not tests:
+            return
+        progress(f"checking {' and '.join(dict.fromkeys(test.suite.name for test in tests))}")
+        try:
+            used_packages = {test.suite.package for test in tests}
+            go = {package: simulated_program(self._options, package, progress) for package in used_packages}
+        except (BuildFailed, NotBuilt):
+            return
+        with SimWorker() as worker:
+            worker.deadline = time.monotonic() + MAX_SECONDS
+            for test in tests:
+                if self._may_be_the_cause(test):
+                    self._simulate(worker, test, go[test.suite.package])
+
+    def _simulate(self, worker: SimWorker, test: GradedItem, go: GoProgram | None) -> None:
+        """Run a test with one seed, and record its verdict. After the worker's deadline, nothing runs."""
+        for outcome in worker.run(test.job(self._options, [1], go=go, failed_twice=False)):
+            if outcome.status == "passed":
+                self._record.add_first_seed(test, None)
+            elif outcome.status == "failed":
+                self._record.add_first_seed(test, failure_of(test, outcome, replay="", folder=""))
+
+    def _may_be_the_cause(self, test: GradedItem) -> bool:
+        """Whether the test's service is begun, and lies below each service that is known to fail."""
+        services = list(self._written())
+        if failure := self.failure():
+            services = services[: services.index(failure.test.suite)]
+        return test.suite in services
+
+    def _untried(self) -> list[GradedItem]:
+        """Return the tests to simulate. The services take turns, so that each gets some of the time."""
+        by_service = []
+        for suite, tests in self._tests.items():
+            if self._can_simulate(suite):
+                first_stages = sorted({test.position.stage for test in tests})[:FIRST_STAGES]
+                early = [test for test in tests if test.position.stage in first_stages]
+                by_service.append([test for test in early if _is_quick(test) and not self._has_result(test)])
+        return [test for turn in zip_longest(*by_service) for test in turn if test]
+
+    def _has_result(self, test: GradedItem) -> bool:
+        return any(self._record.verdict(test, world).code == self._record.code(test) for world in WORLDS)
+
+    def _can_simulate(self, suite: Suite) -> bool:
+        """Whether a simulation is safe and quick. It has no sandbox, and its first build of Go takes a minute."""
+        options = self._options
+        if options.sandbox:
+            return False
+        command = commands(options.course, options.submission).get(suite.package) if options.submission else None
+        return command is None or (bool(command.kit) and "sim" in options.worlds)
+
+
+def _is_quick(test: GradedItem) -> bool:
+    return not (test.grade.long or test.has_episodes or test.combines_faults)

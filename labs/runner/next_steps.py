@@ -1,0 +1,145 @@
+"""The advice and the commands at the end of `lab test`. Each command follows a label, such as `replay`."""
+
+import os
+import shlex
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from rich.text import Text
+
+from labs.course.submission import SubmissionCommand, commands
+from labs.runner.graded_item import GradedItem
+from labs.runner.lower_services import LowerServices
+from labs.runner.open_failures import Record
+from labs.runner.options import TestOptions
+from labs.scoring.results import SEED_SEARCH_HINT, Failure
+from labs.support.paths import command, display_path
+from labs.support.text import printable_line
+
+RACE_HINT: Final = "A data race can fail a test in real processes alone. To look for one:"
+
+
+class NextSteps:
+    """Makes the lines that say what to do next, for a run with these options."""
+
+    def __init__(self, options: TestOptions, record: Record) -> None:
+        self._options = options
+        self._record = record
+
+    # --- after a failure ---------------------------------------------------------------------------------------------
+
+    def page(self, lab: str, stage: int) -> list[Text]:
+        """Say where to read about a stage, if the submission has the assignment."""
+        page = Path(self._options.submission or "", self._options.course.known[lab].package, "README.md")
+        return [Text(f"read    stage {stage} in {display_path(page)}")] if stage and os.path.isfile(page) else []
+
+    def tools(self, failure: Failure, folder: Path) -> list[Text]:
+        """Return the commands for the diagram and the debugger. `folder` is that of the run."""
+        if self._options.out:  # the plain commands would take the latest run in `runs`
+            show, debug = f"{command()} show {shlex.quote(display_path(folder))}", failure.debug
+        else:
+            show, debug = f"{command()} show", f"{command()} debug"
+        lines = [Text(f"diagram {show}")]
+        if failure.debug:
+            lines.append(Text(f"debug   {debug}"))
+        return lines
+
+    def searches(self, test: GradedItem, failure: Failure, world: str) -> list[Text]:
+        """Return the commands that look for the cause of a failure in real processes."""
+        lines = [Text(SEED_SEARCH_HINT), Text(f"search  {failure.search}")] if failure.search else []
+        is_explained = failure.finding.server_error or self._record.failing_world(test) == "sim"
+        if world == "process" and not is_explained:
+            lines += self.race(test, test.key, RACE_HINT)
+        return lines
+
+    def race(self, test: GradedItem, target: str, reason: str) -> list[Text]:
+        """If the test's service is in Go, return `reason` and the command that runs `target` with the race detector."""
+        program = self._program(test)
+        if self._options.race or not (program and program.kit):
+            return []
+        return [Text(reason), Text(f"race    {self._test_command([target])} --race")]
+
+    def lower_services(self, lower: LowerServices, upper: str, width: int) -> list[Text]:
+        """Lead to the services below the suite `upper`, unless they have passed."""
+        if failure := lower.failure():
+            name = failure.test.suite.name
+            heading = Text(f"The cause may be in {name}, which {upper} uses. Begin with its failure:", "bold yellow")
+            summary = Text(printable_line(f"  {failure.test.grade.title}: {failure.headline}"))
+            summary.truncate(2 * width, overflow="ellipsis")
+            return [heading, summary, Text(f"test    {self._test_command([name], failure.world)}", "bold")]
+        if names := [suite.name for suite in lower.not_passed()]:
+            advice = f"The services below {upper} are not fully tested with this code:"
+            return [Text(advice, "yellow"), Text(f"test    {self._test_command(names, self._options.world)}")]
+        return []
+
+    def earlier_stage(self, lab: str, stage: int) -> list[Text]:
+        """Lead to a stage that a run in real processes has not finished."""
+        line = Text(f"But test stage {stage} first, because it has not finished:", "yellow")
+        return [line, self._stage_command(lab, stage)]
+
+    # --- after a run without a failure -------------------------------------------------------------------------------
+
+    def open_failure(self, test: GradedItem, world: str) -> list[Text]:
+        """If a test has passed in this world although it has an open failure, say so, and how to see that failure."""
+        title = f'"{test.grade.title}"'
+        failing_world = self._record.failing_world(test)
+        runs = self._record.verdict(test, "sim").open_runs
+        if runs and "sim" in (world, failing_world):
+            problem = f"{title} has failed in the simulation with seed {runs[0].seed}, which has not passed since."
+            steps = [Text(f"test    {self._test_command([test.key], 'sim')}", "bold")]
+        elif failing_world == "process" and world == "sim":
+            problem = f"{title} has failed with this code in real processes."
+            steps = [Text(f"test    {self._test_command([test.key], 'process')}", "bold")]
+            steps += self.race(test, test.key, RACE_HINT)
+        elif failing_world:
+            problem = f"{title} has passed now, but has also failed with this same code."
+            steps = [Text(f"search  {test.search(self._options)}", "bold")] if self._can_be_simulated(test) else []
+            steps += self.race(test, test.key, RACE_HINT) if failing_world == "process" else []
+        else:
+            return []
+        return [Text(f"Still open: {problem}", "yellow"), *steps]
+
+    def next_stage(self, last: GradedItem, tests_of_lab: Sequence[GradedItem], is_whole_lab: bool) -> list[Text]:
+        """Say what follows after the stage of the test `last`, which has passed as a whole."""
+        options, lab, stage = self._options, last.suite.lab, last.position.stage
+        later = [test.position.stage for test in tests_of_lab if test.position.stage > stage]
+        if later:
+            following = min(later)
+            title = options.course.known[lab].stages[following - 1].title
+            line = Text(f"Stage {stage} passes. Next is stage {following}: {title}.", "bold green")
+            return [line, *self.page(lab, following), self._stage_command(lab, following)]
+        lines = [Text(f"Stage {stage} passes. It is the last one.", "bold green")]
+        if options.world == "sim":
+            lines.append(Text(f"For your points, use real processes: {self._test_command([lab], 'process')}"))
+        elif not is_whole_lab:
+            lines.append(Text(f"For your points, test the whole lab: {self._test_command([lab], options.world)}"))
+        if self._can_be_simulated(last):
+            lines.append(Text(f"To search for rarer bugs: {self._test_command([lab], 'sim')} --for 2m"))
+        return lines
+
+    # --- commands ----------------------------------------------------------------------------------------------------
+
+    def _program(self, test: GradedItem) -> SubmissionCommand | None:
+        """Return the command that starts the test's servers, or None if they are in Python."""
+        options = self._options
+        return commands(options.course, options.submission).get(test.suite.package) if options.submission else None
+
+    def _can_be_simulated(self, test: GradedItem) -> bool:
+        program = self._program(test)
+        return program is None or bool(program.kit)
+
+    def _stage_command(self, lab: str, stage: int) -> Text:
+        return Text(f"test    {self._test_command([f'{lab}::stage{stage}'], self._options.world)}", "bold")
+
+    def _test_command(self, targets: list[str], world: str = "") -> str:
+        """Return the command that runs other tests in a world. Without one, it uses real processes but no sandbox."""
+        submission = Path(display_path(self._options.submission)) if self._options.submission else None
+        options = replace(self._options, submission=submission)
+        words = options.words("submission", "patience")
+        if world == "process":
+            words += options.words("sandbox", "reference")
+        elif world:
+            words += ["--world", world]
+        return f"{command()} test {shlex.join([*targets, *words])}"

@@ -1,0 +1,314 @@
+"""The record of each test's last result, and of the failures that are still open.
+
+"Since the last run", the seeds that run again, the progress by stage, `--watch` and plain `lab debug` all follow from
+this record. There is one for each submission, course and settings. A run with `--out` begins with an empty record and
+saves none, because its result must not depend on earlier runs.
+
+The invariant: **a test counts as fixed only if each simulated run in which it failed has passed since, and if it has
+never failed with the current code.** Both halves are needed:
+
+* Seed 184 fails. Then a typo makes seed 1 fail, too. When the typo is gone, seed 1 passes, but the bug is still there.
+* A test fails in real processes, and passes the next time without any edit. It is flaky, and not fixed.
+
+A run that has passed is closed, but not forgotten. If the test fails again, all its runs are repeated once more.
+"""
+
+import hashlib
+import os
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Final, Literal, NamedTuple
+
+import msgspec
+
+from labs.runner.code_versions import CodeVersions
+from labs.runner.graded_item import GradedItem, World
+from labs.runner.options import TestOptions
+from labs.scoring.failure_headlines import headline
+from labs.scoring.results import Attempt, Failure
+from labs.support.paths import runs_folder
+from labs.support.text import shown_part
+
+RECORDS_FOLDER: Final = ".verdicts"
+"""The folder in `runs` with the records. They outlive the folders of their runs."""
+MAX_RECORDS: Final = 100
+"""The oldest records beyond this number are deleted. Each archive that is tested leaves one behind."""
+MAX_FAILED_VERSIONS: Final = 20
+"""A verdict remembers this many versions of the code that have failed."""
+WORLDS: Final[tuple[World, ...]] = ("sim", "process")
+_UNWRITTEN: Final = "unwritten"
+
+Change = Literal["fixed", "newly failing", "failing differently", "failing with a new seed", "failing as before"]
+
+
+class SimRun(NamedTuple):
+    """A simulated run of a test."""
+
+    seed: int
+    episode: str = ""
+    """The episode of a sweep, or the program of a generated scenario."""
+
+
+class FailedRun(msgspec.Struct, omit_defaults=True):
+    """A simulated run that has failed at some time."""
+
+    run: SimRun
+    has_passed: bool = False
+    """Whether it has passed since it last failed."""
+
+
+class Verdict(msgspec.Struct, omit_defaults=True):
+    """What is known about one test in one world. `code` always means a version from `CodeVersions`."""
+
+    code: str = ""
+    """The code of the last result. Empty if the test has never run."""
+    failure: str = ""
+    """A text that is equal for runs that fail in the same way. Empty once the test counts as fixed."""
+    headline: str = ""
+    """The most important line of the last failure's message."""
+    failed_code: list[str] = []
+    failed_runs: list[FailedRun] = []
+    """The newest one first. Real processes have none, because there a seed repeats nothing."""
+    passed_seeds: tuple[int, int] = 0, 0
+    """The first and the last seed of the last simulation that passed."""
+
+    @property
+    def is_unwritten(self) -> bool:
+        """Whether the test has reached a part of the skeleton that is still to be written."""
+        return self.failure == _UNWRITTEN
+
+    @property
+    def open_runs(self) -> list[SimRun]:
+        """The runs that have not passed since they failed, the newest first."""
+        return [failed.run for failed in self.failed_runs if not failed.has_passed]
+
+    def is_open(self, code: str) -> bool:
+        """Whether the test has a failure that does not count as fixed in this code."""
+        return bool(self.failure) or code in self.failed_code
+
+    def passes(self, code: str) -> bool:
+        """Whether the test has passed with this code, and has no open failure."""
+        return self.code == code and not self.is_open(code)
+
+    def add_failure(self, code: str, failure: Failure, run: SimRun | None) -> Change | None:
+        """Note a failure, and say what has changed. The first real result of a test is no change."""
+        signature = _signature(failure)
+        first_seed, last_seed = self.passed_seeds
+        change: Change | None
+        if not self.code or self.is_unwritten:
+            change = None
+        elif self.failure:
+            change = "failing as before" if signature == self.failure else "failing differently"
+        elif run is None or first_seed <= run.seed <= last_seed:
+            change = "newly failing"
+        else:
+            change = "failing with a new seed"
+        self.code, self.failure, self.headline = code, signature, headline(failure.message)
+        self.failed_code = [code, *(other for other in self.failed_code if other != code)][:MAX_FAILED_VERSIONS]
+        if run is not None:
+            self.add_failed_run(run)
+        return change
+
+    def add_failed_run(self, run: SimRun) -> None:
+        """Note that this run must pass before the test counts as fixed."""
+        self.failed_runs = [FailedRun(run), *(other for other in self.failed_runs if other.run != run)]
+
+    def close_runs(self, passed: Collection[SimRun]) -> None:
+        """Note that these runs have passed."""
+        for failed in self.failed_runs:
+            if failed.run in passed:
+                failed.has_passed = True
+
+    def add_pass(self, code: str, repeated: Collection[SimRun]) -> Change | None:
+        """Note that the test has passed, also in the runs `repeated`. Say whether it now counts as fixed."""
+        self.code = code
+        self.close_runs(repeated)
+        if not self.failure or self.open_runs or code in self.failed_code:
+            return None
+        self.failure = ""
+        return "fixed"
+
+
+def _signature(failure: Failure) -> str:
+    if failure.finding.unwritten:
+        return _UNWRITTEN
+    return failure.finding.signature_across_edits(failure.where, shown_part(headline(failure.message)))
+
+
+class ShownFailure(msgspec.Struct):
+    """The failure that a last screen has shown."""
+
+    test: str
+    """The id of the test."""
+    world: str
+    folder: str
+
+
+class SavedRecord(msgspec.Struct):
+    """The file of a record. The paths are absolute, or empty for the default."""
+
+    course: str
+    submission: str
+    patience: float
+    verdicts: dict[str, dict[str, Verdict]] = {}
+    """The verdicts by the id of the test, and then by world."""
+    shown: ShownFailure | None = None
+
+    def verdict(self, test: str, world: str) -> Verdict:
+        """Return the verdict of the test with this id. It is empty if the test has never run in this world."""
+        return self.verdicts.setdefault(test, {}).setdefault(world, Verdict())
+
+
+class Record:
+    """The record that belongs to the options of a run."""
+
+    def __init__(self, options: TestOptions) -> None:
+        self._options = options
+        self._file = None if options.out else _file_of(options)
+        self._versions = CodeVersions(options.course, options.submission)
+        submission = os.path.abspath(options.submission) if options.submission else ""
+        self._saved = _read(self._file) or SavedRecord(str(options.course.file or ""), submission, options.patience)
+
+    def code(self, test: GradedItem) -> str:
+        """Return the version of the code that decides the test's result."""
+        return self._versions.of(test) if self._file else "the only version"
+
+    def verdict(self, test: GradedItem, world: str) -> Verdict:
+        """Return what is known about a test in one world."""
+        return self._saved.verdict(test.id, world)
+
+    def failing_world(self, test: GradedItem) -> World | None:
+        """Return the world in which the test has failed with the current code, if any. The simulation comes first."""
+        return next((world for world in WORLDS if self.code(test) in self.verdict(test, world).failed_code), None)
+
+    def has_passed(self, test: GradedItem) -> bool:
+        """Whether the test has passed with the current code in one world, and has failed with it in none."""
+        code = self.code(test)
+        return not self.failing_world(test) and any(self.verdict(test, world).passes(code) for world in WORLDS)
+
+    def runs_to_repeat(self, test: GradedItem) -> list[SimRun]:
+        """Return the runs of a test's open failure, except those that the user's `--seed` or `--episode` excludes."""
+        options, verdict = self._options, self.verdict(test, "sim")
+        if not verdict.failed_runs or not verdict.is_open(self.code(test)):
+            return []
+        runs = [failed.run for failed in verdict.failed_runs]
+        if not options.seeds_by_time:
+            runs = [run for run in runs if run.seed in options.seeds_from()]
+        if options.episode:
+            runs = [run for run in runs if run.episode == options.episode]
+        return runs
+
+    def add_results(self, results: Iterable[tuple[GradedItem, list[Attempt]]]) -> dict[Change, list[str]]:
+        """Save the attempts at each test in one world. Return the titles of the tests with each kind of change."""
+        # Ask first what this run has repeated. A run in another terminal may have added a failure since.
+        with_repeated = [(test, attempts, self.runs_to_repeat(test)) for test, attempts in results]
+        with self._updating():
+            changes = [(test, self._add_result(test, attempts, repeated)) for test, attempts, repeated in with_repeated]
+        titles: dict[Change, list[str]] = {}
+        for test, change in changes:
+            fails_in_other_world = change == "fixed" and self.failing_world(test)
+            if change and not fails_in_other_world:
+                titles.setdefault(change, []).append(test.grade.title)
+        return titles
+
+    def _add_result(self, test: GradedItem, attempts: list[Attempt], repeated: list[SimRun]) -> Change | None:
+        attempts = [attempt for attempt in attempts if _has_verdict(attempt)]
+        if not attempts:
+            return None
+        world = attempts[0].world
+        verdict = self.verdict(test, world)
+        first_seed = self._options.seeds_from()[0]
+        if failure := next((attempt.failure for attempt in attempts if attempt.failure), None):
+            seeds_before = range(first_seed, first_seed + attempts[0].runs - 1)
+            verdict.close_runs([SimRun(seed, self._options.episode or "") for seed in seeds_before])
+            run = SimRun(failure.seed, failure.episode) if world == "sim" else None
+            return verdict.add_failure(self.code(test), failure, run)
+        if self._options.episode:  # one episode that passes says nothing about the others
+            is_repeat = world == "sim" and repeated
+            return verdict.add_pass(self.code(test), repeated) if is_repeat else None
+        verdict.passed_seeds = first_seed, first_seed + attempts[0].runs - 1
+        return verdict.add_pass(self.code(test), repeated)
+
+    def add_first_seed(self, test: GradedItem, failure: Failure | None) -> None:
+        """Save the result of simulating a test with seed 1 alone."""
+        with self._updating():
+            verdict = self.verdict(test, "sim")
+            if failure:
+                verdict.add_failure(self.code(test), failure, SimRun(1))
+            else:
+                verdict.passed_seeds = 1, 1
+                verdict.add_pass(self.code(test), [SimRun(1)])
+
+    def add_shown(self, test: GradedItem, attempt: Attempt) -> None:
+        """Save which failure the last screen shows. Its program may be shorter than the one that has failed first."""
+        if not attempt.failure or not _has_verdict(attempt):
+            return
+        with self._updating():
+            self._saved.shown = ShownFailure(test.id, attempt.world, attempt.failure.folder)
+            if attempt.world == "sim":
+                self.verdict(test, "sim").add_failed_run(SimRun(attempt.failure.seed, attempt.failure.episode))
+
+    @contextmanager
+    def _updating(self) -> Iterator[None]:
+        """Read the record again before a change, so that the failures of other runs stay. Save it afterwards."""
+        self._saved = _read(self._file) or self._saved
+        yield
+        if self._file:
+            with suppress(OSError):  # for example, the disk is full. The results are still shown
+                _write(self._file, self._saved)
+
+
+def _has_verdict(attempt: Attempt) -> bool:
+    could_not_run = attempt.failure and attempt.failure.cause in ("not loaded", "not built")
+    return attempt.status not in ("skipped", "inconclusive") and not could_not_run
+
+
+def failing_tests(options: TestOptions) -> set[str]:
+    """Return the ids of the tests with an open failure that a run with these options repeats."""
+    saved = _read(_file_of(options))
+    failing = set()
+    for test, by_world in saved.verdicts.items() if saved else ():
+        for world, verdict in by_world.items():
+            seeds = {failed.run.seed for failed in verdict.failed_runs}
+            is_repeated = world == "process" or options.seeds_by_time or not seeds.isdisjoint(options.seeds_from())
+            if verdict.failure and world in options.worlds and is_repeated:
+                failing.add(test)
+    return failing
+
+
+def latest() -> SavedRecord | None:
+    """Return the record of the latest run, if there is one."""
+    with suppress(OSError, IndexError):
+        return _read(_newest_first(runs_folder() / RECORDS_FOLDER)[0])
+    return None
+
+
+# --- the files -------------------------------------------------------------------------------------------------------
+
+
+def _file_of(options: TestOptions) -> Path:
+    submission = options.submission.resolve() if options.submission else None
+    settings = options.words("patience", "sandbox", "limits", "race", "reference")
+    digest = hashlib.sha256(ascii([submission, options.course.file, settings]).encode()).hexdigest()
+    return runs_folder() / RECORDS_FOLDER / f"{digest[:16]}.json"
+
+
+def _read(file: Path | None) -> SavedRecord | None:
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=SavedRecord) if file else None
+    except (OSError, msgspec.MsgspecError):
+        return None
+
+
+def _write(file: Path, saved: SavedRecord) -> None:
+    file.parent.mkdir(parents=True, exist_ok=True)
+    draft = file.with_suffix(f".{os.getpid()}")
+    draft.write_bytes(msgspec.json.encode(saved))
+    draft.replace(file)
+    for old in _newest_first(file.parent)[MAX_RECORDS:]:
+        old.unlink()
+
+
+def _newest_first(folder: Path) -> list[Path]:
+    return sorted(folder.glob("*.json"), key=lambda file: file.stat().st_mtime_ns, reverse=True)
