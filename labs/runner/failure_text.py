@@ -4,7 +4,7 @@ import re
 import textwrap
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from rich.console import Console
 from rich.text import Text
@@ -29,6 +29,13 @@ MIN_STORY_ROWS: Final = 4
 _STORY_TIME: Final = re.compile(r" *\d+\.\d+  ")
 
 
+class ShortFailure(NamedTuple):
+    """What a small terminal has room for."""
+
+    evidence: list[Text]
+    commands: list[Text]
+
+
 def notice(attempt: Attempt, label: str = "First failure") -> Text:
     """Return the title and the headline of a failure, to be shown while the run goes on."""
     assert attempt.failure
@@ -48,8 +55,8 @@ def format_full(console: Console, failure: Failure, is_simplified: bool) -> list
     return [*rows, Text(f"files   {display_path(Path(failure.folder))}")]
 
 
-def format_shortened(console: Console, failure: Failure, room: Room, commands: list[Text]) -> list[Text]:
-    """Return the parts of a failure that fit into the room, followed by `commands` if they fit, too.
+def format_shortened(console: Console, failure: Failure, room: Room, commands: list[Text]) -> ShortFailure:
+    """Return the parts of a failure that fit into the room, and its `commands` if they fit, too.
 
     The parts get their rows in the order of their importance. That differs from their order on the screen.
     """
@@ -68,7 +75,7 @@ def format_shortened(console: Console, failure: Failure, room: Room, commands: l
     other_rules = room.take(_rows(console, "\n".join(failure.rules[1:]))) if rule else []
     logs = room.take(_logs(console, failure))
     table = room.take(_section(console, failure.table))
-    return [*message, *where, *rule, *other_rules, *hint, *waits, *story, *logs, *table, *commands]
+    return ShortFailure([*message, *where, *rule, *other_rules, *hint, *waits, *story, *logs, *table], commands)
 
 
 def _cut_middle(message: list[Text], rows: int) -> list[Text]:

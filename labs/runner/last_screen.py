@@ -161,7 +161,8 @@ class LastScreen:
         others = failure_text.format_others(console, self._failed)
         whole = failure_text.format_full(console, failure, self._is_simplified)
         searches = self._steps.searches(self._item(attempt), failure, attempt.world)
-        commands = [*self._tools(failure), *self._replay(failure), *searches]
+        tools = [Text(f"{label:7} {command}") for label, command in self._tools(failure).items()]
+        commands = [*tools, *self._replay(failure), *searches]
         foot = [*self._warnings(attempt), *self._page(attempt), *commands]
         details = [*others, Text(), *self._status(), Text(), Text(attempt.title, "bold"), *whole, *foot]
         if self._options.watched:
@@ -179,13 +180,14 @@ class LastScreen:
         status = room.take_all(self._short_status())
         title = room.take_all(self._title(attempt))
         warnings = room.take_all(self._warnings(attempt))
-        tools = [*self._tools(failure), Text("Scroll up for all details.", "dim")]
+        tools = [Text(f"{label}: {command}") for label, command in self._tools(failure).items()]
+        tools.append(Text("Scroll up for all details.", "dim"))
         tools = [] if is_watched else room.take_all(side_by_side(tools, self._console.width))
         commands = searches or ([] if is_watched else self._replay(failure))
-        evidence = failure_text.format_shortened(self._console, failure, room, commands)
+        evidence, commands = failure_text.format_shortened(self._console, failure, room, commands)
         page = room.take(self._page(attempt))
         gap = room.take([Text()])
-        return [*status, *gap, *title, *evidence, *warnings, *page, *tools]
+        return [*status, *gap, *title, *evidence, *warnings, *page, *commands, *tools]
 
     def _room(self) -> Room:
         return Room(self._console.height - RESERVED_ROWS, self._console.width)
@@ -221,7 +223,7 @@ class LastScreen:
         is_elsewhere = self._unfinished_before(attempt) or (self._lower and self._lower.failure())
         return [] if is_elsewhere or self._item(attempt).is_generated else self._steps.page(attempt.lab, attempt.stage)
 
-    def _tools(self, failure: Failure) -> list[Text]:
+    def _tools(self, failure: Failure) -> dict[str, str]:
         return self._steps.tools(failure, self._run.folder)
 
     def _replay(self, failure: Failure) -> list[Text]:

@@ -35,16 +35,13 @@ class NextSteps:
         page = Path(self._options.submission or "", self._options.course.known[lab].package, "README.md")
         return [Text(f"read    stage {stage} in {display_path(page)}")] if stage and os.path.isfile(page) else []
 
-    def tools(self, failure: Failure, folder: Path) -> list[Text]:
-        """Return the commands for the diagram and the debugger. `folder` is that of the run."""
+    def tools(self, failure: Failure, folder: Path) -> dict[str, str]:
+        """Return the commands for the diagram and the debugger, by their labels. `folder` is that of the run."""
         if self._options.out:  # the plain commands would take the latest run in `runs`
             show, debug = f"{command()} show {shlex.quote(display_path(folder))}", failure.debug
         else:
             show, debug = f"{command()} show", f"{command()} debug"
-        lines = [Text(f"diagram {show}")]
-        if failure.debug:
-            lines.append(Text(f"debug   {debug}"))
-        return lines
+        return {"diagram": show, "debug": debug} if failure.debug else {"diagram": show}
 
     def searches(self, test: GradedItem, failure: Failure, world: str) -> list[Text]:
         """Return the commands that look for the cause of a failure in real processes."""

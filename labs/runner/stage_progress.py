@@ -1,12 +1,12 @@
 """The state of each stage of a lab, in one row such as `stages 1-5 pass   > stage 6: 14 passed, 4 failed   7 fails`.
 
 The row also has the stages that the run has left out, from the record of earlier runs. If the code has changed since
-then, their verb is in the past tense. A stage is missing if nothing in it fails, but some of its tests have never run.
+then, the row says "before". A stage is missing if nothing in it fails, but some of its tests have never run.
 """
 
 from collections.abc import Collection, Iterable
 from itertools import groupby
-from typing import Final, Literal
+from typing import Final, Literal, get_args
 
 from rich.text import Text
 
@@ -17,8 +17,8 @@ from labs.runner.open_failures import Record
 from labs.runner.screen_rows import side_by_side
 from labs.scoring.results import TestResult
 
-State = Literal["fails", "failed", "unknown", "passed", "passes"]
-WORST_FIRST: Final[tuple[State, ...]] = ("fails", "failed", "unknown", "passed", "passes")
+State = Literal["fails", "failed before", "unknown", "passed before", "passes"]
+WORST_FIRST: Final[tuple[State, ...]] = get_args(State)
 """A stage has the first of these states that one of its tests has."""
 _PLURALS: Final = {"fails": "fail", "passes": "pass"}
 _STYLES: Final = {"fails": "red", "passes": "green"}
@@ -38,10 +38,10 @@ def _state(test: GradedItem, record: Record, worlds: Collection[str]) -> State:
     if record.failing_world(test):
         return "fails"
     if any(verdict.failure for verdict in verdicts):
-        return "failed"
+        return "failed before"
     if all(verdict.passes(record.code(test)) for verdict in verdicts):
         return "passes"
-    return "passed" if all(verdict.code for verdict in verdicts) else "unknown"
+    return "passed before" if all(verdict.code for verdict in verdicts) else "unknown"
 
 
 def rows(lab: Lab, states: dict[int, State], current: int, results: list[TestResult], width: int) -> list[Text]:

@@ -1,62 +1,288 @@
-"""A run says what has changed, and compares only what can be compared."""
+"""A failure stays open until its run passes, and a run says what has changed.
 
-import os
-from itertools import count
+The runner of the simulation and the record are real. Only the workers are not: a `Solution` says which runs fail.
+"""
+
 from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
 
 import pytest
+from hypothesis import Phase, settings
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
 
 from labs.course import inherited_course
-from labs.runner import result_changes
+from labs.runner import open_failures, run_suites
+from labs.runner.built_programs import Program
+from labs.runner.code_versions import CodeVersions
+from labs.runner.graded_item import WorldReport
+from labs.runner.in_simulation import SimRunner
+from labs.runner.next_steps import NextSteps
+from labs.runner.open_failures import Record, SimRun, failing_tests
 from labs.runner.options import TestOptions as Options
-from labs.scoring.results import Attempt, Failure
-from labs.scoring.server_errors import with_server_error
+from labs.runner.parametrization import RunVariant, blank_attempt
+from labs.runner.pytest_plugin import _fill_in
+from labs.runner.selection import select
+from labs.scoring.results import Failure
+from labs.simulation.one_run import Outcome
 from labs.traces.findings import Finding
+from tests.commands import planted
 
-UNCHANGED = "Since the last run: nothing fixed, nothing newly failing."
+COURSE = inherited_course()
+TESTS = select(COURSE, ["pbservice"], search=True)
+SWEEP = next(test for test in TESTS if test.grade.episodes)
+GENERATED = next(test for test in TESTS if test.is_generated)
+EPISODES = ["ck:pb-1:Put:reply:1:held:wait", "ck:pb-1:Put:request:1:held:wait"]
+SEEDS_IN_TIME = 3
+
+
+class Solution(NamedTuple):
+    """A version of the code. A whole seed includes only the first of `EPISODES`."""
+
+    failing: frozenset = frozenset()
+    error: str = "KeyError"
+    has_episodes: bool = True
+
+    def outcome(self, seed, episode):
+        for tried in [episode] if episode else ["", EPISODES[0]]:
+            if (seed, tried) in self.failing and (self.has_episodes or not episode):
+                return Outcome(seed, "failed", self.error, Finding(self.error), episode=tried, triggered=True)
+        return Outcome(seed, "passed", real_seconds=1.0, triggered=self.has_episodes)
+
+
+def failing(*runs, **more):
+    return Solution(frozenset(SimRun(*run) if isinstance(run, tuple) else SimRun(run) for run in runs), **more)
+
+
+class Student:
+    """Edits a solution, and runs one test on it."""
+
+    def __init__(self, folder, patch):
+        self.folder = folder
+        self.solution = Solution()
+        self.simulated = []
+        patch.setattr(open_failures, "runs_folder", lambda: folder)
+        patch.setattr(CodeVersions, "of", lambda *_: str(hash(self.solution)))
+
+    def test(self, solution=None, world="sim", test=SWEEP, fails=False, **chosen):
+        """Return the status and the changes. `fails` decides a run in real processes."""
+        self.solution = solution or self.solution
+        options = Options(course=COURSE, world=world, **chosen)
+        self.record = Record(options)
+        self.simulated = []
+        if world == "sim":
+            report = self._simulate(options, test.for_episode(options.episode))
+        else:
+            report = WorldReport("failed", 1, [1], Failure("wrong", 1, "", "")) if fails else WorldReport("passed", 1)
+        self.attempt = blank_attempt(options, test, RunVariant(world))
+        _fill_in(self.attempt, report, 0.0)
+        self.advice = lambda: "\n".join(
+            line.plain for line in NextSteps(options, self.record).open_failure(test, world)
+        )
+        return report.status, *self.record.add_results([(test, [self.attempt])])
+
+    def _simulate(self, options, test):
+        runner = SimRunner(self, options, 1)
+        runner._workers, runner.more_seconds = self, SEEDS_IN_TIME - 1
+        return runner.run(test, options.seeds_from(), self.folder / "run")
+
+    def get(self, package, world):
+        return Program()
+
+    def run(self, job):
+        for seed in job.seeds:
+            outcome = self.solution.outcome(seed, job.episode)
+            self.simulated.append((SimRun(seed, job.episode), outcome))
+            yield outcome
+            if outcome.is_wrong:
+                return
+
+    def run_jobs(self, jobs):
+        return ((job, outcome) for job in jobs for outcome in self.run(job))
 
 
 @pytest.fixture
-def run(tmp_path, monkeypatch):
-    """Record a run of one test, which passes or ends with `error` after `seeds` seeds. Return the first line."""
-    monkeypatch.setattr(result_changes, "runs_folder", lambda: tmp_path)
-    numbers = count()
-
-    def run(error="", seeds=1, test="a", world="sim", **options):
-        attempt = Attempt(test, test, "A", "paxos", "lab2", world, 1, "failed" if error else "passed", seeds)
-        attempt.failure = Failure(error, seeds, "", "", finding=with_server_error(Finding(), error)) if error else None
-        number = next(numbers)
-        (folder := tmp_path / str(number)).mkdir()
-        sentence = result_changes.record(Options(course=inherited_course(), **options), [attempt], folder)
-        for file in folder.iterdir():
-            os.utime(file, (number, number))
-        return sentence.partition("\n")[0]
-
-    return run
+def student(tmp_path, monkeypatch):
+    return Student(tmp_path, monkeypatch)
 
 
-def test_a_fix_that_uncovers_another_mistake_is_a_change(run):
-    assert run("panic: Get is still to be written: p/client.go") == ""
-    assert run("KeyError") == ""
-    assert run("KeyError") == UNCHANGED
-    assert run("TypeError").endswith(": 1 failing differently.")
-    assert run(test="of another stage") == ""
-    assert run().endswith(": 1 fixed.")
-    assert run() == ""
-    assert run("KeyError").endswith(": 1 newly failing.")
+def test_a_fix_that_uncovers_another_mistake_is_a_change(student):
+    assert student.test(failing(1, error="panic: Get is still to be written: p/client.go")) == ("failed",)
+    assert student.test(failing(1)) == ("failed",)
+    assert student.test() == ("failed", "failing as before")
+    assert student.test(failing(1, error="TypeError")) == ("failed", "failing differently")
+    assert student.test(Solution()) == ("passed", "fixed")
+    assert student.test() == ("passed",)
+    assert student.test(failing(2)) == ("failed", "newly failing")
 
 
-def test_other_seeds_neither_break_nor_fix_a_test(run):
-    run(seeds=3)
-    assert run("rare", seeds=7) == "Since the last run: 1 failing with a new seed."
-    assert run(seed=6) == ""
-    assert run(seed=7) == "Since the last run: 1 fixed."
+def test_other_seeds_neither_break_nor_fix_a_test(student):
+    assert student.test(failing(7)) == ("passed",)
+    assert student.test(seeds=9) == ("failed", "failing with a new seed")
+    assert student.test(Solution(), seed=6) == ("passed",)
+    assert "seed 7" in student.advice()
+    assert student.test(seed=7) == ("passed", "fixed")
+    assert not student.advice()
 
 
-@pytest.mark.parametrize(
-    "other", [{"submission": Path("x")}, {"world": "process"}, {"patience": 2}, {"out": Path("x")}]
-)
-def test_runs_with_other_settings_are_not_compared(run, other):
-    run("KeyError")
-    assert run(**other) == ""
-    assert run("KeyError") == UNCHANGED
+def test_a_typo_does_not_erase_a_rare_seed(student):
+    student.test(failing(184), seed=184)
+    student.test(failing(1, 184, error="NameError"))
+    assert student.test(failing(184, error="another version"))[0] == "failed"
+    assert student.attempt.failed_seeds == [184]
+
+
+def test_seeds_that_passed_before_a_failure_are_closed(student):
+    student.test(failing(1))
+    student.test(failing(2))
+    assert student.test(Solution(), seed=2) == ("passed", "fixed")
+
+
+def test_an_episode_runs_again_although_its_seed_no_longer_includes_it(student):
+    student.test(failing((1, EPISODES[1])), seed=1, episode=EPISODES[1])
+    for chosen in ({}, {"seed": 1}, {"seeds": 5}):
+        assert student.test(**chosen)[0] == "failed"
+        assert student.attempt.failure.episode == EPISODES[1]
+
+
+def test_if_an_episode_is_no_longer_triggered_its_whole_seed_runs(student):
+    student.test(failing((184, EPISODES[0])), seed=184)
+    assert student.test(failing(184, has_episodes=False))[0] == "failed"
+    assert student.test(Solution(has_episodes=False)) == ("passed", "fixed")
+
+
+def test_going_back_to_code_that_has_failed_repeats_its_seed(student):
+    student.test(failing(184), seed=184)
+    assert student.test(Solution()) == ("passed", "fixed")
+    student.test()
+    assert SimRun(184) not in dict(student.simulated)
+    assert student.test(failing(184))[0] == "failed"
+
+
+def test_a_flaky_test_is_not_fixed_until_the_code_changes(student):
+    student.test(world="process", fails=True)
+    assert student.test(world="process") == ("passed",)
+    assert "--for 2m" in student.advice()
+    student.test()
+    assert "in real processes" in student.advice()
+    assert student.test(Solution(error="edited"), world="process") == ("passed", "fixed")
+
+
+def test_a_test_that_fails_in_the_simulation_is_not_fixed_in_real_processes(student):
+    student.test(world="process", fails=True)
+    student.test(failing(2))
+    assert student.test(world="process") == ("passed",)
+    assert "seed 2" in student.advice()
+
+
+def test_a_failure_from_another_terminal_is_neither_lost_nor_closed(student):
+    student.test(failing(1))
+    student.test(failing(184), seed=2)
+    slow_run, passed = Record(Options(course=COURSE, world="sim")), student.attempt
+    student.test(seed=184)
+    assert slow_run.add_results([(SWEEP, [passed])]) == {}
+    assert slow_run.verdict(SWEEP, "sim").open_runs == [SimRun(184)]
+
+
+@pytest.mark.parametrize("other", [{"world": "process"}, {"patience": 2}, {"out": Path("x")}])
+def test_runs_with_other_settings_are_not_compared(student, other):
+    student.test(failing(1))
+    assert student.test(Solution(), **other) == ("passed",)
+    assert student.test(failing(1)) == ("failed", "failing as before")
+
+
+def test_a_watch_begins_with_the_failures_that_it_repeats(student):
+    student.test(failing(184), seed=184)
+    assert failing_tests(Options(course=COURSE, world="sim")) == {SWEEP.id}
+    assert not failing_tests(Options(course=COURSE, world="sim", seed=1))
+    assert not failing_tests(Options(course=COURSE, world="process"))
+
+
+def test_a_generated_scenario_is_selected_while_its_failure_is_open(student):
+    options = Options(("pbservice",), course=COURSE, world="sim")
+    student.test(failing(5), test=GENERATED, seed=5)
+    assert GENERATED in run_suites.selected(options)
+    student.test(Solution(), test=GENERATED)
+    assert GENERATED not in run_suites.selected(options)
+
+
+def test_a_damaged_record_is_an_empty_one_and_old_records_go(student, monkeypatch):
+    monkeypatch.setattr(open_failures, "MAX_RECORDS", 2)
+    for patience in (2, 3, 1):
+        student.test(failing(1), patience=patience)
+    first, second = (student.folder / open_failures.RECORDS_FOLDER).iterdir()
+    first.write_text("{")
+    second.write_text("[]")
+    assert student.test() == ("failed",)
+
+
+def test_an_edit_changes_the_version_of_its_service_and_of_those_above(tmp_path):
+    planted("lab1_pbservice", "Gets do not ask the backup", tmp_path)
+    tests = select(COURSE, ["viewservice"])[0], SWEEP
+
+    def changed_by(name):
+        before = [CodeVersions(COURSE, tmp_path).of(test) for test in tests]
+        with (tmp_path / "lab1_pbservice" / name).open("a") as file:
+            file.write("# edited\n")
+        return [CodeVersions(COURSE, tmp_path).of(test) != old for test, old in zip(tests, before, strict=True)]
+
+    assert changed_by("viewservice/server.py") == [True, True]
+    assert changed_by("pbservice/server.py") == [False, True]
+    assert changed_by("debug.log") == [False, False]
+
+
+RUNS = st.builds(SimRun, st.sampled_from([1, 2, 5, 184]), st.sampled_from(["", *EPISODES]))
+SOLUTIONS = st.builds(Solution, st.frozensets(RUNS, max_size=3), st.sampled_from(["KeyError", "NameError"]))
+SEEDS = st.sampled_from([{}, {}, {"seeds": 6}, {"seed": 1}, {"seed": 5}, {"seed": 184}])
+
+
+class Debugging(RuleBasedStateMachine):
+    """A student goes back and forth between a few versions of the code, and tests them with any options."""
+
+    def __init__(self):
+        super().__init__()
+        self.scratch, self.patch = TemporaryDirectory(), pytest.MonkeyPatch()
+        self.student = Student(Path(self.scratch.name), self.patch)
+        self.failed_solutions, self.failed_runs, self.open_runs = set(), set(), set()
+
+    def teardown(self):
+        self.patch.undo()
+        self.scratch.cleanup()
+
+    @initialize(solutions=st.lists(SOLUTIONS, min_size=3, max_size=3))
+    def begin(self, solutions):
+        self.solutions = [*solutions, Solution()]
+
+    @rule(version=st.integers(0, 3), fails=st.booleans())
+    def run_in_processes(self, version, fails):
+        self.check(self.student.test(self.solutions[version], world="process", fails=fails))
+
+    @rule(version=st.integers(0, 3), seeds=SEEDS, episode=st.sampled_from([None, None, *EPISODES]))
+    def simulate(self, version, seeds, episode):
+        solution = self.solutions[version]
+        must_fail = not seeds and not episode and self.open_runs & solution.failing
+        result = self.student.test(solution, episode=episode, **seeds)
+        for run, outcome in self.student.simulated:
+            if outcome.is_wrong:
+                self.open_runs.add(SimRun(outcome.seed, outcome.episode))
+                self.failed_runs |= self.open_runs
+            else:
+                self.open_runs.discard(run)
+        self.check(result)
+        assert not must_fail or result[0] == "failed"
+        if "fixed" in result:
+            assert not self.open_runs
+            assert seeds or episode or not self.failed_runs & solution.failing
+
+    def check(self, result):
+        if result[0] == "failed":
+            self.failed_solutions.add(self.student.solution)
+        elif self.student.solution in self.failed_solutions:
+            assert "fixed" not in result
+            assert self.student.advice()
+
+
+def test_code_that_still_fails_never_counts_as_fixed(effort):
+    size = settings(max_examples=20 * effort, stateful_step_count=12, phases=[Phase.generate])
+    run_state_machine_as_test(Debugging, settings=size)

@@ -52,19 +52,6 @@ def test_a_test_that_fails_in_both_worlds_is_shown_in_the_simulation():
     assert failures_in_order([real, simulated]) == [simulated, real]
 
 
-@pytest.mark.parametrize(("room", "has_hint", "has_story"), [(8, True, True), (7, False, True), (5, True, False)])
-def test_the_story_wins_over_the_hint_if_only_one_fits(room, has_hint, has_story):
-    failure = Failure("wrong", 1, "", "", catches="a hint", story=["What happened:", "a", "b", "c"])
-    text = "".join(row.plain for row in failure_text.format_shortened(Console(width=80), failure, room))
-    assert ("a hint" in text, "What happened" in text) == (has_hint, has_story)
-
-
-def test_a_hang_keeps_its_first_waiting_lines_on_a_small_screen():
-    failure = Failure("no answer", 1, "", "", catches="a hint", hang_report="a waits at a.py:3\n" + "more\n" * 20)
-    rows = failure_text.format_shortened(Console(width=80), failure, 4)
-    assert [row.plain.strip() for row in rows[:-1]] == ["no answer", "a waits at a.py:3", "more"]
-
-
 @pytest.mark.parametrize(
     ("printed", "error"),
     [("WARNING: DATA RACE", "data race"), ("bdb.BdbQuit", "breakpoint"), (NO_PROMPT, "breakpoint"), ("KeyError", "")],

@@ -27,7 +27,9 @@ def is_visible(lab, mistake):
     runs_folder().mkdir(exist_ok=True)
     with TemporaryDirectory(prefix="", dir=runs_folder()) as folder:
         plant(mistake, reference_of(lab), Path(folder))
-        screen = last_screen(root(), "test", test.key, "--world=sim", "--seeds=50", "--submission", display_path(folder))
+        screen = last_screen(
+            root(), "test", test.key, "--world=sim", "--seeds=50", "--submission", display_path(folder)
+        )
     (attempt,) = read_attempts(runs_folder() / "latest" / ATTEMPTS_FILE)
     message = without_traceback(attempt.failure.message).replace(f"{root()}/", "")
     parts = message, "".join(attempt.failure.story)

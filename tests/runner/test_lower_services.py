@@ -1,0 +1,87 @@
+"""If a service fails, the last screen looks at the services that it uses."""
+
+import json
+import shutil
+
+import pytest
+
+from labs.course import inherited_course
+from labs.runner import lower_services, open_failures
+from labs.runner.lower_services import LowerServices
+from labs.runner.open_failures import Record
+from labs.runner.options import TestOptions as Options
+from labs.runner.selection import select
+from labs.scoring.results import Failure
+from labs.traces.findings import Finding, UnwrittenCode
+from tests.commands import ROOT, lab, planted
+from tests.stages.solutions import course_of, write_solution
+
+COURSE = inherited_course()
+SUITES = {suite.name: suite for suite in COURSE.suites}
+WRONG = Failure("wrong", 1, "", "")
+UNWRITTEN = Failure("", 1, "", "", finding=Finding(unwritten=UnwrittenCode("it", "a.py")))
+
+
+@pytest.fixture(autouse=True)
+def _own_record(tmp_path, monkeypatch):
+    monkeypatch.setattr(open_failures, "runs_folder", lambda: tmp_path / "runs")
+
+
+def below(suite, results=(), **chosen):
+    """Return the services below a suite, after the tests of the targets in `results` have passed or failed."""
+    options = Options(course=COURSE, **chosen)
+    record = Record(options)
+    for target, failure in dict(results).items():
+        for test in select(COURSE, [target]):
+            record.add_first_seed(test, failure)
+    return LowerServices(options, SUITES[suite], record)
+
+
+def names(suites):
+    return [suite.name for suite in suites]
+
+
+def test_a_service_is_below_another_only_if_that_uses_it():
+    assert names(COURSE.suites_below(SUITES["shardkv"])) == ["paxos", "paxosrsm", "shardmaster"]
+    assert not COURSE.suites_below(SUITES["paxos"])
+
+
+def test_the_lowest_failure_is_named():
+    lower = below("shardkv", {"shardmaster::test_move": WRONG, "lab2::stage2": WRONG})
+    assert (lower.failure().test.suite.name, lower.failure().headline) == ("paxos", "wrong")
+
+
+def test_a_service_that_has_passed_or_was_never_begun_is_not_mentioned():
+    assert names(below("kvpaxos", {"lab2::stage1": None}).not_passed()) == ["paxos", "paxosrsm"]
+    lower = below("kvpaxos", {"paxos": None, "paxosrsm": UNWRITTEN})
+    assert (lower.not_passed(), lower.failure()) == ([], None)
+
+
+def test_the_given_lab_2_is_not_the_students_concern(tmp_path):
+    shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine/lab3_shardkv")
+    assert names(below("shardkv", submission=tmp_path / "mine").not_passed()) == ["shardmaster"]
+
+
+def test_code_for_the_sandbox_is_never_simulated():
+    below("pbservice", sandbox=True).simulate_first_stages(pytest.fail)
+
+
+@pytest.mark.slow
+def test_a_failing_log_does_not_hide_the_wrong_paxos_below_it(tmp_path, monkeypatch):
+    monkeypatch.setattr(lower_services, "MAX_SECONDS", 100.0)
+    planted("lab2_kvpaxos", "half of the peers are a majority", tmp_path / "mine")
+    lower = below("kvpaxos", {"paxosrsm": WRONG}, submission=tmp_path / "mine")
+    lower.simulate_first_stages(str)
+    assert lower.failure().test.suite.name == "paxos"
+    below("kvpaxos", submission=tmp_path / "mine").simulate_first_stages(pytest.fail)  # the result is recorded
+
+
+@pytest.mark.slow
+def test_the_screen_names_the_lower_service_and_the_results_do_not(tmp_path):
+    write_solution(course_of(), "lab1", 1, tmp_path / "mine")
+    shutil.copytree(ROOT / "lab1_pbservice/pbservice", tmp_path / "mine/lab1_pbservice/pbservice", dirs_exist_ok=True)
+    words = "test", "pbservice::test_data_survives_the_primary", "--world=sim", "--seed=1", "--json=result.json"
+    done = lab(*words, "--submission=mine", "--out=run", folder=tmp_path, status=1)
+    assert "The cause may be in viewservice" in done.stdout
+    assert "test viewservice --submission mine --world sim\n" in done.stdout
+    assert [test["suite"] for test in json.loads((tmp_path / "result.json").read_text())["tests"]] == ["pbservice"]
