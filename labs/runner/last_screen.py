@@ -155,7 +155,8 @@ class LastScreen:
         assert failure
         head = [*self._status(), Text(), *self._title(attempt)]
         if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
-            foot = [*self._unfinished_before(attempt), *self._page(attempt), *self._replay(failure)]
+            where = self._unfinished_before(attempt) or self._steps.unwritten_below(self._item(attempt), failure)
+            foot = [*(where or self._page(attempt)), *self._replay(failure)]
             self._print([Text(), *head, Text(failure_text.INDENT + line), *foot])
             return
         others = failure_text.format_others(console, self._failed)

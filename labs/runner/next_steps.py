@@ -71,6 +71,15 @@ class NextSteps:
             return [Text(advice, "yellow"), Text(f"test    {self._test_command(names, self._options.world)}")]
         return []
 
+    def unwritten_below(self, test: GradedItem, failure: Failure) -> list[Text]:
+        """If a test has reached unwritten code in the folder of a lower service, lead to that service."""
+        code = failure.finding.unwritten
+        for lower in self._options.course.suites_below(test.suite):
+            if code and lower.name in Path(code.file).parts:
+                advice = Text(f"That is in {lower.name}, which {test.suite.name} uses. Begin there:", "bold yellow")
+                return [advice, Text(f"test    {self._test_command([lower.name], self._options.world)}", "bold")]
+        return []
+
     def earlier_stage(self, lab: str, stage: int) -> list[Text]:
         """Lead to a stage that a run in real processes has not finished."""
         line = Text(f"But test stage {stage} first, because it has not finished:", "yellow")

@@ -17,7 +17,7 @@ from labs.runner.parametrization import blank_attempts
 from labs.runner.selection import select
 from labs.scoring.results import Failure
 from labs.support.paths import root
-from labs.traces.findings import Finding
+from labs.traces.findings import Finding, UnwrittenCode
 
 COURSE = inherited_course()
 GO = root() / "tests/go/solution"
@@ -108,6 +108,13 @@ def test_stages_that_a_run_leaves_out_keep_their_state_and_show_its_age(show):
 
 def test_a_stage_of_which_only_some_tests_have_run_has_no_state(show):
     assert "stage" not in show("viewservice::test_first_primary")
+
+
+@pytest.mark.parametrize(("folder", "is_below"), [("shardmaster", True), ("shardkv", False)])
+def test_unwritten_code_of_a_lower_service_leads_to_that_service(show, folder, is_below):
+    finding = Finding(unwritten=UnwrittenCode("it", f"lab3_shardkv/{folder}/server.py"))
+    visible = show("lab3::stage5", in_stages(5), {"finding": finding})
+    assert ("./lab test shardmaster --world sim" in visible, "read    stage 5" in visible) == (is_below, not is_below)
 
 
 def test_a_stage_with_an_open_failure_is_not_said_to_pass(show):
