@@ -12,6 +12,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final, get_args
 
+from msgspec.structs import replace
 from rich.console import Console
 from rich.text import Text
 
@@ -132,6 +133,10 @@ class LastScreen:
         if not self._run.interrupted:
             self._lower.simulate_first_stages(progress)
 
+    @property
+    def _lower_fails(self) -> bool:
+        return bool(self._lower and self._lower.failure())
+
     def _item(self, attempt: Attempt) -> GradedItem:
         return self._items[attempt.item_id]
 
@@ -153,6 +158,8 @@ class LastScreen:
     def _show_failure(self, attempt: Attempt) -> None:
         console, failure = self._console, attempt.failure
         assert failure
+        if self._lower_fails:  # the hint and the rules are about the upper service, which may be correct
+            failure = replace(failure, catches="", rules=[])
         head = [*self._status(), Text(), *self._title(attempt)]
         if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
             where = self._unfinished_before(attempt) or self._steps.unwritten_below(self._item(attempt), failure)
@@ -221,7 +228,7 @@ class LastScreen:
 
     def _page(self, attempt: Attempt) -> list[Text]:
         """Say where to read about the failure's stage, unless the cause may be in any other."""
-        is_elsewhere = self._unfinished_before(attempt) or (self._lower and self._lower.failure())
+        is_elsewhere = self._unfinished_before(attempt) or self._lower_fails
         return [] if is_elsewhere or self._item(attempt).is_generated else self._steps.page(attempt.lab, attempt.stage)
 
     def _tools(self, failure: Failure) -> dict[str, str]:

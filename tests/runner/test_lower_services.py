@@ -83,5 +83,6 @@ def test_the_screen_names_the_lower_service_and_the_results_do_not(tmp_path):
     words = "test", "pbservice::test_data_survives_the_primary", "--world=sim", "--seed=1", "--json=result.json"
     done = lab(*words, "--submission=mine", "--out=run", folder=tmp_path, status=1)
     assert "The cause may be in viewservice" in done.stdout
+    assert "Rule B" not in done.stdout
     assert "test viewservice --submission mine --world sim\n" in done.stdout
     assert [test["suite"] for test in json.loads((tmp_path / "result.json").read_text())["tests"]] == ["pbservice"]
