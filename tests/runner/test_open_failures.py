@@ -146,6 +146,12 @@ def test_an_episode_runs_again_although_its_seed_no_longer_includes_it(student):
         assert student.attempt.failure.episode == EPISODES[1]
 
 
+def test_one_episode_does_not_close_the_failure_of_a_whole_seed(student):
+    student.test(failing(1))
+    assert student.test(failing(1, error="edited"), seed=1, episode=EPISODES[1]) == ("passed",)
+    assert "seed 1" in student.advice()
+
+
 def test_if_an_episode_is_no_longer_triggered_its_whole_seed_runs(student):
     student.test(failing((184, EPISODES[0])), seed=184)
     assert student.test(failing(184, has_episodes=False))[0] == "failed"
@@ -232,9 +238,9 @@ def test_an_edit_changes_the_version_of_its_service_and_of_those_above(tmp_path)
     assert changed_by("debug.log") == [False, False]
 
 
-RUNS = st.builds(SimRun, st.sampled_from([1, 2, 5, 184]), st.sampled_from(["", *EPISODES]))
-SOLUTIONS = st.builds(Solution, st.frozensets(RUNS, max_size=3), st.sampled_from(["KeyError", "NameError"]))
-SEEDS = st.sampled_from([{}, {}, {"seeds": 6}, {"seed": 1}, {"seed": 5}, {"seed": 184}])
+RUNS = st.builds(SimRun, st.sampled_from([1, 2, 184]), st.sampled_from(["", *EPISODES]))
+SOLUTIONS = st.builds(Solution, st.frozensets(RUNS, min_size=1, max_size=2), st.sampled_from(["KeyError", "NameError"]))
+SEEDS = st.sampled_from([{}, {}, {}, {"seeds": 2}, {"seed": 1}, {"seed": 184}, {"seed": 184}])
 
 
 class Debugging(RuleBasedStateMachine):
@@ -258,7 +264,7 @@ class Debugging(RuleBasedStateMachine):
     def run_in_processes(self, version, fails):
         self.check(self.student.test(self.solutions[version], world="process", fails=fails))
 
-    @rule(version=st.integers(0, 3), seeds=SEEDS, episode=st.sampled_from([None, None, *EPISODES]))
+    @rule(version=st.integers(0, 3), seeds=SEEDS, episode=st.sampled_from([None, None, None, EPISODES[1]]))
     def simulate(self, version, seeds, episode):
         solution = self.solutions[version]
         must_fail = not seeds and not episode and self.open_runs & solution.failing
@@ -284,5 +290,5 @@ class Debugging(RuleBasedStateMachine):
 
 
 def test_code_that_still_fails_never_counts_as_fixed(effort):
-    size = settings(max_examples=20 * effort, stateful_step_count=12, phases=[Phase.generate])
+    size = settings(max_examples=20 * effort, stateful_step_count=30, phases=[Phase.generate])
     run_state_machine_as_test(Debugging, settings=size)
