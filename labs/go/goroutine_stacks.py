@@ -7,6 +7,9 @@ A stack has two lines for each function, the innermost first:
             paxos/paxos.go:52 +0x1d
 
 The build gives the files of the solution and of the kit relative paths. Those of Go itself are absolute.
+
+In the simulation, the stack of a goroutine that waits for a mutex goes on with the line "mutex taken by", and with the
+stack that the holder had at that moment.
 """
 
 import linecache
@@ -34,6 +37,8 @@ _MAX_LINE_LENGTH: Final = 1000
 _LOCATION: Final = re.compile(r"\s+(\S.*\.go):(\d{1,9})\b")
 _CONSTRUCTOR: Final = re.compile(r"[\w/]+\.(?:Make|StartServer|New)\w*\s")
 """Matches the name of a function that creates a server or a part of it, by the conventions of the course and of Go."""
+_LOCK_HELPER: Final = re.compile(r"(?:\w+\.)?(?:r?lock|\w*Lock|[aA]cquire\w*)")
+"""Matches the name of a function that only locks for its callers. Its own line would be the same for all of them."""
 _SIMULATION_ACTIVITIES: Final = {"lockstep.nap(": LOOPING, "lockstep.beLate(": "comes late to a Lock"}
 """Maps a function of the simulation to the activity of each goroutine that has this function in its stack."""
 # Each key is a text to look for in a goroutine's first line, which shows its state, and in the function that the
@@ -63,10 +68,15 @@ def goroutines(text: str) -> list[Task]:
 def with_source_lines(tasks: list[Task], source: Path) -> list[Task]:
     """Add the text of each line from the folder `source`. The tasks must be trusted: they could name any file."""
     for task in tasks:
-        task.places = [
-            each._replace(text=linecache.getline(str(source / each.file), each.line).strip()) for each in task.places
-        ]
+        task.places = [with_source_line(each, source) for each in task.places]
+        if task.locked_at:
+            task.locked_at = with_source_line(task.locked_at, source)
     return tasks
+
+
+def with_source_line(place: CodeLine, source: Path) -> CodeLine:
+    """Add the text of a trusted line from the folder `source`."""
+    return place._replace(text=linecache.getline(str(source / place.file), place.line).strip())
 
 
 def format_top_frames(tasks: list[Task]) -> str:
@@ -76,21 +86,33 @@ def format_top_frames(tasks: list[Task]) -> str:
 
 def _goroutine(stack: str) -> Task:
     stack, _, creator = stack.partition("\ncreated by ")
+    stack, _, holder = stack.partition("\nmutex taken by\n")
     state, *lines = stack.split("\n")
-    places, callee = _own_places(lines)
+    places, callee = own_places(lines)
     if not places:  # the stack has no line of the solution, as after `go wg.Done()`, so use the line that started it
         function, _, place = creator.partition("\n")
-        places, _ = _own_places([function.partition(" in goroutine ")[0] + "()", place])
+        places, _ = own_places([function.partition(" in goroutine ")[0] + "()", place])
     activities = [activity for mark, activity in _SIMULATION_ACTIVITIES.items() if mark in stack]
+    if holder:  # the solution may have called something else, such as the Wait of a Cond, which locks again at its end
+        activities.append(LOCKING)
     activities += [activity for mark, activity in _ACTIVITIES.items() if mark in state + callee]
     name = places[-1].function if places else ""
     is_handler = "node.Dispatcher.run(" in stack
     activity = activities[0] if activities else "waits"
     is_main = state.startswith("goroutine 1 ")
-    return Task(name, places[::-1], is_handler, activity, is_main, is_from_start=bool(_CONSTRUCTOR.match(creator)))
+    is_from_start = bool(_CONSTRUCTOR.match(creator))
+    return Task(name, places[::-1], is_handler, activity, is_main, is_from_start, _locked_at(holder))
 
 
-def _own_places(lines: list[str]) -> tuple[list[CodeLine], str]:
+def _locked_at(holder: str) -> CodeLine | None:
+    """Return the solution's line that has taken a mutex. `holder` is the stack of that moment."""
+    places, _ = own_places(holder.split("\n"))
+    while len(places) > 1 and _LOCK_HELPER.fullmatch(places[0].function):
+        del places[0]
+    return places[0] if places else None
+
+
+def own_places(lines: list[str]) -> tuple[list[CodeLine], str]:
     """Return the solution's lines in a stack, the innermost first, and the function that the innermost calls."""
     places: list[CodeLine] = []
     callee = ""

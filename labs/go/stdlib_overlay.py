@@ -2,14 +2,15 @@
 
 The build tag `faketime` of Go's playground stops the clock, and `go build -overlay` replaces a few files for one build.
 With one thread, a goroutine runs until it blocks. So a run depends only on its events and on its random numbers, which
-now come from a seed. The functions whose names begin with "lab" are in `simulation/runtime/lab.go`.
+now come from a seed. The functions whose names begin with "lab" are in the `ADDED_FILES`.
 """
 
 import re
 from pathlib import Path
 from typing import Final, NamedTuple
 
-ADDED_RUNTIME_FILE: Final = Path(__file__).parent / "simulation" / "runtime" / "lab.go"
+ADDED_FILES: Final = ("runtime/lab.go", "runtime/lab_locks.go", "sync/lab.go")
+"""The files that the library gets from the folder `simulation`."""
 _MAX_GO_MINOR: Final = 1000
 """A number greater than the N of any Go 1.N."""
 
@@ -60,6 +61,11 @@ PATCHES: Final = (
     # Count each write instead of locking. The lock would block the signal handler that prints stacks for the watchdog.
     StdlibPatch("runtime/time_fake.go", r"\block\(&faketimeState\.lock\)", "LabPrints++"),
     StdlibPatch("runtime/time_fake.go", r"\bunlock\(&faketimeState\.lock\)", ""),
+    # The stack of a goroutine that waits for a mutex also shows where that mutex was taken.
+    StdlibPatch("sync/mutex.go", r"^(func \(\w+ \*Mutex\) )(Lock|TryLock|Unlock)\(", r"\1lab\2("),
+    StdlibPatch("sync/rwmutex.go", r"^(func \(\w+ \*RWMutex\) )(Lock|RLock|TryRLock|RUnlock)\(", r"\1lab\2("),
+    StdlibPatch("runtime/runtime2.go", r"^\tgcAssistBytes +int64", r"\g<0>; labAwaited uintptr"),
+    StdlibPatch("runtime/traceback.go", r"^func printcreatedby\((\w+) \*g\) \{", r"\g<0> labPrintHolder(\1);"),
     # The harness learns when the program uses a file or a socket, starts another program, or exits.
     StdlibPatch("os/file.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("file", name, 0)'),
     StdlibPatch("os/file.go", r"^func (?:Mkdir|Rename)\((\w+).*\{", r'\g<0> runtime.LabBefore("file", \1, 0);'),
@@ -71,7 +77,7 @@ PATCHES: Final = (
 
 def patched_files(library: Path, version: int) -> dict[Path, bytes]:
     """Return the new content of files in `library`, the folder `src` of Go 1.`version`. Raises `PatchFailed`."""
-    files = {Path("runtime", ADDED_RUNTIME_FILE.name): ADDED_RUNTIME_FILE.read_bytes()}
+    files = {Path(name): (Path(__file__).parent / "simulation" / name).read_bytes() for name in ADDED_FILES}
     for edit in PATCHES:
         if version not in edit.versions:
             continue

@@ -83,11 +83,11 @@ def doing(trick):
     return scenario
 
 
-def line_of(trick):
-    """Return the place of the line in tricks.go that ends with this comment."""
-    lines = (RESTLESS / "src/viewservice/tricks.go").read_text().split("\n")
+def line_of(trick, file="tricks.go"):
+    """Return the place of the line that ends with this comment."""
+    lines = (RESTLESS / "src/viewservice" / file).read_text().split("\n")
     (number,) = (number for number, line in enumerate(lines, 1) if line.endswith(f" // {trick}"))
-    return f"src/viewservice/tricks.go:{number} in "
+    return f"src/viewservice/{file}:{number} in "
 
 
 # --- a seed repeats --------------------------------------------------------------------------------------------------
@@ -265,6 +265,16 @@ def test_wrong_code_is_explained_with_its_line(run, program, trick, status, said
     assert said + line_of(trick) in text
     assert not re.search(r"kit/|0x[0-9a-f]|labs/simulation", text)
     assert not Path(program.folder, "notes.txt").exists()
+
+
+def test_a_goroutine_that_waits_for_a_mutex_shows_the_line_that_took_it(run):
+    hangs = re.findall(r'^\t"(.+)": func', (RESTLESS / "src/viewservice/locks.go").read_text(), re.MULTILINE)
+    assert len(hangs) > 10
+    for hang in hangs:
+        outcome = run(doing(hang))
+        taken_at = set(re.findall(r"the lock was taken at (\S+ in )\S+: \S", outcome.stuck))
+        assert taken_at == {line_of(hang, "locks.go").removeprefix("src/")}, outcome.stuck
+        assert "has not answered Ping: it waits for a mutex" in outcome.stuck, hang
 
 
 @pytest.mark.parametrize(

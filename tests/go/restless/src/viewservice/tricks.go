@@ -160,6 +160,10 @@ func (vs *ViewServer) trick(name string) {
 		syscall.Pipe(ends[:])
 		fmt.Println("blocking")
 		syscall.Read(ends[0], make([]byte, 1)) // block
+	default:
+		if hang := hangs[name]; hang != nil {
+			hang(new(guarded))
+		}
 	}
 }
 

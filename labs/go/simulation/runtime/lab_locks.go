@@ -1,0 +1,115 @@
+// This file remembers where each mutex was taken, for the report of a hang. Go itself keeps no such record.
+//
+// It must not change a run. So it allocates nothing, draws no random numbers, and never makes a stack grow.
+
+package runtime
+
+import (
+	"internal/goarch"
+	"unsafe"
+)
+
+// A labHold is a Lock or RLock that has not been released.
+type labHold struct {
+	mutex     uintptr
+	isReader  bool
+	goroutine uint64
+	callers   [10]uintptr // the innermost first, and then zeros
+}
+
+var (
+	labHolds     [256]labHold // the oldest first. A server seldom holds more than a few, so any further ones are ignored.
+	labHoldCount int
+	labInlined   [32]uintptr
+)
+
+// LabAwait notes the mutex for which the running goroutine may now wait, or 0. It returns the previous one.
+//
+//go:nosplit
+func LabAwait(mutex uintptr) (previous uintptr) {
+	gp := getg()
+	previous, gp.labAwaited = gp.labAwaited, mutex
+	return previous
+}
+
+// LabTake notes that the running goroutine has taken a mutex.
+//
+//go:nosplit
+func LabTake(mutex uintptr, isReader bool) {
+	gp := getg()
+	systemstack(func() {
+		if labHoldCount == len(labHolds) {
+			return
+		}
+		hold := &labHolds[labHoldCount]
+		labHoldCount++
+		*hold = labHold{mutex: mutex, isReader: isReader, goroutine: uint64(gp.goid)}
+		// Following the frame pointers is far quicker than Callers. A processor without them gets no callers.
+		frame := gp.sched.bp
+		for i := 0; i < len(hold.callers) && gp.stack.lo <= frame && frame+2*goarch.PtrSize <= gp.stack.hi; i++ {
+			saved := (*[2]uintptr)(unsafe.Pointer(frame))
+			frame, hold.callers[i] = saved[0], saved[1]
+		}
+	})
+}
+
+// LabRelease forgets the running goroutine's latest hold of a mutex. If it has none, it releases that of another one.
+//
+//go:nosplit
+func LabRelease(mutex uintptr, isReader bool) {
+	gp := getg()
+	systemstack(func() {
+		found := -1
+		for i := labHoldCount - 1; i >= 0; i-- {
+			hold := &labHolds[i]
+			if hold.mutex != mutex || hold.isReader != isReader {
+				continue
+			}
+			if hold.goroutine == uint64(gp.goid) {
+				found = i
+				break
+			}
+			if found < 0 {
+				found = i
+			}
+		}
+		if found >= 0 {
+			copy(labHolds[found:], labHolds[found+1:labHoldCount])
+			labHoldCount--
+		}
+	})
+}
+
+// labHolder returns the oldest reader of a mutex, or else its writer. A writer beside readers only waits for them.
+func labHolder(mutex uintptr) (writer *labHold) {
+	for i := 0; i < labHoldCount; i++ {
+		if hold := &labHolds[i]; hold.mutex == mutex {
+			if hold.isReader {
+				return hold
+			}
+			writer = hold
+		}
+	}
+	return writer
+}
+
+// labPrintHolder continues the stack of a goroutine that waits for a mutex. labs/go/goroutine_stacks.py reads it.
+//
+// A signal handler may call this, and must not allocate. The compiler cannot see that labInlined never has to grow.
+//
+//go:yeswritebarrierrec
+func labPrintHolder(gp *g) {
+	hold := labHolder(gp.labAwaited)
+	if hold == nil {
+		return
+	}
+	print("mutex taken by\n")
+	for _, caller := range hold.callers {
+		labInlined[0] = caller
+		for _, pc := range runtime_expandFinalInlineFrame(labInlined[:1]) {
+			if f := findfunc(pc - 1); f.valid() {
+				printAncestorTracebackFuncInfo(f, pc-1)
+			}
+		}
+	}
+}
