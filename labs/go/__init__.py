@@ -12,6 +12,7 @@ the kit's stand-ins. A build for the simulation also gets the folder `simulation
 * `stdlib_overlay`: The changes to Go's own library in a build for the simulation.
 * `simulated_program`: Describes the result of such a build.
 * `goroutine_stacks`: Reads the stacks of goroutines, in both worlds.
+* `race_reports`: Says which two lines race, from the report of the race detector.
 * `hint_translation`: Adapts the hints of the tests to Go.
 
 The copy must mean the same as the original does under `go test`. So never add a line directive to a file: after one,

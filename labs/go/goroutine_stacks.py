@@ -90,8 +90,7 @@ def _goroutine(stack: str) -> Task:
     state, *lines = stack.split("\n")
     places, callee = own_places(lines)
     if not places:  # the stack has no line of the solution, as after `go wg.Done()`, so use the line that started it
-        function, _, place = creator.partition("\n")
-        places, _ = own_places([function.partition(" in goroutine ")[0] + "()", place])
+        places, _ = own_places(creator_lines(creator))
     activities = [activity for mark, activity in _SIMULATION_ACTIVITIES.items() if mark in stack]
     if holder:  # the solution may have called something else, such as the Wait of a Cond, which locks again at its end
         activities.append(LOCKING)
@@ -110,6 +109,12 @@ def _locked_at(holder: str) -> CodeLine | None:
     while len(places) > 1 and _LOCK_HELPER.fullmatch(places[0].function):
         del places[0]
     return places[0] if places else None
+
+
+def creator_lines(creator: str) -> list[str]:
+    """Turn the text after "created by " into the lines of a stack."""
+    function, _, place = creator.partition("\n")
+    return [function.partition(" in goroutine ")[0] + "()", place]
 
 
 def own_places(lines: list[str]) -> tuple[list[CodeLine], str]:

@@ -11,6 +11,7 @@ from typing import Final, TypeVar
 from labs.cluster import Cluster
 from labs.course.exception_hints import with_error_summary
 from labs.course.tracebacks import ERROR_START, filter_traceback
+from labs.go import race_reports
 from labs.processes import logs
 from labs.traces.events import Event
 from labs.traces.message_bodies import MAX_BODY_LENGTH, truncate_text
@@ -98,8 +99,17 @@ class ClusterLogs:
 
     def last_error(self, name: str, role: str) -> str:
         """Return the error that a server has printed since its last start, or else the end of its log."""
-        _, _, since_start = logs.read_tail(self.files[name], MAX_TAIL_BYTES).rpartition(f": start as {role}\n")
+        since_start = self._since_start(name, role)
         error = ERROR_START.search(since_start)
         if error is None:
             return self.tail(name)
         return with_error_summary(filter_traceback(since_start[error.start() :]).strip())
+
+    def data_race(self, name: str, role: str, source: Path | None) -> str:
+        """Describe the data race that has ended a server in Go, or return "". See `race_reports.summary`."""
+        race = race_reports.summary(name, self._since_start(name, role), source)
+        log = f"{self._folder.name}/{self.files[name].name}"
+        return race and f"{race}\n  Go's whole report is in {log}."
+
+    def _since_start(self, name: str, role: str) -> str:
+        return logs.read_tail(self.files[name], MAX_TAIL_BYTES).rpartition(f": start as {role}\n")[2]

@@ -449,11 +449,18 @@ class ProcessCluster(Cluster):
                 raise attach(error(self._describe_death(name, server)), Subject(servers=(name,)))
 
     def _describe_death(self, name: str, server: Server) -> str:
+        if race := self._logs.data_race(name, server.role, self._trusted_source()):
+            return race
         how = "" if server.process is None else server.process.how
         text = f"{name} ({server.role}) exited unexpectedly: {how}. A server runs until it is killed."
         if server.process is not None and server.process.code == -signal.SIGVTALRM:
             text += f"\n{BLOCKED}"
         return f"{text}\n{self._logs.last_error(name, server.role)}"
+
+    def _trusted_source(self) -> Path | None:
+        """Return the folder of a built program, unless its servers may not choose which files the harness reads."""
+        command = self._fork_server.command
+        return command.folder if command is not None and self._is_trusted else None
 
     def memory(self, name: str) -> int:
         process = self._servers[name].process
@@ -486,9 +493,8 @@ class ProcessCluster(Cluster):
 
     async def _examine(self, name: str) -> Snapshot:
         snapshot = await self.snapshot(name)
-        command = self._fork_server.command
-        if command is not None and snapshot.state == "running":
-            source = command.folder if self._is_trusted else None
+        if self._fork_server.command is not None and snapshot.state == "running":
+            source = self._trusted_source()
             send = self._running(name).signal
             snapshot = await stack_snapshots.take_if_supported(send, self.net / name, self.patience, source)
         snapshot.is_starting = self.running(name) and self._servers[name].endpoint is None

@@ -9,6 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from common.mistakes import NO_PROMPT
+from labs.go import race_reports
 from labs.traces.findings import Finding, UnwrittenCode
 
 _STUB: Final = re.compile(r": (?P<what>[\w. ]{1,80}) is still to be written: (?P<file>[\w/]+\.\w+)")
@@ -26,7 +27,8 @@ def with_server_error(finding: Finding, message: str) -> Finding:
         return replace(finding, server_error="unwritten", unwritten=code)
     if NO_PROMPT in message or "bdb.BdbQuit" in message:
         return replace(finding, server_error="breakpoint")
-    return replace(finding, server_error="data race" if "WARNING: DATA RACE" in message else "")
+    is_race = race_reports.SUMMARY_MARK in message or race_reports.REPORT_START in message
+    return replace(finding, server_error="data race" if is_race else "")
 
 
 def find_unimplemented(message: str) -> UnwrittenCode | None:

@@ -36,3 +36,20 @@ def test_a_message_begins_with_the_innermost_line():
 
 def test_a_text_that_was_cut_anywhere_can_be_read():
     assert {len(goroutine_stacks.goroutines(TEXT[:end])) for end in range(len(TEXT))} == {0, 1}
+
+
+def test_a_waiting_goroutine_has_the_line_that_took_its_mutex_and_not_that_of_a_helper():
+    holder = """mutex taken by
+sync.(*Mutex).Lock(...)
+\t/usr/lib/go/src/sync/lab.go:21 +0x5
+labs/src/paxos.(*Paxos).lock(...)
+\tsrc/paxos/paxos.go:20 +0x1d
+labs/src/paxos.(*Paxos).unblock(...)
+\tsrc/paxos/paxos.go:31 +0x1d
+labs/src/paxos.(*Paxos).Start(...)
+\tsrc/paxos/paxos.go:40 +0x1d
+"""
+    (task,) = goroutine_stacks.goroutines(TEXT.replace("created by", holder + "created by"))
+    assert task.locked_at == CodeLine("src/paxos/paxos.go", 31, "unblock")
+    assert task.places == goroutine_stacks.goroutines(TEXT)[0].places
+    assert task.is_from_start
