@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from labs.cluster import hang_report
+from labs.cluster import hang_report, log_warnings
 from labs.course import given_files
 from labs.course.tracebacks import location_in_log
 from labs.go.hint_translation import translate_hint
@@ -173,7 +173,11 @@ _HARNESS_LOG_LINE: Final = re.compile(r"[\d. ]*---")
 
 
 def log_tails(logs: Mapping[str, str]) -> dict[str, str]:
-    """Return the last lines of each log. Leave out logs in which only the harness wrote."""
+    """Return the last lines of each log. Leave out logs in which only the harness wrote.
+
+    Warnings are left out, too, because a failure lists them once for all servers.
+    """
+    logs = {name: log_warnings.without_warnings(log) for name, log in logs.items()}
     return {
         name: _tail(log.splitlines())
         for name, log in logs.items()

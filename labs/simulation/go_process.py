@@ -18,6 +18,7 @@ import msgspec
 
 from common.snapshot import Task
 from common.wire import LOST, Request, ResponseFrame, request_frame, response_frame
+from labs.cluster import log_warnings
 from labs.go import go_build, goroutine_stacks
 from labs.go.simulated_program import START_TIME_NS, GoProgram, environment
 from labs.simulation import determinism_guard
@@ -329,7 +330,7 @@ class GoProcess(SimProcess):
         self._report_end(f"it called {how}", self._goroutines_in(stack))
 
     def _report_end(self, reason: str, goroutines: list[Task] | None = None) -> None:
-        last_lines = self._last_lines.splitlines()[-MAX_TAIL_LINES:]
+        last_lines = log_warnings.without_warnings(self._last_lines).splitlines()[-MAX_TAIL_LINES:]
         report = f"{reason}{goroutine_stacks.format_top_frames(goroutines or [])}\n"
         self.write(report)
         self.exit_unexpectedly(reason.partition("\n")[0], "\n".join([*last_lines, report]))
