@@ -177,6 +177,29 @@ async def test_the_skeleton_of_2014_runs_without_append(tmp_path):
 
 @pytest.mark.anyio
 @pytest.mark.slow
+async def test_a_clerk_may_return_results_and_other_differences_are_named(tmp_path):
+    mine = shutil.copytree(HERE / "of_2014", tmp_path / "mine")
+    (mine / "src/kvpaxos/kvpaxos.go").write_text("""package kvpaxos
+
+type Clerk struct{ value string }
+
+func StartServer(servers []string, me int) {}
+func MakeClerk(servers []string) *Clerk    { return &Clerk{} }
+
+func (ck *Clerk) Get(key string) string     { return ck.value }
+func (ck *Clerk) Put(key string, value int) {}
+func (ck *Clerk) Append(key any, value string, options ...int) (string, error) { ck.value += value; return "", nil }
+""")
+    async with peers(build_submission(commands(COURSE, mine)[PACKAGE], tmp_path / "builds"), tmp_path) as cluster:
+        clerk = await cluster.clerk("ck", servers=["a"])
+        await clerk.append("k", "v")
+        assert await clerk.get("k") == "v"
+        with pytest.raises(CallRefused, match=r"has Put\(string, int\), but the tests call Put\(key, value string\)"):
+            await clerk.put("k", "v")
+
+
+@pytest.mark.anyio
+@pytest.mark.slow
 async def test_a_stuck_server_shows_its_goroutines_and_warnings_and_goes_on(toy, tmp_path):
     async with peers(toy, tmp_path) as cluster:
         await tell(cluster, "x")
@@ -191,7 +214,7 @@ async def test_a_stuck_server_shows_its_goroutines_and_warnings_and_goes_on(toy,
         assert re.search(
             rf"Start: it waits for a mutex\n +at {place} in lockAgain: .*\n +called from {place} in Start", said
         )
-        assert said.count("paxos.TellArgs.hops is not sent") == cluster.log("a").count("hops") == 1
+        assert said.count("arrive as zero: paxos.TellArgs (hops).") == cluster.log("a").count("hops") == 1
         assert await cluster.call("a", Status(0)) == Decided("told")
         assert not (await cluster.snapshot("a")).tasks, "graded tests would take it for Python, and ask for more"
 
@@ -256,8 +279,11 @@ async def test_a_panic_names_the_students_line(toy, tmp_path):
 async def test_a_race_ends_the_server(tmp_path):
     command = build_submission(commands(COURSE, HERE / "toy")[PACKAGE], tmp_path / "builds", race=True)
     async with peers(command, tmp_path) as cluster:
-        await last_words(cluster, "race")
+        lines = (await last_words(cluster, "race")).split("\n")
+        accesses = {re.sub(r"^(read|write) at src/paxos/paxos.go:\d+ ", "", line) for line in lines[1:3]}
+        assert accesses == {"in Start: px.racy++", "in Start.func1: go func() { px.racy++ }()"}
         assert "DATA RACE" in cluster.log("a")
+        assert "logs/a.log" in lines[3]
 
 
 @pytest.mark.slow

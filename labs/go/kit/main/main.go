@@ -13,6 +13,7 @@ import (
 	"path"
 	"reflect"
 	"runtime"
+	"strings"
 	"sync"
 
 	"labs/kit/internal/node"
@@ -136,34 +137,61 @@ func alone(operation func()) record {
 	return done
 }
 
-// A keyValue is the clerk of a key/value service.
-type keyValue interface {
-	getPut
-	Append(key, value string)
+// mismatch says how a method of the solution differs from the one that the tests call.
+func mismatch(receiver any, name, signature string) error {
+	value := reflect.ValueOf(receiver)
+	owner := wire.Base(value.Type()).Name()
+	if method := value.MethodByName(name); method.IsValid() {
+		found := strings.TrimPrefix(method.Type().String(), "func")
+		return fmt.Errorf("the %s has %s%s, but the tests call %s%s", owner, name, found, name, signature)
+	}
+	return fmt.Errorf("the %s has no method %s%s", owner, name, signature)
 }
 
-type getPut interface {
+// A getter is the clerk of a key/value service. Its Put and Append differ between skeletons, so they are looked up.
+type getter interface {
 	Get(key string) string
-	Put(key, value string)
 }
 
-// withoutAppend says why a clerk has no method Append. A variant can replace it.
-var withoutAppend = "the Clerk has no method Append(key, value string)"
+// withoutAppend says why a clerk has no method Append, if a variant knows that.
+var withoutAppend string
 
-func serveClerk(ck getPut) {
+func serveClerk(ck getter) {
 	handle("Get", func(key string) record {
 		var value string
 		alone(func() { value = ck.Get(key) })
 		return record{"Value", value}
 	})
-	handle("Put", func(key, value string) record { return alone(func() { ck.Put(key, value) }) })
-	handle("Append", func(key, value string) any {
-		appender, canAppend := ck.(keyValue)
-		if !canAppend {
-			return errors.New(withoutAppend)
+	handle("Put", func(key, value string) any { return write(ck, "Put", key, value) })
+	handle("Append", func(key, value string) any { return write(ck, "Append", key, value) })
+}
+
+// write calls Put or Append. Like the tests of the original course, it ignores any results.
+func write(ck getter, name, key, value string) any {
+	method, text := reflect.ValueOf(ck).MethodByName(name), reflect.TypeOf(key)
+	if !method.IsValid() && name == "Append" && withoutAppend != "" {
+		return errors.New(withoutAppend)
+	} else if !method.IsValid() || !takes(method.Type(), text, text) {
+		return mismatch(ck, name, "(key, value string)")
+	}
+	return alone(func() { method.Call([]reflect.Value{reflect.ValueOf(key), reflect.ValueOf(value)}) })
+}
+
+// takes reports whether a function can be called with arguments of these types.
+func takes(function reflect.Type, arguments ...reflect.Type) bool {
+	required := function.NumIn()
+	if function.IsVariadic() {
+		required--
+	}
+	if required != len(arguments) {
+		return false
+	}
+	for i, argument := range arguments {
+		if !argument.AssignableTo(function.In(i)) {
+			return false
 		}
-		return alone(func() { appender.Append(key, value) })
-	})
+	}
+	return true
 }
 
 // serveInstances answers Max and Min with the value that was registered under this name, if it has these methods.

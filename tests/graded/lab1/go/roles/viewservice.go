@@ -1,19 +1,25 @@
 package main
 
 import (
+	"log"
+
 	"labs/kit/internal/node"
 	"labs/viewservice"
 )
 
-type viewServer interface {
+type pingHandler interface {
 	Ping(*viewservice.PingArgs, *viewservice.PingReply) error
+}
+
+type viewServer interface {
+	pingHandler
 	Get(*viewservice.GetArgs, *viewservice.GetReply) error
 }
 
 func init() {
 	role("viewserver", func(struct{}) {
 		// A further parameter is a channel that ends the server. It is nil, so it never closes.
-		vs := construct(viewservice.StartServer, node.Name).(viewServer)
+		vs := asViewServer(construct(viewservice.StartServer, node.Name))
 		handle("Ping", func(me string, viewnum uint) any {
 			var reply viewservice.PingReply
 			err := vs.Ping(&viewservice.PingArgs{Me: me, Viewnum: viewnum}, &reply)
@@ -25,6 +31,17 @@ func init() {
 			return viewOrError(reply.View, err)
 		})
 	})
+}
+
+func asViewServer(server any) viewServer {
+	if server == nil {
+		log.Fatal("cannot start: viewservice.StartServer must return the server, as in the skeleton")
+	} else if _, ok := server.(pingHandler); !ok {
+		log.Fatal("cannot start: ", mismatch(server, "Ping", "(*PingArgs, *PingReply) error"))
+	} else if _, ok := server.(viewServer); !ok {
+		log.Fatal("cannot start: ", mismatch(server, "Get", "(*GetArgs, *GetReply) error"))
+	}
+	return server.(viewServer)
 }
 
 func viewOrError(view viewservice.View, err error) any {

@@ -31,7 +31,7 @@ type shardReporter interface {
 func getShards(kv any) any {
 	reporter, ok := kv.(shardReporter)
 	if !ok {
-		return errors.New("ShardKV has no method GetShards() (int, []ShardInfo), as in the Go skeleton")
+		return mismatch(kv, "GetShards", "() (int, []ShardInfo), as in the Go skeleton")
 	}
 	num, infos := reporter.GetShards()
 	if num < 0 {

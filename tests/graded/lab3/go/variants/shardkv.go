@@ -22,12 +22,13 @@ func init() {
 	})
 	role("clerk", func(args struct{ Masters []string }) {
 		// Since 2025, MakeClerk queries the masters. If they do not answer, the clerk starts, and its operations wait.
-		var ck struct{ keyValue }
+		type Clerk struct{ *shardkv.Clerk }
+		var ck Clerk
 		made := make(chan struct{})
 		clerkBusy.Lock()
 		go func() {
 			defer clerkBusy.Unlock()
-			ck.keyValue = shardkv.MakeClerk(args.Masters)
+			ck.Clerk = shardkv.MakeClerk(args.Masters)
 			close(made)
 		}()
 		select {
