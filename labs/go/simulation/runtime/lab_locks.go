@@ -37,7 +37,7 @@ func LabAwait(mutex uintptr) (previous uintptr) {
 //go:nosplit
 func LabTake(mutex uintptr, isReader bool) {
 	gp := getg()
-	systemstack(func() {
+	systemstack(func() { // this saves the frame pointer in gp.sched
 		if labHoldCount == len(labHolds) {
 			return
 		}
@@ -58,26 +58,24 @@ func LabTake(mutex uintptr, isReader bool) {
 //go:nosplit
 func LabRelease(mutex uintptr, isReader bool) {
 	gp := getg()
-	systemstack(func() {
-		found := -1
-		for i := labHoldCount - 1; i >= 0; i-- {
-			hold := &labHolds[i]
-			if hold.mutex != mutex || hold.isReader != isReader {
-				continue
-			}
-			if hold.goroutine == uint64(gp.goid) {
-				found = i
-				break
-			}
-			if found < 0 {
-				found = i
-			}
+	found := -1
+	for i := labHoldCount - 1; i >= 0; i-- {
+		hold := &labHolds[i]
+		if hold.mutex != mutex || hold.isReader != isReader {
+			continue
 		}
-		if found >= 0 {
-			copy(labHolds[found:], labHolds[found+1:labHoldCount])
-			labHoldCount--
+		if hold.goroutine == uint64(gp.goid) {
+			found = i
+			break
 		}
-	})
+		if found < 0 {
+			found = i
+		}
+	}
+	if found >= 0 {
+		copy(labHolds[found:], labHolds[found+1:labHoldCount])
+		labHoldCount--
+	}
 }
 
 // labHolder returns the oldest reader of a mutex, or else its writer. A writer beside readers only waits for them.
