@@ -46,8 +46,8 @@ class NextSteps:
     def searches(self, test: GradedItem, failure: Failure, world: str) -> list[Text]:
         """Return the commands that look for the cause of a failure in real processes."""
         lines = [Text(SEED_SEARCH_HINT), Text(f"search  {failure.search}")] if failure.search else []
-        is_explained = failure.finding.server_error or self._record.failing_world(test) == "sim"
-        if world == "process" and not is_explained:
+        may_be_race = failure.finding.server_error not in ("unwritten", "breakpoint") and failure.cause != "not loaded"
+        if world == "process" and may_be_race and self._record.failing_world(test) != "sim":
             lines += self.race(test, test.key, RACE_HINT)
         return lines
 

@@ -145,6 +145,7 @@ def test_go_is_led_to_the_race_detector_after_a_stage_and_if_only_real_processes
     assert suggests_race(("process", False), sandbox=True)
     assert suggests_race(("sim", False), ("process", True))
     assert suggests_race(("process", True), ("sim", False))
+    assert suggests_race(("process", True, {"finding": Finding(server_error="data race")}))
     assert not suggests_race(("sim", True))
     assert not suggests_race(("sim", True), ("process", True))
     assert not suggests_race(("process", True, {"finding": Finding(server_error="breakpoint")}))
