@@ -4,6 +4,8 @@
 * `stages`: The steps in which students solve a lab.
 * `editions`: Our labs under the rules of one course, such as EECS 491.
 * `conditions`: Expressions such as `not B12`, which limit a passage of an assignment or a freedom to some courses.
+* `assignment_pages`, `assignment_passages`: The pages of an assignment, and changes of their text for a course.
+* `rule_statements`: Each rule of an assignment in one line, which failures quote.
 * `parameter_validation`: Checks the `[parameters]` of a course against the manifests.
 * `file_imports`, `assertion_rewriting`: Import a lab's files. In tests, `assert` shows the values that it has compared.
 * `helper_imports`: Finds the modules that lie beside a lab's tests.

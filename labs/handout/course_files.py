@@ -14,13 +14,14 @@ import tomli_w
 
 from labs import starter
 from labs.course import COURSE_FILE, Course, built_in_labs, editions, helper_imports
+from labs.course.assignment_pages import has_passages
 from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.handout.guides import for_handout
 from labs.runner.course_overrides import course_tests
 from labs.runner.discovery import graded_items
 from labs.scoring.results import round_points
 from labs.starter import Language
-from labs.starter.adapt_assignments import copy_for, has_passages
+from labs.starter.adapt_assignments import copy_for
 from labs.support.exit_status import BadUsage
 from labs.support.files import copy, copy_all, glob_files
 

@@ -16,6 +16,7 @@ from labs.cluster.grading import grading_info_of
 from labs.course import COURSE_FILE, Course, helper_imports, is_built_in
 from labs.course.file_imports import load_tests
 from labs.course.manifest import MANIFEST_FILE, Lab, Suite, suggestion
+from labs.course.rule_statements import rule_statements
 from labs.course.stages import position_of
 from labs.course.tracebacks import user_traceback
 from labs.runner.graded_item import GradedItem
@@ -59,7 +60,7 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
     file_id = course.id_of_file(content.path)
     replaced = replacements(course, content.suite, content.path)
     lab = course.known[content.suite.lab]
-    dropped = course.dropped_rules(lab)
+    dropped, statements = course.dropped_rules(lab), rule_statements(course, lab)
     for name, value in vars(module).items():
         if name in replaced:
             continue
@@ -77,7 +78,7 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
         else:
             item = GradedItem(name, content.path, value, grade, content.suite, f"{file_id}::{name}", marks)
             position = position_of(lab.stages, item.suite.name, item.names_in_stages)
-            content.items[name] = replace(item, dropped_rules=dropped, position=position)
+            content.items[name] = replace(item, dropped_rules=dropped, position=position, statements=statements)
     return content
 
 

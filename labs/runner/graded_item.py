@@ -1,7 +1,7 @@
 """A graded test, the commands that repeat it, and its result in one world."""
 
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final, Literal
@@ -49,6 +49,8 @@ class GradedItem:
     dropped_rules: frozenset[str] = frozenset()
     """The rules of its lab that the course does not have."""
     position: StagePosition = field(default_factory=StagePosition)
+    statements: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
+    """The rules of its lab in one line each, by number."""
 
     @property
     def hint(self) -> str:
@@ -76,7 +78,10 @@ class GradedItem:
 
     def rules_for(self, finding: Finding) -> list[str]:
         """Return a line for each rule that the failed check is about, the most specific first."""
-        return [f"Rule {rule}" for rule in self._advice(finding).rules]
+        rules = self._advice(finding).rules
+        return [
+            f"Rule {rule}: {self.statements[rule]}" if rule in self.statements else f"Rule {rule}" for rule in rules
+        ]
 
     def _advice(self, finding: Finding) -> Hint:
         """Return the rules of the check that has failed, after the test's "Catches" if that fits. It may be empty."""

@@ -1,7 +1,7 @@
 """Make the starting point of a lab: `lab new`.
 
 The lab's manifest names its parts: the skeleton, the assignment, and the given files of the solution.
-`adapt_assignments.py` adapts the assignment to the course, and `assignment_passages.py` changes its text.
+`adapt_assignments.py` adapts the assignment to the course.
 In a student's repository, `official_files.py` finds changed files, and `handout_notices.py` says what needs attention.
 """
 

@@ -2,54 +2,17 @@
 
 import re
 from pathlib import Path
-from string import Template
-from typing import Any, Final
+from typing import Any
 
-import msgspec
-
-from labs.course import Course, editions
+from labs.course import Course, assignment_passages
+from labs.course.assignment_pages import PASSAGES_FILE, README, Passage, pages_of, read_passages
 from labs.course.conditions import holds
-from labs.course.manifest import Lab, read_toml
+from labs.course.manifest import Lab
 from labs.runner.course_overrides import course_tests
 from labs.runner.discovery import graded_items, warn_once
-from labs.starter import assignment_passages
 from labs.support.exit_status import BadUsage
-from labs.support.files import copy, glob_files
+from labs.support.files import copy
 from labs.support.paths import display_path
-
-PASSAGES_FILE: Final = "passages.toml"
-README: Final = Path("README.md")
-
-
-class Passage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A passage of a README.md that depends on the course. It has one of `old`, `after` and `rule`."""
-
-    when: str = ""
-    """The courses that get the new text, as a condition. By default, all."""
-    old: str = ""
-    """The words to replace."""
-    after: str = ""
-    """The words after which the new text is added."""
-    rule: str = ""
-    """If the course drops this rule, the new text stands in its place."""
-    new: str = ""
-    """`$name` is the value of a parameter."""
-
-    def __post_init__(self) -> None:
-        anchors = [text for text in (self.old, self.after, self.rule) if text]
-        if len(anchors) != 1:
-            raise ValueError("A passage needs exactly one of `old`, `after` and `rule`")
-
-
-class _PassagesFile(msgspec.Struct, frozen=True):
-    passages: tuple[Passage, ...] = ()
-    files: dict[str, str] = {}
-    """Pages and pictures that only some courses get, each with its condition."""
-
-
-def has_passages(lab: Lab) -> bool:
-    """Whether the lab's author has said which passages of the assignment depend on the course."""
-    return (lab.folder / PASSAGES_FILE).is_file()
 
 
 def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str = "./lab") -> None:
@@ -57,14 +20,14 @@ def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str
 
     `files` maps each path in the folder to its source. `command` is what the student has to type for `./lab`.
     """
-    owners = {source: (lab, name) for lab in _adapted_labs(course) for name, source in _texts(lab).items()}
+    owners = {source: (lab, name) for lab in _adapted_labs(course) for name, source in pages_of(lab).items()}
     for target, source in files.items():
         if source not in owners:
             copy(source, folder / target)
             continue
         lab, name = owners[source]
         try:
-            condition = _read(lab).files.get(name.as_posix(), "")
+            condition = read_passages(lab).files.get(name.as_posix(), "")
             if not _holds(condition, course, lab):
                 continue
             copy(source, folder / target)
@@ -81,17 +44,6 @@ def _adapted_labs(course: Course) -> list[Lab]:
     if not course.file:
         return []
     return [lab for lab in course.labs if lab == course.lab_of(lab.package)]
-
-
-def _texts(lab: Lab) -> dict[Path, Path]:
-    """Return the pages and pictures of a lab, by their names in its package."""
-    files = glob_files(lab.solution / lab.package, lab.given) | editions.texts(lab)
-    files |= glob_files(lab.folder, lab.assignment) | glob_files(lab.skeleton / lab.package)
-    return {name: file for name, file in files.items() if name.suffix != ".py"}
-
-
-def _read(lab: Lab) -> _PassagesFile:
-    return read_toml(lab.folder / PASSAGES_FILE, _PassagesFile) if has_passages(lab) else _PassagesFile()
 
 
 def _holds(condition: str, course: Course, lab: Lab) -> bool:
@@ -119,7 +71,9 @@ def _adapt(course: Course, lab: Lab, name: Path, page: Path, command: str) -> No
     optional_parts = [part for part in course.labs if part.package == lab.package and part != lab]
     parts = [lab] if name == README else optional_parts
     dropped = sorted({rule for part in parts for rule in course.dropped_rules(part)})
-    chosen = [passage for passage in _read(lab).passages if name == README and _holds(passage.when, course, lab)]
+    chosen = [
+        passage for passage in read_passages(lab).passages if name == README and _holds(passage.when, course, lab)
+    ]
     before = page.read_text(encoding="utf-8-sig", errors="surrogateescape")
     changes = _changes(before, chosen, dropped, course, lab)
     if course_tests(course).leaves_out_tests:  # otherwise `lab new` need not import the tests
@@ -139,15 +93,12 @@ def _changes(
     changes: list[assignment_passages.Replacement] = []
     instead: dict[str, str] = {}
     for passage in chosen:
-        new = _filled(passage.new, course.parameters(lab.package))
+        new = passage.filled(course.parameters(lab.package))
         words = passage.old or passage.after or f"**{passage.rule}.**"  # a passage has exactly one of the three
-        place = None if passage.rule else assignment_passages.find(text, words)
         if passage.rule and words in text:
             instead.setdefault(passage.rule, new.strip())
-        elif place and passage.old:
-            changes.append(assignment_passages.Replacement(place.start, place.end, new))
-        elif place:
-            changes.append(assignment_passages.Replacement(place.end, place.end, new))
+        elif change := passage.change_of(text, new):
+            changes.append(change)
         else:  # staff may have edited the assignment, and must still be able to hand it out
             warn_once(
                 f"The assignment of {lab.name} may not fit your course: {display_path(lab.folder / PASSAGES_FILE)}"
@@ -156,14 +107,6 @@ def _changes(
     for rule in dropped:
         changes += assignment_passages.without_rule(text, rule, instead.get(rule, ""))
     return changes
-
-
-def _filled(text: str, parameters: dict[str, Any]) -> str:
-    """Replace each `$name` by its value. Raises `ValueError`."""
-    try:
-        return Template(text).substitute(parameters)
-    except (KeyError, ValueError):
-        raise ValueError(f"a $ in {text!r} names no parameter. Correct it, or write $$ for a dollar sign.") from None
 
 
 def _left_out_titles(course: Course, labs: list[Lab]) -> set[str]:

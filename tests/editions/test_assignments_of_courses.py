@@ -7,10 +7,10 @@ import tomllib
 import pytest
 
 from labs import starter
-from labs.course import editions, inherited_course, read_course
+from labs.course import assignment_passages, editions, inherited_course, read_course
 from labs.handout import handout
 from labs.runner.selection import select
-from labs.starter import assignment_passages, update
+from labs.starter import update
 from tests.commands import ROOT, lab, lab_of
 
 EDITIONS = ["eecs491", "mit2015"]

@@ -1,6 +1,6 @@
 """Changes of an assignment's text."""
 
-from labs.starter.assignment_passages import Replacement, apply, find, without_rule, without_tests
+from labs.course.assignment_passages import Replacement, apply, find, without_rule, without_tests
 
 RULES = """Rules:
 
